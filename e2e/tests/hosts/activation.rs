@@ -36,6 +36,17 @@ fn signal(operator: Option<u32>, name: &str) -> Result<()> {
     Ok(())
 }
 
+/// Pushes a commit whose activation waits until `/var/block` is removed, and kills the operator
+/// meanwhile, so that it cannot confirm. Gives the commit.
+async fn kill_operator_during_activation(one: &mut OneHost) -> Result<String> {
+    one.on_host("touch /var/block")?;
+    let hang = "while [ -e /var/block ]; do touch /var/reached; sleep 0.05; done";
+    let bad = one.push("bad", hang)?;
+    one.until("[ -e /var/reached ]").await?;
+    one.lab.stack.kill_operator();
+    Ok(bad)
+}
+
 /// Waits until `web` was rolled back, and gives the message.
 async fn rolled_back(one: &OneHost, commit: &str) -> Result<String> {
     let web = one
@@ -163,11 +174,7 @@ async fn a_host_that_is_rebooted_before_it_confirmed_comes_up_as_it_was_and_says
         return Ok(());
     }
     let mut one = start(json!({})).await?;
-    one.on_host("touch /var/block")?;
-    let hang = "while [ -e /var/block ]; do touch /var/reached; sleep 0.05; done";
-    let bad = one.push("bad", hang)?;
-    one.until("[ -e /var/reached ]").await?;
-    one.lab.stack.kill_operator();
+    let bad = kill_operator_during_activation(&mut one).await?;
     one.power_cycle()?;
     ensure!(one.running()? == "first");
     one.on_host("rm /var/block")?;
@@ -185,11 +192,10 @@ async fn a_guard_that_was_killed_is_noticed_and_its_work_undone() -> Result<()> 
         return Ok(());
     }
     let mut one = start(json!({})).await?;
-    let bad = one.push("bad", "")?;
-    one.asked_for("test bad").await?;
+    let bad = kill_operator_during_activation(&mut one).await?;
+    one.on_host("rm /var/block")?;
     one.until("grep -q state=waiting /var/lib/nio/activation/record")
         .await?;
-    one.lab.stack.kill_operator();
     one.on_host("read -r pid start </run/nio/activation/holder; kill -9 $pid")?;
     ensure!(one.running()? == "bad");
     one.lab.restart_operator()?;
