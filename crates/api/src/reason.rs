@@ -25,6 +25,11 @@ macro_rules! reasons {
                 }
             }
 
+            /// The reason that a word stands for; `None` for one of another set or version.
+            pub fn parse(word: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|reason| reason.as_str() == word)
+            }
+
             /// What the reason means, in one sentence.
             pub const fn meaning(self) -> &'static str {
                 match self {

@@ -1,14 +1,17 @@
 //! Actions on a cluster. An action carries all that it needs.
 
+mod causes;
+
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 
 use crate::kubeconfig::Kubeconfig;
+use crate::naming;
 use crate::observed::ObjectVersion;
-use crate::plan::marks::Failure;
-use crate::plan::renewal::Cause;
 use crate::role::Role;
+pub use causes::{Cause, Failure, Need};
 
 /// One change to the Kubernetes API. Doing it twice is the same as doing it once.
 #[derive(Clone, Debug, PartialEq)]
@@ -164,4 +167,254 @@ pub enum Action {
     },
     /// Takes the finalizer off the cluster. Last of all.
     RemoveFinalizer,
+}
+
+/// An action in words.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Description {
+    /// The machine that it concerns.
+    pub machine: Option<String>,
+    /// What it does, in the imperative.
+    pub what: String,
+    /// Its usual reason, to follow "because".
+    pub why: String,
+}
+
+impl Action {
+    /// Describes the action, which is one of the cluster with this name.
+    pub fn describe(&self, cluster: &str) -> Description {
+        let step = |machine: Option<&MachineName>, what: String, why: String| Description {
+            machine: machine.map(ToString::to_string),
+            what,
+            why,
+        };
+        match self {
+            Self::AddFinalizer => step(
+                None,
+                "put the finalizer on the cluster".to_owned(),
+                "nothing may be left behind when the cluster is deleted".to_owned(),
+            ),
+            Self::Adopt { orphan, .. } => step(
+                None,
+                format!("take {} over", orphan.name),
+                "the cluster made it before it was restored".to_owned(),
+            ),
+            Self::SetSecretOwner {
+                secret,
+                owned: true,
+            } => step(
+                None,
+                format!("make the cluster the owner of Secret {}", secret.name),
+                "it goes with the cluster, which is being deleted".to_owned(),
+            ),
+            Self::SetSecretOwner {
+                secret,
+                owned: false,
+            } => step(
+                None,
+                format!("take the owner off Secret {}", secret.name),
+                "Kubernetes would delete it when it is restored from a backup".to_owned(),
+            ),
+            Self::Claim { machine, role, .. } => step(
+                Some(machine),
+                format!("claim Machine {machine} as {role}"),
+                format!("the {} needs it", role.plane()),
+            ),
+            Self::Release { machine, .. } => step(
+                Some(machine),
+                format!("give Machine {machine} back"),
+                "the cluster does not use it, and nothing of the cluster is on it".to_owned(),
+            ),
+            Self::CreateJoinToken => step(
+                None,
+                format!(
+                    "make Secret {} with a join token",
+                    naming::join_token(cluster)
+                ),
+                "there is none".to_owned(),
+            ),
+            Self::RestoreJoinToken { copy } => step(
+                None,
+                format!(
+                    "make Secret {} again, from its copy {copy}",
+                    naming::join_token(cluster)
+                ),
+                "it is gone, and the machines know its token".to_owned(),
+            ),
+            Self::CopySecret { secret, copy } => step(
+                None,
+                format!("copy what Secret {secret} has for machines to {copy}"),
+                "a copy never changes: another value reaches one machine after the other"
+                    .to_owned(),
+            ),
+            Self::PublishKubeconfig(kubeconfig) => step(
+                Some(kubeconfig.machine()),
+                format!(
+                    "make Secret {} with the kubeconfig",
+                    naming::kubeconfig(cluster)
+                ),
+                format!("it was found on {} and works", kubeconfig.machine()),
+            ),
+            Self::RenewKubeconfig {
+                kubeconfig, cause, ..
+            } => step(
+                Some(kubeconfig.machine()),
+                format!(
+                    "put the kubeconfig of {} into Secret {}",
+                    kubeconfig.machine(),
+                    naming::kubeconfig(cluster)
+                ),
+                cause.to_string(),
+            ),
+            Self::DeleteSecret { name, .. } => step(
+                None,
+                format!("delete Secret {name}"),
+                "no machine uses this copy any more".to_owned(),
+            ),
+            Self::RemoveFinalizer => step(
+                None,
+                "take the finalizer off the cluster".to_owned(),
+                "nothing of it is left".to_owned(),
+            ),
+            Self::DeleteNode { machine, node, .. } => step(
+                Some(machine),
+                format!("remove Node {node} from the cluster"),
+                format!("{machine} leaves the cluster"),
+            ),
+            Self::DeleteConfiguration { machine, name, .. } => step(
+                Some(machine),
+                format!("delete NixosConfiguration {name}, which puts #minimal on {machine}"),
+                format!("{machine} leaves the cluster"),
+            ),
+            Self::MarkInstalled {
+                machine,
+                configuration,
+                ..
+            } => step(
+                Some(machine),
+                format!("note on Machine {machine} that it was installed from scratch"),
+                format!("NixosConfiguration {configuration} says so; it is never wiped again"),
+            ),
+            Self::DrainNode {
+                machine,
+                node,
+                cordon,
+                ..
+            } => step(
+                Some(machine),
+                match cordon {
+                    true => format!("cordon and drain Node {node}"),
+                    false => format!("drain Node {node}, which is cordoned already"),
+                },
+                format!("it is the turn of {machine}"),
+            ),
+            Self::EvictPod {
+                machine,
+                namespace,
+                name,
+                ..
+            } => step(
+                Some(machine),
+                format!("evict Pod {namespace}/{name}"),
+                format!("{machine} is being drained, and nothing forbids it"),
+            ),
+            Self::RestoreNode {
+                machine,
+                node,
+                uncordon,
+            } => step(
+                Some(machine),
+                match uncordon {
+                    true => format!("uncordon Node {node}"),
+                    false => format!("take the notes of the drain off Node {node}"),
+                },
+                format!("{machine} is not being changed any more"),
+            ),
+            Self::CreateConfiguration(configuration) => {
+                Description::of(configuration, |machine, revision| {
+                    let (name, notes) = (configuration.name_any(), creation_notes(configuration));
+                    (
+                        format!("make NixosConfiguration {name} at {revision}{notes}"),
+                        format!("{machine} has no configuration"),
+                    )
+                })
+            }
+            Self::UpdateConfiguration(configuration) => {
+                Description::of(configuration, |machine, revision| {
+                    (
+                        format!("bring {machine} to {revision}"),
+                        "it runs something else".to_owned(),
+                    )
+                })
+            }
+            Self::StageConfiguration(configuration) => {
+                Description::of(configuration, |machine, revision| {
+                    (
+                        format!("have {revision} copied to {machine}, where it waits"),
+                        "it runs something else".to_owned(),
+                    )
+                })
+            }
+            Self::InformMachine(configuration) => Description::of(configuration, |machine, _| {
+                (
+                    format!("tell {machine} of another server to join, should its disk be empty"),
+                    "the one that it knows is not the one to join any more".to_owned(),
+                )
+            }),
+            Self::SettleConfiguration(configuration) => {
+                Description::of(configuration, |machine, revision| {
+                    (
+                        format!("note that {machine} is back"),
+                        format!("it runs {revision} and is ready"),
+                    )
+                })
+            }
+            Self::RollBackConfiguration {
+                configuration,
+                failure,
+            } => Description::of(configuration, |machine, revision| {
+                (format!("put {machine} back to {revision}"), failed(failure))
+            }),
+            Self::NoteFailure {
+                configuration,
+                failure,
+            } => Description::of(configuration, |machine, _| {
+                (
+                    format!("stop the rollout at {machine}, which stays as it is"),
+                    failed(failure),
+                )
+            }),
+        }
+    }
+}
+
+impl Description {
+    /// `words` gets the machine and the revision of the configuration.
+    fn of(
+        configuration: &NixosConfiguration,
+        words: impl FnOnce(&str, &str) -> (String, String),
+    ) -> Self {
+        let machine = &configuration.spec.machine_ref.name;
+        let (what, why) = words(machine, naming::short(&configuration.spec.reference));
+        Self {
+            machine: Some(machine.clone()),
+            what,
+            why,
+        }
+    }
+}
+
+fn failed(failure: &Failure) -> String {
+    format!("it failed at {}: {}", failure.step, failure.message)
+}
+
+fn creation_notes(configuration: &NixosConfiguration) -> String {
+    let spec = &configuration.spec;
+    let wipe = spec
+        .full_install
+        .then_some(", which WIPES its disk and installs it from scratch");
+    let hold = spec
+        .hold
+        .then_some(", which waits on the machine for its turn");
+    wipe.into_iter().chain(hold).collect()
 }

@@ -68,6 +68,15 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// The first seven digits of a commit; another reference as it is.
+pub fn short(revision: &str) -> &str {
+    let is_commit = revision.len() >= 40 && revision.bytes().all(|byte| byte.is_ascii_hexdigit());
+    match is_commit {
+        true => &revision[..7],
+        false => revision,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -27,6 +27,7 @@ pub mod questions;
 pub mod readiness;
 pub mod renewal;
 pub mod rollout;
+mod secret_actions;
 pub mod selection;
 pub mod status;
 pub mod topology;

@@ -11,9 +11,6 @@ use kube::ResourceExt;
 use nico_api::labels::PREVIOUS_SPEC;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 
-use crate::action::Action;
-use crate::observed::Observed;
-
 /// Whether the Secrets of a cluster have it as their owner: only while it is being deleted.
 ///
 /// Kubernetes deletes an object whose owner has another uid, as each has after it was restored from a
@@ -61,40 +58,6 @@ impl Secrets {
         let last = copies.max_by_key(|(_, copy)| copy.made)?;
         Some(last.0)
     }
-
-    /// Makes the copies that are missing of those that are `given` to machines.
-    pub fn copy(&self, given: &Given) -> impl Iterator<Item = Action> {
-        let missing = given.iter();
-        let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
-        missing.map(|(secret, copy)| Action::CopySecret {
-            secret: secret.clone(),
-            copy: copy.clone(),
-        })
-    }
-
-    /// Deletes the copies that are not `given` to machines now, and that none has or could go back to.
-    pub fn clean_up(
-        &self,
-        given: &Given,
-        configurations: &BTreeMap<String, NixosConfiguration>,
-    ) -> impl Iterator<Item = Action> {
-        let is_used = |copy: &String| {
-            given.values().any(|it| it == copy) || configurations.values().any(|it| names(it, copy))
-        };
-        let unused = self.copies.iter().filter(move |(name, _)| !is_used(name));
-        unused.map(|(name, copy)| Action::DeleteSecret {
-            name: name.clone(),
-            uid: copy.uid.clone(),
-        })
-    }
-}
-
-/// Sets the owners of Secrets that are not as [`have_owner`] says.
-pub(crate) fn set_owners(observed: &Observed) -> Vec<Action> {
-    let owned = have_owner(&observed.cluster);
-    let set = |secret| Action::SetSecretOwner { secret, owned };
-    let misowned = observed.misowned_secrets.iter().cloned();
-    misowned.map(set).collect()
 }
 
 /// The Secret with the key of a machine, where a file of `cluster` can come from it: one of the same
@@ -115,7 +78,7 @@ pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
 }
 
 /// Whether a configuration asks for files from a Secret, or did before the rollout that it is in.
-fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
+pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
     // Read as text, for it holds the whole topology.
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
     asks_for(configuration, secret)

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::condition;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
+use nico_api::reason::ClusterReason;
 use nico_runtime::events::{Event, EventKind};
 
 use crate::action::Action;
@@ -95,20 +96,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 kubeconfig.machine()
             ),
         ),
-        Action::AddFinalizer
-        | Action::SetSecretOwner { .. }
-        | Action::CreateJoinToken
-        | Action::CopySecret { .. }
-        | Action::StageConfiguration(_)
-        | Action::InformMachine(_)
-        | Action::SettleConfiguration(_)
-        | Action::NoteFailure { .. }
-        | Action::EvictPod { .. }
-        | Action::RestoreNode { .. }
-        | Action::DeleteConfiguration { .. }
-        | Action::MarkInstalled { .. }
-        | Action::DeleteSecret { .. }
-        | Action::RemoveFinalizer => None,
+        _ => None,
     }
 }
 
@@ -144,15 +132,19 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         events.push(normal("RolloutStarted", rolling.message.clone()));
     }
     if let Some(rolling) = became(kind::ROLLING_OUT, "False") {
-        match rolling.reason.as_str() {
-            "Finished" => events.push(normal("RolloutFinished", rolling.message.clone())),
-            "NodeFailed" => events.push(warning("NodeFailed", rolling.message.clone())),
+        match ClusterReason::parse(&rolling.reason) {
+            Some(ClusterReason::Finished) => {
+                events.push(normal("RolloutFinished", rolling.message.clone()))
+            }
+            Some(ClusterReason::NodeFailed) => {
+                events.push(warning("NodeFailed", rolling.message.clone()))
+            }
             _ => {}
         }
     }
     let is_blocked = |status: &KubernetesClusterStatus| {
         condition::find(&status.conditions, kind::ROLLING_OUT)
-            .filter(|rolling| rolling.reason == "DrainBlocked")
+            .filter(|rolling| rolling.reason == ClusterReason::DrainBlocked.as_str())
             .map(|rolling| rolling.message.clone())
     };
     if let (None, Some(message)) = (is_blocked(before), is_blocked(after)) {
@@ -160,10 +152,14 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     }
     let kubeconfig_trouble = |status: &KubernetesClusterStatus| {
         let found = condition::find(&status.conditions, kind::KUBECONFIG_AVAILABLE)?;
-        ["KubeconfigEnding", "KubeconfigRefused"]
-            .into_iter()
-            .find(|reason| found.reason == *reason)
-            .map(|reason| (reason, found.message.clone()))
+        [
+            ClusterReason::KubeconfigEnding,
+            ClusterReason::KubeconfigRefused,
+        ]
+        .into_iter()
+        .map(ClusterReason::as_str)
+        .find(|reason| found.reason == *reason)
+        .map(|reason| (reason, found.message.clone()))
     };
     if let Some((reason, message)) = kubeconfig_trouble(after)
         && kubeconfig_trouble(before).is_none_or(|(earlier, _)| earlier != reason)
@@ -236,11 +232,11 @@ pub fn rollout_end(
         Some((rollout.target_commit.clone(), rollout.target_hash.clone()))
     };
     let rolling = condition::find(&after.conditions, kind::ROLLING_OUT)?;
-    let outcome = match rolling.reason.as_str() {
+    let outcome = match ClusterReason::parse(&rolling.reason) {
         _ if target(before) != target(after) => Outcome::Superseded,
-        "Finished" => Outcome::Finished,
-        "NodeFailed" => Outcome::Failed,
-        "VersionChangeRefused" => Outcome::Refused,
+        Some(ClusterReason::Finished) => Outcome::Finished,
+        Some(ClusterReason::NodeFailed) => Outcome::Failed,
+        Some(ClusterReason::VersionChangeRefused) => Outcome::Refused,
         _ => return None,
     };
     let took = rollout

@@ -5,11 +5,11 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{NixosConfiguration, labels};
 
+use super::secret_actions;
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
-use crate::secrets;
 
 use super::configuration::{Wanted, without_fields_of_the_user};
 use super::marks::Marks;
@@ -40,7 +40,7 @@ pub(super) fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -
         role: *role,
         version: version(name),
     });
-    let mut actions = secrets::set_owners(observed);
+    let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(observed, assessment));
     actions.extend(claims);
     let may_start = selection.control_plane.is_complete() || observed.has_started();

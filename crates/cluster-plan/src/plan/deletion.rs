@@ -10,11 +10,11 @@ use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{NixosConfiguration, condition, labels};
 
+use super::secret_actions;
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Observed, OwnedSecret};
 use crate::role::Role;
-use crate::secrets;
 
 /// What to do now, and what a person is told.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,7 +27,7 @@ pub struct Deletion {
 
 /// Decides what to do about a cluster that is being deleted.
 pub fn next(observed: &Observed) -> Deletion {
-    let mut actions = secrets::set_owners(observed);
+    let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(observed));
     let of_role = |role: Role| {
         observed

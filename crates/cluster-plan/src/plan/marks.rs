@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{CHANGING_SINCE, FAILED_ROLLOUT, PREVIOUS_SPEC};
-use nico_api::names::MachineName;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
+
+pub use crate::action::Failure;
 
 /// The notes on one configuration. What cannot be read counts as absent: then nothing is gone
 /// back to, and nothing waits for it.
@@ -20,25 +21,6 @@ pub struct Marks {
     pub changing_since: Option<Timestamp>,
     /// How a rollout failed on the machine.
     pub failure: Option<Failure>,
-}
-
-/// How a rollout failed on a machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Failure {
-    /// The rollout, as [`super::rollout::Situation::attempt`] names it.
-    pub attempt: String,
-    /// What was being done: a step of an apply, `Drain`, or `NodeReady`.
-    pub step: String,
-    /// What was said.
-    pub message: String,
-}
-
-impl Failure {
-    /// What failed, for a person.
-    pub fn sentence(&self, machine: &MachineName) -> String {
-        format!("{machine} failed at {}: {}", self.step, self.message)
-    }
 }
 
 impl Marks {

@@ -6,50 +6,12 @@
 //! from changed; that machine is no control plane of the cluster any more. Each machine has its
 //! own client certificate, so that another machine has something else is no reason.
 
-use std::fmt;
-
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
 
+pub use crate::action::{Cause, Need};
 use crate::kubeconfig::{Contents, Kubeconfig};
 use crate::observed::{Published, Workload};
-
-/// What is wrong with the published kubeconfig, the worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
-    /// The Secret holds nothing that can be used.
-    Unusable,
-    /// The new cluster does not take it.
-    Refused,
-    /// Nobody answered at its address for a while.
-    Silent,
-    /// Its client certificate has less than a quarter of its life left.
-    Ending,
-}
-
-/// Why the published kubeconfig is replaced.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Cause {
-    /// Something is wrong with it.
-    Need(Need),
-    /// The file on the machine that it came from changed.
-    Changed,
-    /// The machine that it came from is not known, or no control plane of the cluster any more.
-    MachineLeft,
-}
-
-impl fmt::Display for Cause {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::Need(Need::Unusable) => "what is in the Secret cannot be used",
-            Self::Need(Need::Refused) => "the new cluster does not take the one in the Secret",
-            Self::Need(Need::Silent) => "nobody answers at the address in the Secret",
-            Self::Need(Need::Ending) => "the client certificate in the Secret ends before long",
-            Self::Changed => "the file on the machine changed",
-            Self::MachineLeft => "the one in the Secret came from no control plane of today",
-        })
-    }
-}
 
 /// What is wrong with the published kubeconfig now.
 pub fn need(published: &Published, workload: &Workload, now: Timestamp) -> Option<Need> {

@@ -205,8 +205,12 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
 
 /// Whether a rollout is under way, or stopped before its end.
 fn is_rolling_out(status: &KubernetesClusterStatus) -> bool {
-    condition::find(&status.conditions, kind::ROLLING_OUT)
-        .is_some_and(|rolling| !matches!(rolling.reason.as_str(), "Finished" | "NotStarted"))
+    condition::find(&status.conditions, kind::ROLLING_OUT).is_some_and(|rolling| {
+        !matches!(
+            ClusterReason::parse(&rolling.reason),
+            Some(ClusterReason::Finished | ClusterReason::NotStarted)
+        )
+    })
 }
 
 /// The conditions that are not as in a cluster that is well. What only repeats another one is

@@ -9,15 +9,7 @@ use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 use super::machine_state::MachineState;
 use super::plan_report::{PlanReport, StepReport};
 use super::status::{ClusterReport, Concern, ConfigurationReport, MachineReport, StatusReport};
-
-/// The first seven digits of a commit; another reference as it is.
-pub fn short(revision: &str) -> &str {
-    let is_commit = revision.len() >= 40 && revision.bytes().all(|byte| byte.is_ascii_hexdigit());
-    match is_commit {
-        true => &revision[..7],
-        false => revision,
-    }
-}
+pub use crate::naming::short;
 
 /// The time since `since`, in one unit.
 pub fn age(since: Timestamp, now: Timestamp) -> String {

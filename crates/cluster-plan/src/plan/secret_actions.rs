@@ -1,0 +1,45 @@
+//! Actions on the Secrets of a cluster: copies and owner references.
+
+use std::collections::BTreeMap;
+
+use nico_api::NixosConfiguration;
+
+use crate::action::Action;
+use crate::observed::Observed;
+use crate::secrets::{Given, Secrets, have_owner, names};
+
+impl Secrets {
+    /// Makes the copies that are missing of those that are `given` to machines.
+    pub fn copy(&self, given: &Given) -> impl Iterator<Item = Action> {
+        let missing = given.iter();
+        let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
+        missing.map(|(secret, copy)| Action::CopySecret {
+            secret: secret.clone(),
+            copy: copy.clone(),
+        })
+    }
+
+    /// Deletes the copies that are not `given` to machines now, and that none has or could go back to.
+    pub fn clean_up(
+        &self,
+        given: &Given,
+        configurations: &BTreeMap<String, NixosConfiguration>,
+    ) -> impl Iterator<Item = Action> {
+        let is_used = |copy: &String| {
+            given.values().any(|it| it == copy) || configurations.values().any(|it| names(it, copy))
+        };
+        let unused = self.copies.iter().filter(move |(name, _)| !is_used(name));
+        unused.map(|(name, copy)| Action::DeleteSecret {
+            name: name.clone(),
+            uid: copy.uid.clone(),
+        })
+    }
+}
+
+/// Sets the owners of Secrets that are not as [`have_owner`] says.
+pub(crate) fn set_owners(observed: &Observed) -> Vec<Action> {
+    let owned = have_owner(&observed.cluster);
+    let set = |secret| Action::SetSecretOwner { secret, owned };
+    let misowned = observed.misowned_secrets.iter().cloned();
+    misowned.map(set).collect()
+}
