@@ -23,7 +23,7 @@ mod rules;
 mod structural;
 mod validation;
 
-pub use cause::Cause;
+pub use cause::{Cause, CauseReason, Judgement};
 pub use custom::Schema;
 pub use formats::{is_duration, is_recognized as is_recognized_format};
 pub use merge_type::{Expected, ListKey, ListType, MergeType, PatchStrategy, UndeclaredFields};

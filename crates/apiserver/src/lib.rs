@@ -45,6 +45,8 @@ pub mod faults;
 #[doc(hidden)]
 pub mod fuzzing;
 
+pub use nico_apiserver_apply::{self as apply, patch};
+pub use nico_apiserver_schema as schema;
 pub use nico_apiserver_storage as storage;
 
 pub use access::{Authorization, SigningKeyError, TokenFileError};
