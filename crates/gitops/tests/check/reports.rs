@@ -35,7 +35,7 @@ fn check(schema: &Value, instance: &str) {
 #[test]
 fn sarif_is_what_its_schema_says() {
     // The published schema has one pattern with a bracket that is not escaped.
-    let schema = include_str!("schemas/sarif-2.1.0.json").replace("{2}]?$", "{2}\\\\]?$");
+    let schema = include_str!("../schemas/sarif-2.1.0.json").replace("{2}]?$", "{2}\\\\]?$");
     let schema: Value = serde_json::from_str(&schema).unwrap();
     let repository = repository();
     let log = report::sarif(

@@ -1,0 +1,11 @@
+//! Tests of `nico check` and `nico build` through the public API of the crate.
+
+mod builds;
+mod helm;
+mod malformed;
+mod mutations;
+mod parsers;
+mod preset;
+mod reference;
+mod reports;
+mod rules;
