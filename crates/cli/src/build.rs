@@ -13,7 +13,7 @@ use nico_gitops::rules::substitution;
 use nico_gitops::{Repository, disk};
 
 use crate::check::{COULD_NOT_CHECK, config_of};
-use crate::screen::Screen;
+use crate::output::Screen;
 use crate::tree::{Tree, canonical, way_to};
 
 #[derive(Args)]
@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match code {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            super::report(&error);
+            crate::invocation::report(&error);
             ExitCode::from(COULD_NOT_CHECK)
         }
     }

@@ -19,7 +19,7 @@ use nico_gitops::report::{self, Report};
 use nico_gitops::rules::Rule;
 use nico_gitops::{Repository, Severity, render, rules, schema};
 
-use crate::screen::Screen;
+use crate::output::Screen;
 use crate::tree::Tree;
 use output::{Format, GraphFormat};
 
@@ -126,7 +126,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match code {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            super::report(&error);
+            crate::invocation::report(&error);
             ExitCode::from(COULD_NOT_CHECK)
         }
     }

@@ -15,12 +15,12 @@ use nico_health::issue::{Layer, ObjectRef};
 use nico_health::report::{redact, text};
 use nico_terminal::tree::Line;
 
-use crate::ask::is_meant;
 use crate::check::COULD_NOT_CHECK;
+use crate::confirm::is_meant;
 use crate::connection::{Connection, Output};
 use crate::duration::duration;
 use crate::health::Looking;
-use crate::screen::Screen;
+use crate::output::Screen;
 use crate::watch::{self, Telling, Watched};
 
 #[derive(Args)]
@@ -125,7 +125,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match answer {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            super::report(&error);
+            crate::invocation::report(&error);
             ExitCode::from(COULD_NOT_CHECK)
         }
     }

@@ -114,7 +114,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match answer {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
-            super::report(&error);
+            crate::invocation::report(&error);
             ExitCode::from(COULD_NOT_CHECK)
         }
     }

@@ -33,10 +33,6 @@ mod watch;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-// Earlier names, by which `check`, `build` and `flux` know them.
-use confirm as ask;
-use invocation::report;
-use output as screen;
 
 /// Exit code of a question whose answer is that something is not as it is to be.
 const NOT_THERE_YET: u8 = 3;

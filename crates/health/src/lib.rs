@@ -18,10 +18,11 @@ pub mod detect;
 pub mod diagnose;
 pub mod facts;
 pub mod flux;
-pub mod index;
 pub mod issue;
 pub mod needs;
 pub mod ongoing;
 pub mod report;
 pub mod thresholds;
 pub mod world;
+
+pub use world::index;

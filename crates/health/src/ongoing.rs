@@ -8,9 +8,9 @@ use serde::Serialize;
 use crate::facts::flux::FluxObject;
 use crate::facts::meta::{Condition, condition};
 use crate::facts::nico::{Cluster, Configuration};
-use crate::index::all_flux;
 use crate::issue::{Layer, ObjectRef};
 use crate::world::World;
+use crate::world::index::all_flux;
 
 /// Something that is under way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

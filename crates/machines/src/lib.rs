@@ -2,12 +2,15 @@
 //!
 //! - [`machine`]: the Machine controller: probes, facts, pinned host keys
 //! - [`configuration`]: the NixosConfiguration controller
+//! - `claim`: the configuration that holds a machine; `facts`: hardware inventory
 //! - `departure`: Kubernetes on a machine that leaves a cluster
 //! - `git`, `nix`, `program`: the outside systems that it drives
 //! - [`run`] starts the controllers with [`Settings`] and [`Metrics`]
 
+mod claim;
 pub mod configuration;
 mod departure;
+mod facts;
 mod git;
 mod hash;
 pub mod machine;

@@ -1,6 +1,8 @@
 //! Metrics of the machine layer.
 
+pub mod configurations;
 pub mod descriptions;
+pub(crate) mod machines;
 
 use std::time::Duration;
 
@@ -12,8 +14,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-use crate::configuration::metrics::ConfigurationMetrics;
-use crate::machine::MachineMetrics;
+use configurations::ConfigurationMetrics;
+use machines::MachineMetrics;
 
 /// All metrics of the layer. Cheap to clone.
 #[derive(Clone)]
@@ -146,7 +148,7 @@ mod tests {
 
     use super::descriptions::{CONFIGURATIONS, MACHINES, RECONCILIATIONS};
     use super::*;
-    use crate::configuration::metrics::BuildType;
+    use crate::metrics::configurations::BuildType;
 
     /// What is exported once everything has happened. Gauges have no labels before there are
     /// objects.

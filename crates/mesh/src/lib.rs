@@ -8,7 +8,7 @@
 //! - [`run()`]: the controller; [`Mesh`]: one listing, plan or cleanup
 //! - [`ownership`]: the description that marks a rule as ours, shared with the program `kaput-not`
 //! - [`observe`], [`plan`], [`execute`]: one pass
-//! - [`netmaker`]: the client
+//! - [`netmaker`]: the client; [`records`]: the hosts, nodes and rules that it reads
 
 pub mod controller;
 pub mod execute;
@@ -21,11 +21,14 @@ mod once;
 mod overlaps;
 pub mod ownership;
 pub mod plan;
+pub mod records;
 mod report;
 mod settings;
+mod share;
 
 pub use controller::{Error, Parts, run};
 pub use metrics::{Metrics, descriptions as metric_descriptions};
 pub use once::{Mesh, MeshError, Removed, describe};
 pub use report::{node_note, withheld_note};
-pub use settings::{Settings, Share};
+pub use settings::Settings;
+pub use share::Share;

@@ -11,10 +11,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::Instant;
 
 use crate::names::NetworkName;
-use crate::netmaker::types::{Host, Member, Rule};
 use crate::netmaker::{ClientError, Netmaker};
 use crate::nodes::KubeNodes;
 use crate::plan::Observed;
+use crate::records::{Host, Member, Rule};
 use crate::settings::Settings;
 
 /// How long lists of hosts, nodes and networks count as fresh.

@@ -19,10 +19,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use crate::names::{IpNet, NetworkName, NodeName, Uuid};
-use crate::netmaker::types::{Host, Member, Owner, Rule};
 use crate::nodes::KubeNodes;
 use crate::ownership::Cluster;
-use crate::settings::Share;
+use crate::records::{Host, Member, Owner, Rule};
+use crate::share::Share;
 
 pub use desired::NodeState;
 pub(crate) use desired::YOUNG_SECONDS;

@@ -28,9 +28,9 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use crate::agent::{Agent, AgentError};
 use crate::authorized_keys;
+use crate::connect::session::Session;
 use crate::connect::{ConnectError, Wire, connect};
 use crate::credentials::Credentials;
-use crate::session::Session;
 use crate::target::{Deadlines, HostKeys, Target};
 
 /// A server on loopback that stands for one machine, or for jump hosts. Gone when it is dropped.

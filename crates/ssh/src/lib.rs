@@ -12,23 +12,24 @@
 //! - [`quote`]: one shell word from any text
 
 mod access;
+mod access_error;
 mod agent;
 mod authorized_keys;
 mod bridge;
 mod connect;
 mod credentials;
 mod quote;
-mod session;
 mod target;
 #[cfg(feature = "test-server")]
 pub mod test_server;
 
-pub use access::{Access, AccessError, KNOWN_HOSTS_SECRET, Pinning};
+pub use access::{Access, KNOWN_HOSTS_SECRET, Pinning};
+pub use access_error::AccessError;
 pub use agent::{Agent, AgentError};
 pub use bridge::{Bridge, BridgeError};
+pub use connect::session::{MAX_OUTPUT_BYTES, Output, Proof, RunError, Session};
 pub use connect::{ConnectError, JumpHostError, Line, Phase, connect, dial};
 pub use credentials::{Credentials, KeyError};
 pub use quote::quote;
 pub use russh::keys::PublicKey;
-pub use session::{MAX_OUTPUT_BYTES, Output, Proof, RunError, Session};
 pub use target::{Deadlines, HostKeys, Target, fingerprint};

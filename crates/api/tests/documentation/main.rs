@@ -1,6 +1,7 @@
 //! The pages of the documentation: their links lead somewhere, and troubleshooting explains every reason
 //! of every kind once, and no other. And the layers of modules, which the architecture promises.
 
+mod imports;
 mod layers;
 mod links;
 

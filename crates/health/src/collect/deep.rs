@@ -15,9 +15,9 @@ use super::list::{AskError, Question, ask};
 use crate::facts::deep::{DeepFacts, Summary, Unread, VolumeUse, has_connection};
 use crate::facts::meta::{Condition, condition};
 use crate::facts::pod::Pod;
-use crate::index::Index;
 use crate::issue::Layer;
 use crate::world::World;
+use crate::world::index::Index;
 
 /// Lines at the end of a log that are read.
 const LINES: u32 = 1000;

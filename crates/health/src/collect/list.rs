@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use crate::world::{Kind, Listed, Outcome, Reading, Scope};
+use crate::world::{Kind, Listed, Lister, Outcome, Reading, Scope};
 
 /// Objects on one page. A page is in memory as a whole, as text, until it was read; a Pod has some
 /// 5 to 10 KB.
@@ -75,8 +75,18 @@ pub(crate) enum AskError {
     NotUnderstood(#[from] serde_json::Error),
 }
 
+impl Lister for (&Client, Question) {
+    async fn list<T>(self, kind: &'static Kind) -> Reading<T>
+    where
+        T: DeserializeOwned + Listed + Send,
+    {
+        let (client, question) = self;
+        list(client, kind, question).await
+    }
+}
+
 /// All objects of a kind that a question is about.
-pub(crate) async fn list<T>(client: &Client, kind: &'static Kind, question: Question) -> Reading<T>
+async fn list<T>(client: &Client, kind: &'static Kind, question: Question) -> Reading<T>
 where
     T: DeserializeOwned + Listed,
 {

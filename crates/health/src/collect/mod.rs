@@ -147,7 +147,7 @@ async fn read(
             served,
             ..question.clone()
         };
-        ask(kind, client, question)
+        ask(kind, (client, question))
     });
     let fills: Vec<Fill> = stream::iter(asked.collect::<Vec<_>>())
         .buffer_unordered(AT_ONCE)

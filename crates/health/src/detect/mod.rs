@@ -14,10 +14,10 @@ mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::index::Index;
 use crate::issue::{Issue, Layer, ObjectRef, Severity};
 use crate::thresholds::{Span, Thresholds};
 use crate::world::World;
+use crate::world::index::Index;
 
 /// Finds one kind of failure.
 #[derive(Debug)]

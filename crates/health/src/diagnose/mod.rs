@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::detect::{self, Context};
-use crate::index::Index;
 use crate::issue::{Issue, Layer, ObjectRef, Severity};
 use crate::ongoing;
 use crate::report::{Cause, Gap, LayerReport, Report, ReportedIssue, Status, Summary};
 use crate::thresholds::Thresholds;
+use crate::world::index::Index;
 use crate::world::{Outcome, World};
 
 use causes::Causes;

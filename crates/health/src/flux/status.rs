@@ -10,10 +10,10 @@ use crate::collect;
 use crate::detect::words;
 use crate::facts::flux::{FluxObject, awaits_source, is_under_way};
 use crate::facts::meta::condition;
-use crate::index::all_flux;
 use crate::issue::{Layer, ObjectRef};
 use crate::report::Status;
 use crate::thresholds::Thresholds;
+use crate::world::index::all_flux;
 use crate::world::{Outcome, World};
 
 /// How the objects of Flux are.

@@ -7,11 +7,11 @@ use serde::Serialize;
 use crate::detect::{Context, flux::installed, words};
 use crate::facts::flux::FluxObject;
 use crate::facts::meta::{Metadata, Object, condition};
-use crate::index::{Index, workload_of};
 use crate::issue::ObjectRef;
 use crate::report::{Report, ReportedIssue};
 use crate::thresholds::Thresholds;
 use crate::world::World;
+use crate::world::index::{Index, workload_of};
 
 /// The way from a source to a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -1,15 +1,15 @@
 //! Everything that was read, or why it was not: the table of kinds.
 
+pub mod index;
 mod reading;
 
 use std::fmt;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use kube::Client;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::collect::list::{Question, list};
 use crate::facts::deep::DeepFacts;
 use crate::facts::flux::{HelmRelease, Kustomization, Source};
 use crate::facts::network::{
@@ -89,6 +89,14 @@ impl fmt::Debug for ReadWhen {
 /// A result that is to be put into its place.
 pub(crate) type Fill = Box<dyn FnOnce(&mut World) + Send>;
 
+/// A source of objects.
+pub(crate) trait Lister: Send {
+    /// All objects of a kind.
+    fn list<T>(self, kind: &'static Kind) -> impl Future<Output = Reading<T>> + Send
+    where
+        T: DeserializeOwned + Listed + Send;
+}
+
 macro_rules! kinds {
     ($($(#[$doc:meta])* $field:ident: $facts:ident = $name:literal, $group:literal, [$($version:literal),+], $plural:literal, $scope:ident, $built_in:literal, $layer:ident, $read_when:expr;)+) => {
         /// Everything that was read, or why it was not.
@@ -152,10 +160,10 @@ macro_rules! kinds {
         }
 
         /// The question for a kind, still to be asked.
-        pub(crate) fn ask<'a>(kind: &'static Kind, client: &'a Client, question: Question) -> BoxFuture<'a, Fill> {
+        pub(crate) fn ask<'a>(kind: &'static Kind, lister: impl Lister + 'a) -> BoxFuture<'a, Fill> {
             match (kind.name, kind.group) {
                 $(($name, $group) => async move {
-                    let reading: Reading<$facts> = list(client, kind, question).await;
+                    let reading: Reading<$facts> = lister.list(kind).await;
                     Box::new(move |world: &mut World| world.$field = reading) as Fill
                 }.boxed(),)+
                 _ => unreachable!("every kind of the table has its place"),
@@ -253,7 +261,7 @@ mod needed {
     /// A webhook matters when what it asks does not answer.
     pub(super) fn webhooks(world: &World) -> bool {
         !world.endpoints.is_known()
-            || crate::index::Index::new(world)
+            || super::index::Index::new(world)
                 .services_without_endpoints()
                 .next()
                 .is_some()

@@ -26,7 +26,6 @@ use nico_runtime::status;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::claim;
 use super::controller::World;
 use super::install::Installation;
 use super::plan::Apply;
@@ -37,6 +36,7 @@ use super::step_error::StepError;
 use super::trouble;
 use super::wanted::{Purpose, attempt_name};
 use super::workspace::Workspace;
+use crate::claim;
 use crate::nix::host::Cause;
 use crate::nix::{Provenance, Tree};
 use crate::program::Redactor;

@@ -28,13 +28,13 @@ use tokio_util::task::AbortOnDropHandle;
 use super::Guarded;
 use super::apply::ApplyError;
 use super::execute::{ExecuteError, execute};
-use super::metrics::ConfigurationMetrics;
 use super::observe::Observer;
 use super::plan::{Rhythm, plan};
 use super::settings::Settings;
 use super::workspace::Workspaces;
 use crate::git::{MirrorError, Mirrors};
 use crate::metrics::ReconcileMetrics;
+use crate::metrics::configurations::ConfigurationMetrics;
 use crate::nix::Nix;
 
 /// The kind, as metrics name it.

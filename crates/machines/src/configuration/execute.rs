@@ -15,13 +15,13 @@ use nico_runtime::events::{Event, EventKind};
 use nico_runtime::{finalizers, status};
 
 use super::apply::{ApplyError, apply};
-use super::claim;
 use super::controller::World;
 use super::delivery::{self, DeliveryError};
 use super::plan::{Action, Apply};
 use super::progress::Progress;
 use super::trouble;
 use super::wanted::{Obstacle, Purpose};
+use crate::claim;
 use crate::departure;
 
 /// A plan that was not performed to its end.

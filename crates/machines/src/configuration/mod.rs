@@ -6,7 +6,6 @@
 //!
 //! - `wanted`, `files`, `flake_url`: what a configuration asks for
 //! - `delivery`: files on the host that are in no Nix store
-//! - `claim`: who has a machine
 //! - `drift`: whether a host still runs what was applied
 //! - `progress`: the status, from one moment of an attempt to the next
 //! - `install`: whether a machine is installed from scratch, which happens once
@@ -15,7 +14,6 @@
 //! - `workspace`: the private directory of one attempt
 
 mod apply;
-pub(crate) mod claim;
 mod controller;
 mod delivery;
 mod drift;
@@ -23,7 +21,6 @@ mod execute;
 mod files;
 mod flake_url;
 mod install;
-pub mod metrics;
 mod observe;
 mod plan;
 mod progress;
@@ -34,6 +31,7 @@ mod trouble;
 mod wanted;
 mod workspace;
 
+pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
 pub use settings::{BuildOn, Settings};

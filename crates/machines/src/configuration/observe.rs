@@ -12,10 +12,10 @@ use nico_api::{Machine, NixosConfiguration};
 use nico_git::Credentials;
 use nico_runtime::category::{Categorized, Category};
 
-use super::claim::{self, Holder};
 use super::files::{self, Missing};
 use super::plan::removal::stops_kubernetes_first;
 use super::wanted::{Obstacle, Purpose, Request, Wanted, reconcile_at};
+use crate::claim::{self, Holder};
 use crate::git::{Freshness, Mirrors};
 
 /// The world as one reconcile sees it.

@@ -14,11 +14,11 @@ use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::Category;
 
-use super::claim::Holder;
 use super::drift;
 use super::observe::{Observed, has_finalizer};
 use super::progress::{Progress, touched_the_host};
 use super::wanted::{Obstacle, Purpose, Wanted};
+use crate::claim::Holder;
 
 /// A rolled back attempt is followed by the wait that comes after so many more failures.
 const AFTER_ROLLBACK: u32 = 4;

@@ -14,7 +14,7 @@ use super::error::MirrorError;
 use super::export::Export;
 use super::large_files;
 use super::mirrors::{Set, Settings};
-use crate::configuration::metrics::ConfigurationMetrics;
+use crate::metrics::configurations::ConfigurationMetrics;
 use crate::program::{self, ProgramError, Redactor};
 
 /// How old the answer to a lookup may be.

@@ -11,8 +11,8 @@ use nico_runtime::backoff::Backoff;
 
 use super::error::MirrorError;
 use super::mirror::{Mirror, storage};
-use crate::configuration::metrics::ConfigurationMetrics;
 use crate::hash::FieldHash;
+use crate::metrics::configurations::ConfigurationMetrics;
 
 /// How mirrors are kept.
 #[derive(Clone, Debug)]

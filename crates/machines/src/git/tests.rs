@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
 use super::*;
-use crate::configuration::metrics::ConfigurationMetrics;
+use crate::metrics::configurations::ConfigurationMetrics;
 
 /// Whether `git` is there. Says loudly when a test is skipped because it is not.
 pub(crate) fn git_is_missing() -> bool {

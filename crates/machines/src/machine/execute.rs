@@ -13,7 +13,7 @@ use serde_json::json;
 use thiserror::Error;
 
 use super::plan::{Action, Plan};
-use crate::configuration::claim;
+use crate::claim;
 
 /// Owns `status.hardwareFacts` and `status.lastHardwareScanTime` and nothing else, so that facts
 /// need not be sent with every other change, nor kept in the operator's memory for that.

@@ -8,23 +8,19 @@
 //! - `schedule`: when the next probe of a machine is due
 //! - `under_way`: the probes that have begun and not ended
 //! - `observe`: one probe, one session
-//! - `facts`: what is asked of a host
 //! - `plan`: from what was observed to status and events; pure
 //! - `execute`: pins, writes, publishes
 //! - `settings`: what an administrator can set
-//! - `metrics`: numbers about machines and sessions
 
 mod controller;
 mod execute;
-pub(crate) mod facts;
-mod metrics;
 mod observe;
 mod plan;
 mod schedule;
 mod settings;
 mod under_way;
 
+pub use crate::metrics::machines::MachineMetrics;
 pub use controller::Error;
 pub(crate) use controller::run;
-pub use metrics::MachineMetrics;
 pub use settings::Settings;

@@ -18,10 +18,10 @@ use thiserror::Error;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
-use super::facts;
-use super::metrics::MachineMetrics;
 use super::settings::Settings;
 use crate::departure;
+use crate::facts;
+use crate::metrics::machines::MachineMetrics;
 
 /// A machine that takes longer than this to answer is waited for without a place, which costs
 /// next to nothing: dead machines do not hold up live ones.

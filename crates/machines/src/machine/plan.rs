@@ -13,7 +13,7 @@ use nico_ssh::PublicKey;
 use serde_json::{Map, Value};
 
 use super::observe::{Failure, Observed, Questions, Scan};
-use crate::configuration::claim;
+use crate::claim;
 
 /// The conditions that this controller writes; others belong to other controllers.
 const OWNED_CONDITIONS: [&str; 3] = [REACHABLE, HARDWARE_INSPECTED, READY];

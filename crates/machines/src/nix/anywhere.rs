@@ -23,7 +23,7 @@ use super::error::NixError;
 use super::inputs::InputAccess;
 use super::local::Nix;
 use super::sources::Tree;
-use crate::configuration::metrics::BuildType;
+use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
 
 /// The port of an SSH server where nobody said otherwise, and that of the installer.

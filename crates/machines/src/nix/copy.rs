@@ -8,7 +8,7 @@ use nico_ssh::quote;
 use super::destination::{ALIAS, Destination};
 use super::error::NixError;
 use super::local::{Nix, turn};
-use crate::configuration::metrics::BuildType;
+use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
 
 impl Destination {

@@ -16,7 +16,7 @@ use super::error::NixError;
 use super::inputs::InputAccess;
 use super::local::{Nix, store_path, turn, unexpected};
 use super::sources::{Tree, nix_string};
-use crate::configuration::metrics::BuildType;
+use crate::metrics::configurations::BuildType;
 use crate::program::{self, ProgramError, Redactor};
 
 /// How long an evaluation is remembered. Inputs that a flake does not lock may change meanwhile;

@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 use super::error::NixError;
 use super::evaluate::Evaluations;
 use super::kubernetes;
-use crate::configuration::metrics::{BuildType, ConfigurationMetrics};
+use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 use crate::program::{self, Redactor};
 
 /// How Nix is used.

@@ -8,7 +8,7 @@ use nico_ssh::{Session, quote};
 use super::destination::Destination;
 use super::error::NixError;
 use super::local::{Nix, store_path};
-use crate::configuration::metrics::BuildType;
+use crate::metrics::configurations::BuildType;
 use crate::program::{Redactor, tail};
 
 const REALISE: &str = include_str!("realise.sh");

@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
 use super::*;
-use crate::configuration::metrics::ConfigurationMetrics;
+use crate::metrics::configurations::ConfigurationMetrics;
 use crate::program::Redactor;
 
 /// Whether `nix` can be used here. Says loudly when a test is skipped because it cannot.

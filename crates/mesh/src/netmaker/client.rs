@@ -14,10 +14,10 @@ use super::error::ClientError;
 use super::session::Session;
 use super::settings::ClientSettings;
 use super::transport::{Ask, CertificateError, Envelope, Head, Transport, shortened};
-use super::types::{Host, Member, Rule, WireHost, WireMember, WireNetwork, WireRule};
 use crate::metrics::Metrics;
 use crate::names::{NetworkName, Uuid};
 use crate::ownership::Cluster;
+use crate::records::{Host, Member, Rule, WireHost, WireMember, WireNetwork, WireRule};
 
 const EGRESS: &str = "/api/v1/egress";
 

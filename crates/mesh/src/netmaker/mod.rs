@@ -11,7 +11,6 @@
 //! - `session`: login and tokens
 //! - `way`: directly, or through a proxy
 //! - `transport`, `decode`: HTTP, and lists as they arrive
-//! - [`types`]: what is kept of the answers
 
 mod client;
 mod decode;
@@ -19,9 +18,9 @@ pub mod error;
 mod session;
 pub mod settings;
 mod transport;
-pub mod types;
 mod way;
 
+pub use crate::records as types;
 pub use client::{Netmaker, RuleBody};
 pub use error::ClientError;
 pub use settings::{BaseUrl, ClientSettings, Credentials, Secret};

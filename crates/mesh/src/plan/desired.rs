@@ -6,8 +6,8 @@ use jiff::Timestamp;
 
 use super::{Observed, Policy, Wanted};
 use crate::names::{IpNet, NetworkName, NodeName, Uuid};
-use crate::netmaker::types::{Host, Member};
 use crate::nodes::{Cidrs, KubeNode};
+use crate::records::{Host, Member};
 
 /// A Node of this age has its CIDRs and its host, or gets them late.
 pub(crate) const YOUNG_SECONDS: i64 = 600;

@@ -10,8 +10,8 @@ use std::collections::{HashMap, HashSet};
 use super::desired::Desired;
 use super::{METRIC, Wanted};
 use crate::names::{IpNet, NetworkName, Uuid};
-use crate::netmaker::types::{Owner, Rule};
 use crate::ownership;
+use crate::records::{Owner, Rule};
 
 /// In what a rule differs from what it should be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

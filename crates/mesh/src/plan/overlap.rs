@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use super::{Overlap, Wanted};
 use crate::names::{IpNet, NetworkName, NodeName};
-use crate::netmaker::types::{Owner, Rule};
+use crate::records::{Owner, Rule};
 
 /// Our ranges in a network, and whose they are.
 type Ranges<'a> = BTreeMap<IpNet, &'a NodeName>;

@@ -6,8 +6,8 @@ use super::desired::{Desired, NodeState};
 use super::matching::{Matched, is_doubtful};
 use super::{Deletion, Observed, Policy, Withheld};
 use crate::names::{NodeName, Uuid};
-use crate::netmaker::types::{Owner, Rule};
 use crate::ownership;
+use crate::records::{Owner, Rule};
 
 /// Up to so many rules the share that may go is all of them.
 const FEW: usize = 10;

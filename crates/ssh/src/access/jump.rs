@@ -3,10 +3,10 @@
 use nico_api::{JumpHost, Machine};
 use russh::keys::PublicKey;
 
-use super::error::AccessError;
 use super::pins::Freshness;
 use super::secrets::Login;
 use super::{Access, parse_host_keys};
+use crate::access_error::AccessError;
 use crate::target::{HostKeys, Target};
 
 impl Access {

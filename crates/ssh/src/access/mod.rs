@@ -4,7 +4,6 @@
 //! - [`pins`]: the host keys that were seen on first use, in the Secret `nio-known-hosts`
 //! - [`jump`]: the same for jump hosts
 
-mod error;
 mod jump;
 mod pins;
 mod secrets;
@@ -15,12 +14,12 @@ use kube::{Client, ResourceExt};
 use nico_api::{Machine, labels};
 use russh::keys::PublicKey;
 
-pub use error::AccessError;
 pub use pins::KNOWN_HOSTS_SECRET;
 
+use crate::access_error::AccessError;
+use crate::connect::session::Session;
 use crate::connect::{ConnectError, connect};
 use crate::credentials::Credentials;
-use crate::session::Session;
 use crate::target::{Deadlines, HostKeys, Target, fingerprint};
 use pins::{Freshness, Pins};
 use secrets::{Login, Secrets};

@@ -21,7 +21,7 @@ use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 
 use super::Pinning;
-use super::error::AccessError;
+use crate::access_error::AccessError;
 use crate::target::{encode, fingerprint};
 
 /// Name of the Secret with the pinned host keys, in the operator's namespace.

@@ -7,8 +7,8 @@ use nico_api::references::{PasswordReference, SecretReference};
 use nico_api::{JumpHost, Machine, MachineSpec};
 use zeroize::{Zeroize, Zeroizing};
 
-use super::error::AccessError;
 use super::identity;
+use crate::access_error::AccessError;
 use crate::credentials::Credentials;
 
 /// The key under which Kubernetes keeps SSH private keys (type `kubernetes.io/ssh-auth`).

@@ -8,7 +8,7 @@ use russh::keys::PublicKey;
 use thiserror::Error;
 
 use super::jump::JumpHostError;
-use crate::access::AccessError;
+use crate::access_error::AccessError;
 use crate::target::fingerprint;
 
 /// Why there is no session. Messages say what to do.

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::error::{ConnectError, Phase};
 use super::verify::{HandshakeError, Observer, Verifier};
-use crate::session::{Proof, Session};
+use crate::connect::session::{Proof, Session};
 use crate::target::{HostKeys, Target, fingerprint};
 
 /// A server that says nothing for this long is asked whether it is still there.

@@ -4,10 +4,12 @@
 //! - [`wire`]: the connection that a session runs over
 //! - [`login`]: key exchange and authentication
 //! - [`verify`]: whether the server is the right one
+//! - [`session`]: commands on an open session
 
 mod error;
 mod jump;
 mod login;
+pub(crate) mod session;
 mod verify;
 mod wire;
 
@@ -16,7 +18,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use crate::session::Session;
+use crate::connect::session::Session;
 use crate::target::{Deadlines, Target};
 
 pub(crate) use error::seconds;

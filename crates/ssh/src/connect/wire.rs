@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::connect;
 use super::error::{ConnectError, Phase};
 use super::jump::JumpHostError;
-use crate::session::Session;
+use crate::connect::session::Session;
 use crate::target::{Deadlines, Target};
 
 /// How long an address of a name is tried alone. One that is out of date mostly says nothing, and the

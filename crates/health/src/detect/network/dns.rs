@@ -30,7 +30,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         return;
     }
     let object = ObjectRef::new("Service", "kube-system", "kube-dns");
-    let workloads = pods.iter().filter_map(|pod| crate::index::workload_of(pod));
+    let workloads = pods
+        .iter()
+        .filter_map(|pod| crate::world::index::workload_of(pod));
     let suspects: Vec<ObjectRef> = pods
         .iter()
         .filter(|pod| !pod.is_ready())

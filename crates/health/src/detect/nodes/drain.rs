@@ -46,7 +46,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             pod.reference(),
             budget.reference(),
         );
-        let workload = crate::index::workload_of(pod);
+        let workload = crate::world::index::workload_of(pod);
         let object = ObjectRef::new("Node", "", &node.metadata.name);
         found
             .warning(object, message)

@@ -10,14 +10,14 @@ use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Deadlines, Proof, PublicKey, Session, Target};
 use serde_json::{Map, Value};
 
-use super::super::claim;
 use super::super::install::disks::{self, Disks, Mark};
 use super::super::install::occupied::{self, Circumstances};
 use super::super::install::{self, Installation, Refusal};
 use super::super::workspace::Workspace;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
-use crate::machine::facts;
+use crate::claim;
+use crate::facts;
 use crate::nix::anywhere::{self, MARK};
 use crate::nix::{NixError, Tree};
 

@@ -11,11 +11,11 @@ use nico_api::labels::{CLUSTER, FORCE_REMOVE, ROLE};
 use nico_api::nixos_configuration::Outcome;
 use nico_api::{Machine, NixosConfiguration};
 
-use super::super::claim::Holder;
 use super::super::observe::{Observed, has_finalizer};
 use super::super::progress::touched_the_host;
 use super::super::wanted::Purpose;
 use super::{Action, Plan, Rhythm, attempt, blocked, is_of, progress, ready_to_start, status};
+use crate::claim::Holder;
 
 /// What to do about a configuration that is being deleted, and that waits for this controller.
 pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {

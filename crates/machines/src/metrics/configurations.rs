@@ -19,8 +19,10 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+type Guarded = kube::core::DeserializeGuard<nico_api::NixosConfiguration>;
+
 /// The objects that the controller watches, as soon as it does.
-pub(super) type Watched = Arc<OnceLock<Store<super::Guarded>>>;
+pub(crate) type Watched = Arc<OnceLock<Store<Guarded>>>;
 
 /// Counters and histograms of the configuration controller. Cheap to clone.
 #[derive(Clone)]
@@ -160,7 +162,7 @@ impl ConfigurationMetrics {
     }
 
     /// Lets the gauges read the watch cache.
-    pub(super) fn watch(&self, store: Store<super::Guarded>) {
+    pub(crate) fn watch(&self, store: Store<Guarded>) {
         // Only the first run of the controller in a process is counted; there is no second.
         let _ = self.watched.set(store);
     }
@@ -222,13 +224,13 @@ impl ConfigurationMetrics {
     }
 
     /// Drops the series of a namespace without configurations.
-    pub(super) fn forget_namespace(&self, namespace: &str) {
+    pub(crate) fn forget_namespace(&self, namespace: &str) {
         self.retries.remove(&in_namespace(namespace));
         self.exhausted.remove(&in_namespace(namespace));
     }
 
     /// Drops the series of a machine that no configuration names any more.
-    pub(super) fn forget(&self, namespace: &str, machine: &str) {
+    pub(crate) fn forget(&self, namespace: &str, machine: &str) {
         self.applied.remove(&MachineLabels {
             namespace: namespace.to_owned(),
             machine: machine.to_owned(),

@@ -21,7 +21,7 @@ use crate::departure;
 
 /// Who has a machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Holder {
+pub(crate) enum Holder {
     /// No configuration.
     Nobody,
     /// The configuration that asks.
@@ -31,7 +31,7 @@ pub(super) enum Holder {
 }
 
 /// Who has `machine`, seen from the configuration `name`, as the status says.
-pub(super) fn holder(machine: &Machine, name: &str) -> Holder {
+pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
     let applied = machine
         .status
         .as_ref()
@@ -48,7 +48,7 @@ pub(super) fn holder(machine: &Machine, name: &str) -> Holder {
 ///
 /// # Errors
 /// A conflict when the Machine changed since it was read; what else the API says.
-pub(super) async fn take(
+pub(crate) async fn take(
     client: &Client,
     machine: &Machine,
     name: &str,
@@ -68,7 +68,7 @@ pub(super) async fn take(
 ///
 /// # Errors
 /// What the API says.
-pub(super) async fn record(
+pub(crate) async fn record(
     client: &Client,
     machine: &Machine,
     name: &str,
@@ -91,7 +91,7 @@ pub(super) async fn record(
 ///
 /// # Errors
 /// What the API says.
-pub(super) async fn mark_installed(
+pub(crate) async fn mark_installed(
     client: &Client,
     machine: &Machine,
     name: &str,
@@ -119,7 +119,7 @@ pub(super) async fn mark_installed(
 ///
 /// # Errors
 /// What the API says.
-pub(super) async fn give_back(
+pub(crate) async fn give_back(
     client: &Client,
     machine: &Machine,
     left_behind: Option<(MachineReason, &str)>,

@@ -18,7 +18,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-use super::controller::Guarded;
+type Guarded = kube::core::DeserializeGuard<nico_api::Machine>;
 
 /// The objects that the controller watches, as soon as it does.
 type Watched = Arc<OnceLock<Store<Guarded>>>;
@@ -66,7 +66,7 @@ impl MachineMetrics {
     }
 
     /// Lets the gauges read the watch cache.
-    pub(super) fn watch(&self, store: Store<Guarded>) {
+    pub(crate) fn watch(&self, store: Store<Guarded>) {
         // The controller runs once in a process: a second store would be a second controller.
         let _ = self.watched.set(store);
     }
@@ -88,7 +88,7 @@ impl MachineMetrics {
     }
 
     /// Drops the series of a namespace without machines.
-    pub(super) fn forget(&self, namespace: &str) {
+    pub(crate) fn forget(&self, namespace: &str) {
         for reason in MachineReason::ALL {
             let labels = ConnectionLabels {
                 namespace: namespace.to_owned(),

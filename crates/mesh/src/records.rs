@@ -93,7 +93,7 @@ impl Owner {
 const LIVE_FOR_SECONDS: i64 = 600;
 
 #[derive(Deserialize)]
-pub(super) struct WireHost {
+pub(crate) struct WireHost {
     id: String,
     #[serde(default)]
     name: Option<String>,
@@ -103,7 +103,7 @@ pub(super) struct WireHost {
 
 impl WireHost {
     /// None for an entry that stands for no machine.
-    pub(super) fn into_host(self) -> Option<Host> {
+    pub(crate) fn into_host(self) -> Option<Host> {
         let nodes = self.nodes.unwrap_or_default();
         Some(Host {
             id: id(&self.id)?,
@@ -114,7 +114,7 @@ impl WireHost {
 }
 
 #[derive(Deserialize)]
-pub(super) struct WireMember {
+pub(crate) struct WireMember {
     id: String,
     #[serde(default)]
     hostid: Option<String>,
@@ -132,7 +132,7 @@ pub(super) struct WireMember {
 
 impl WireMember {
     /// None for an external client, which has no host and takes no rule.
-    pub(super) fn into_member(self, now: Timestamp) -> Option<Member> {
+    pub(crate) fn into_member(self, now: Timestamp) -> Option<Member> {
         if self.is_static == Some(true) {
             return None;
         }
@@ -153,12 +153,12 @@ impl WireMember {
 }
 
 #[derive(Deserialize)]
-pub(super) struct WireNetwork {
-    pub(super) netid: String,
+pub(crate) struct WireNetwork {
+    pub(crate) netid: String,
 }
 
 #[derive(Deserialize)]
-pub(super) struct WireRule {
+pub(crate) struct WireRule {
     id: String,
     #[serde(default)]
     name: Option<String>,
@@ -182,7 +182,7 @@ pub(super) struct WireRule {
 
 impl WireRule {
     /// None for a rule without a proper id, which nobody can write.
-    pub(super) fn into_rule(self, network: &NetworkName, cluster: &Cluster) -> Option<Rule> {
+    pub(crate) fn into_rule(self, network: &NetworkName, cluster: &Cluster) -> Option<Rule> {
         let nodes = self.nodes.unwrap_or_default();
         let range = self.range.unwrap_or_default();
         let created = self.created_at.and_then(|time| time.parse().ok());
