@@ -21,6 +21,7 @@ use redb::backends::FileBackend;
 use redb::{Database, DatabaseError, ReadableDatabase, ReadableTable, TableDefinition};
 use tokio::sync::oneshot;
 
+use super::memory::HISTORY;
 use super::{Changes, Expected, Memory, Page, Revision, Storage, StorageError, Stored};
 
 /// The database in the directory.
@@ -33,6 +34,8 @@ const OBJECTS: TableDefinition<'_, &str, (Revision, &[u8])> = TableDefinition::n
 const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
 /// How many writes are put on the disk together at most.
 const BATCH: usize = 1024;
+/// The database is only written to: reads are those of [`Memory`].
+const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 /// A directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -108,6 +111,35 @@ impl Durable {
     /// # Errors
     /// If the directory is in use, holds something else, or cannot be read.
     pub fn open(directory: &Path) -> Result<Self, OpenError> {
+        Self::open_with_history(directory, HISTORY)
+    }
+
+    /// Makes a directory with these entries, in one transaction. `revision` is the newest one there.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn import(
+        directory: &Path,
+        revision: Revision,
+        entries: &[Stored],
+    ) -> Result<(), OpenError> {
+        let file = directory.join(FILE);
+        let database = open_database(directory, &file)?;
+        let values = entries
+            .iter()
+            .map(|it| (&*it.key, it.revision, Some(&*it.value)));
+        let stored = load(&database).and_then(|_| store(&database, revision, values));
+        stored.map_err(|source| OpenError::Directory {
+            directory: directory.to_owned(),
+            source: io::Error::other(source),
+        })
+    }
+
+    /// As [`Self::open`], and remembers this many changes for watches and old reads.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_with_history(directory: &Path, history: usize) -> Result<Self, OpenError> {
         let file = directory.join(FILE);
         let database = open_database(directory, &file)?;
         let (revision, entries) = match load(&database) {
@@ -121,7 +153,7 @@ impl Durable {
                 return Err(OpenError::Database { file, source });
             }
         };
-        let memory = Arc::new(Memory::restored(revision, entries));
+        let memory = Arc::new(Memory::restored(revision, entries, history));
         let (queue, writes) = mpsc::channel();
         let shown = memory.clone();
         let writer = std::thread::Builder::new()
@@ -175,7 +207,11 @@ fn open_database(directory: &Path, file: &Path) -> Result<Database, OpenError> {
         .open(file)
         .map_err(failed)?;
     let backend = FileBackend::new(opened);
-    match backend.and_then(|backend| Database::builder().create_with_backend(backend)) {
+    match backend.and_then(|backend| {
+        Database::builder()
+            .set_cache_size(CACHE_BYTES)
+            .create_with_backend(backend)
+    }) {
         Ok(database) => Ok(database),
         Err(DatabaseError::DatabaseAlreadyOpen) => Err(OpenError::InUse(directory.to_owned())),
         Err(source) => Err(OpenError::Database {
@@ -279,22 +315,34 @@ fn commit(database: &Database, writes: &[(Revision, Write)]) -> Result<(), redb:
     let Some((newest, _)) = writes.last() else {
         return Ok(());
     };
+    let values = writes
+        .iter()
+        .map(|(revision, it)| (&*it.key, *revision, it.value.as_deref()));
+    store(database, *newest, values)
+}
+
+/// Writes values with their revisions, and removes keys that have none.
+fn store<'a>(
+    database: &Database,
+    newest: Revision,
+    values: impl Iterator<Item = (&'a str, Revision, Option<&'a [u8]>)>,
+) -> Result<(), redb::Error> {
     let transaction = database.begin_write()?;
     {
         let mut objects = transaction.open_table(OBJECTS)?;
-        for (revision, write) in writes {
-            match &write.value {
+        for (key, revision, value) in values {
+            match value {
                 Some(value) => {
-                    objects.insert(write.key.as_str(), (*revision, &**value))?;
+                    objects.insert(key, (revision, value))?;
                 }
                 None => {
-                    objects.remove(write.key.as_str())?;
+                    objects.remove(key)?;
                 }
             }
         }
         transaction
             .open_table(NUMBERS)?
-            .insert("revision", *newest)?;
+            .insert("revision", newest)?;
     }
     transaction.commit()?;
     Ok(())

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::{Change, Changes, Expected, Page, Revision, Storage, StorageError, Stored};
 
 /// How many changes are kept unless told otherwise.
-const HISTORY: usize = 8192;
+pub(super) const HISTORY: usize = 8192;
 
 /// How many bytes of old values are kept for the sake of the history alone: large objects that
 /// change often would need far more memory than what is stored.
@@ -63,8 +63,12 @@ impl Memory {
     }
 
     /// What an earlier run left; its history is gone.
-    pub(super) fn restored(revision: Option<Revision>, entries: Vec<Stored>) -> Self {
-        let memory = Self::default();
+    pub(super) fn restored(
+        revision: Option<Revision>,
+        entries: Vec<Stored>,
+        history: usize,
+    ) -> Self {
+        let memory = Self::with_history(history);
         let mut state = memory.lock();
         state.revision = revision.unwrap_or(FIRST);
         memory.newest.send_replace(state.revision);

@@ -239,6 +239,7 @@ impl Connected {
         };
         Self {
             responder: Responder {
+                mount: Arc::default(),
                 api,
                 faults: crate::faults::Faults::default(),
             },

@@ -1,4 +1,4 @@
-//! An embedded Kubernetes API server for development and tests.
+//! An embedded Kubernetes API server: for development and tests, and below `nico server`.
 //!
 //! It serves the API of Kubernetes 1.36 as controllers and `kubectl` see it, from memory, in
 //! milliseconds, as often as wanted in one process:
@@ -11,8 +11,6 @@
 //! # Ok(())
 //! # }
 //! ```
-//!
-//! No production crate depends on it.
 
 mod access;
 mod bootstrap;
@@ -52,4 +50,4 @@ pub use nico_apiserver_storage as storage;
 pub use access::{Authorization, SigningKeyError, TokenFileError};
 pub use server::{Builder, History, Server, StartError};
 pub use status::{Cause, Details, Status};
-pub use transport::CertificateError;
+pub use transport::{Administrator, CertificateError, OWN_NAME};

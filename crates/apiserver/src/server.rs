@@ -3,14 +3,10 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use jiff::civil::Date;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
-use rustls::{CipherSuite, RootCertStore};
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -24,7 +20,8 @@ use crate::faults::{Faults, Window};
 use crate::state::Api;
 use crate::status::Status;
 use crate::transport::{
-    CertificateError, Certificates, Connections, Listener, Pair, Responder, kubeconfig, usual_names,
+    CertificateError, Certificates, Connections, Listener, Mount, Pair, Responder, kubeconfig,
+    server_config, usual_names,
 };
 use crate::workloads;
 use nico_apiserver_storage::{Memory, Storage, StorageError};
@@ -76,6 +73,8 @@ pub struct Builder {
     controllers: Settings,
     simulate_workloads: bool,
     certificates: Option<PathBuf>,
+    server_certificate: Option<PathBuf>,
+    public_certificate: Option<Pair>,
 }
 
 /// A running Kubernetes API server. It ends when it is dropped or [shut down](Self::shutdown).
@@ -89,6 +88,7 @@ pub struct Server {
     connections: Arc<Connections>,
     faults: Faults,
     window: Arc<Window>,
+    mount: Arc<OnceLock<Mount>>,
     shutdown: DropGuard,
 }
 
@@ -217,6 +217,21 @@ impl Builder {
         self
     }
 
+    /// The file that keeps the server's own certificate while its names stay the same; a new one at every
+    /// start unless told otherwise.
+    #[must_use]
+    pub fn server_certificate(mut self, file: impl Into<PathBuf>) -> Self {
+        self.server_certificate = Some(file.into());
+        self
+    }
+
+    /// A certificate chain of another authority and its key, in PEM, for all names but [`crate::OWN_NAME`].
+    #[must_use]
+    pub fn public_certificate(mut self, certificate: String, key: String) -> Self {
+        self.public_certificate = Some(Pair { certificate, key });
+        self
+    }
+
     /// Starts the server. When this returns, it serves.
     ///
     /// # Errors
@@ -230,11 +245,15 @@ impl Builder {
         let address = socket.local_addr().map_err(listen)?;
         let mut names = usual_names(address.ip());
         names.extend(self.names.iter().cloned());
-        let certificates = match &self.certificates {
+        let mut certificates = match &self.certificates {
             Some(directory) => Certificates::keep(directory, &names)?,
             None => Certificates::make(&names)?,
         };
-        let tls = tls(&certificates)?;
+        if let Some(file) = &self.server_certificate {
+            certificates.keep_server(file, &names)?;
+        }
+        let tls = server_config(&certificates, self.public_certificate.as_ref())
+            .map_err(|error| StartError::Tls(error.to_string()))?;
 
         let shutdown = CancellationToken::new();
         let storage = self.storage.unwrap_or_else(|| Arc::new(Memory::default()));
@@ -269,10 +288,12 @@ impl Builder {
         }
         let connections = Arc::new(Connections::default());
         let faults = self.faults;
+        let mount = Arc::new(OnceLock::new());
         let listener = Listener {
             responder: Responder {
                 api,
                 faults: faults.clone(),
+                mount: mount.clone(),
             },
             tls: Arc::new(tls),
             tasks: tasks.clone(),
@@ -282,7 +303,7 @@ impl Builder {
         let url = format!("https://{}", reachable(address));
         tracing::info!(
             %url,
-            "the embedded Kubernetes API server is for development and tests; it serves"
+            "the embedded Kubernetes API server serves"
         );
         let administrator = certificates.administrator()?;
         Ok(Server {
@@ -294,6 +315,7 @@ impl Builder {
             connections,
             faults,
             window,
+            mount,
             shutdown: shutdown.drop_guard(),
         })
     }
@@ -314,6 +336,8 @@ impl Server {
             controllers: Settings::default(),
             simulate_workloads: false,
             certificates: None,
+            server_certificate: None,
+            public_certificate: None,
         }
     }
 
@@ -331,6 +355,17 @@ impl Server {
     /// certificate and key.
     pub fn kubeconfig(&self) -> &str {
         &self.kubeconfig
+    }
+
+    /// The server's own certificate, in PEM.
+    pub fn certificate(&self) -> &str {
+        &self.certificates.server.certificate
+    }
+
+    /// Lets `router` answer the paths with one of these first segments, and browsers that ask for `/`. Nobody
+    /// is authenticated for it, except as an [`Administrator`](crate::Administrator). Only the first call counts.
+    pub fn mount(&self, segments: &'static [&'static str], router: axum::Router) {
+        self.mount.get_or_init(|| Mount { segments, router });
     }
 
     /// What goes wrong on purpose.
@@ -403,35 +438,4 @@ fn reachable(mut address: SocketAddr) -> SocketAddr {
         address.set_ip(loopback);
     }
     address
-}
-
-fn tls(certificates: &Certificates) -> Result<rustls::ServerConfig, StartError> {
-    fn failed(error: impl std::fmt::Display) -> StartError {
-        StartError::Tls(error.to_string())
-    }
-    let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).map_err(failed);
-    let mut provider = rustls::crypto::ring::default_provider();
-    let suites = &mut provider.cipher_suites;
-    suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
-    let provider = Arc::new(provider);
-    let mut roots = RootCertStore::empty();
-    roots
-        .add(certificate(&certificates.authority)?)
-        .map_err(failed)?;
-    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone())
-        .allow_unauthenticated()
-        .build()
-        .map_err(failed)?;
-    let key = PrivateKeyDer::from_pem_slice(certificates.server.key.as_bytes()).map_err(failed)?;
-    let chain = vec![certificate(&certificates.server.certificate)?];
-    let mut config = rustls::ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(failed)?
-        .with_client_cert_verifier(clients)
-        .with_single_cert(chain, key)
-        .map_err(failed)?;
-    // As in Go: the cheapest of the ciphers that are safe.
-    config.ignore_client_order = true;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(config)
 }

@@ -159,6 +159,42 @@ impl Certificates {
         })
     }
 
+    /// Goes on with the server's certificate of an earlier start, which browsers remember, if it has the
+    /// same names and authority. Else the new one takes its place in the file.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn keep_server(&mut self, file: &Path, names: &[String]) -> Result<(), CertificateError> {
+        const KEY: &str = "-----BEGIN PRIVATE KEY";
+        let heading = format!("{}\n{}", names.join(" "), self.authority);
+        let kept = std::fs::read_to_string(file).unwrap_or_default();
+        if let Some((certificate, key)) = kept
+            .strip_prefix(&heading)
+            .and_then(|it| it.split_once(KEY))
+        {
+            self.server = Pair {
+                certificate: certificate.to_owned(),
+                key: format!("{KEY}{key}"),
+            };
+            return Ok(());
+        }
+        let write = || {
+            let mut temporary = NamedTempFile::new_in(file.parent().unwrap_or(file))?;
+            write!(
+                temporary,
+                "{heading}{}{}",
+                self.server.certificate, self.server.key
+            )?;
+            temporary.as_file().sync_all()?;
+            temporary.persist(file)?;
+            Ok(())
+        };
+        write().map_err(|source| CertificateError::Keep {
+            file: file.to_owned(),
+            source,
+        })
+    }
+
     /// The administrator's certificate.
     ///
     /// # Errors

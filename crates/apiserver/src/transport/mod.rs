@@ -5,10 +5,14 @@ mod certificates;
 mod connections;
 mod kubeconfig;
 mod listener;
+mod mount;
 mod responder;
+mod tls;
 
 pub use certificates::{CertificateError, Certificates, Pair, usual_names};
 pub use connections::Connections;
 pub use kubeconfig::kubeconfig;
 pub use listener::Listener;
+pub use mount::{Administrator, Mount};
 pub use responder::Responder;
+pub use tls::{OWN_NAME, server_config};

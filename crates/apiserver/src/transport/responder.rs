@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use axum::extract::Query;
@@ -14,6 +14,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::Mount;
 use crate::faults::{Faults, Link};
 use crate::identity::Identity;
 use crate::request::Request;
@@ -33,6 +34,8 @@ pub struct Responder {
     pub api: Arc<Api>,
     /// What goes wrong on purpose.
     pub faults: Faults,
+    /// Routes beside the API.
+    pub mount: Arc<OnceLock<Mount>>,
 }
 
 impl Responder {
@@ -63,6 +66,9 @@ impl Responder {
         connection: Option<&Arc<Identity>>,
         link: &Link,
     ) -> Response {
+        if let Some(mount) = self.mount.get().filter(|mount| mount.takes(&request)) {
+            return mount.respond(request, connection).await;
+        }
         let begun = Instant::now();
         let method = request.method().clone();
         let uri = request.uri().clone();
