@@ -384,6 +384,12 @@ spec:
                     - RolledBack
                     nullable: true
                     type: string
+                  progress:
+                    description: |-
+                      How far a long step is, for people: what is built, how much is copied, the phase of an
+                      installation.
+                    nullable: true
+                    type: string
                   rollbacks:
                     description: How many attempts for the same wanted state were rolled back.
                     format: int64

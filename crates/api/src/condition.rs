@@ -4,6 +4,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
+use nico_terminal::text::abridge;
 
 /// Messages are cut to this many bytes; the API server refuses more than 32,768.
 const MAX_MESSAGE_BYTES: usize = 4096;
@@ -51,7 +52,7 @@ pub fn set(
         type_: kind.to_owned(),
         status: truth.as_str().to_owned(),
         reason: reason.as_ref().to_owned(),
-        message: shorten(message.into()),
+        message: abridge(message.into(), MAX_MESSAGE_BYTES),
         observed_generation,
         last_transition_time: Time(now),
     };
@@ -79,17 +80,6 @@ pub fn find<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition
 /// Whether the condition of type `kind` is there and holds.
 pub fn is_true(conditions: &[Condition], kind: &str) -> bool {
     find(conditions, kind).is_some_and(|condition| condition.status == "True")
-}
-
-fn shorten(message: String) -> String {
-    if message.len() <= MAX_MESSAGE_BYTES {
-        return message;
-    }
-    let mut end = MAX_MESSAGE_BYTES - '…'.len_utf8();
-    while !message.is_char_boundary(end) {
-        end -= 1;
-    }
-    format!("{}…", &message[..end])
 }
 
 #[cfg(test)]
@@ -191,6 +181,6 @@ mod tests {
             at(1),
         );
         assert!(conditions[0].message.len() <= MAX_MESSAGE_BYTES);
-        assert!(conditions[0].message.ends_with("ü…"));
+        assert!(conditions[0].message.contains("ü…ü"));
     }
 }

@@ -60,6 +60,16 @@ pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";
 /// disk again, although a full install began then whose outcome is not known or that failed.
 pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";
 
+/// Label with the value [`PENDING`] on a Machine that was added and that nobody has accepted yet.
+pub const ENROLMENT: &str = "nico.homystack.com/enrolment";
+
+/// The value of [`ENROLMENT`].
+pub const PENDING: &str = "pending";
+
+/// Annotation on the Lease of the operator: when the backup was made from which everything was restored.
+/// No operator leads while it is there.
+pub const HELD: &str = "nico.homystack.com/held";
+
 /// Finalizer on a NixosConfiguration: takes the configuration off the machine.
 pub const CONFIGURATION_FINALIZER: &str = "nio.homystack.com/remove";
 

@@ -8,6 +8,7 @@
 //! - [`kubernetes_cluster`]: `KubernetesCluster`, many machines as one cluster
 //! - [`condition`], [`reason`]: Kubernetes conditions and their closed sets of reasons
 //! - [`labels`], [`names`], [`references`]: what ties objects together
+//! - [`operator`]: liveness of the operator, by its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
 pub mod condition;
@@ -17,6 +18,7 @@ pub mod labels;
 pub mod machine;
 pub mod names;
 pub mod nixos_configuration;
+pub mod operator;
 pub mod reason;
 pub mod references;
 mod schema;

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::labels;
 use crate::references::{PasswordReference, SecretReference};
 
 /// A computer that NICO reaches over SSH.
@@ -246,6 +247,11 @@ impl Machine {
             .as_ref()
             .and_then(|status| status.has_configuration)
             .unwrap_or(false)
+    }
+
+    /// Whether the machine was added and waits for a person to accept it.
+    pub fn is_pending(&self) -> bool {
+        self.label(labels::ENROLMENT) == Some(labels::PENDING)
     }
 
     /// The value of a label, if the machine carries it.

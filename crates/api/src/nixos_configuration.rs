@@ -348,6 +348,10 @@ pub struct Attempt {
     /// The step that was reached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
+    /// How far a long step is, for people: what is built, how much is copied, the phase of an
+    /// installation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
     /// How it ended; absent while it is under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,

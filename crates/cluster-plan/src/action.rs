@@ -87,6 +87,15 @@ pub enum Action {
         /// How the rollout failed.
         failure: Failure,
     },
+    /// Passes the cluster's annotation `reconcile-at` on to a first configuration that is stalled.
+    RetryConfiguration {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the NixosConfiguration.
+        name: String,
+        /// The value of the annotation.
+        request: String,
+    },
     /// Notes on a Node of the new cluster that it is being drained, and cordons it.
     DrainNode {
         /// The machine.
@@ -294,6 +303,12 @@ impl Action {
                 Some(machine),
                 format!("note on Machine {machine} that it was installed from scratch"),
                 format!("NixosConfiguration {configuration} says so; it is never wiped again"),
+            ),
+            Self::RetryConfiguration { machine, name, .. } => step(
+                Some(machine),
+                format!("try NixosConfiguration {name} again"),
+                "it is stalled, and the annotation reconcile-at of the cluster asks for it"
+                    .to_owned(),
             ),
             Self::DrainNode {
                 machine,

@@ -18,6 +18,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind, Events};
+use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
 use tokio::sync::OnceCell;
@@ -126,6 +127,7 @@ pub async fn run_with(
         },
     });
     let known_clusters = clusters.clone();
+    let without_clusters = before_sync(context.shutdown.clone(), clusters.clone());
     let concurrency = ControllerConfig::default().concurrency(settings.concurrency.max(1));
     controller
         .with_config(concurrency)
@@ -138,6 +140,8 @@ pub async fn run_with(
         })
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
         .run(look, after_failure, state)
+        .take_until(without_clusters)
+        .take_until(before_sync(context.shutdown.clone(), machines))
         .for_each(|result| async move {
             if let Err(error) = result {
                 tracing::debug!(error = chain(&error), "cluster controller");

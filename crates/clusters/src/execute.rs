@@ -125,6 +125,7 @@ impl<'a> Executor<'a> {
             | Action::SettleConfiguration(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::NoteFailure { configuration, .. } => self.apply(configuration).await,
+            Action::RetryConfiguration { name, request, .. } => self.retry(name, request).await,
             Action::DrainNode {
                 node,
                 since,
@@ -414,6 +415,15 @@ impl<'a> Executor<'a> {
             .await
             .map(drop)
             .map_err(doing(format!("apply NixosConfiguration {name}")))
+    }
+
+    async fn retry(&self, name: &str, request: &str) -> Result<(), ExecuteError> {
+        let patch = json!({"metadata": {"annotations": {labels::RECONCILE_AT: request}}});
+        self.api::<NixosConfiguration>()
+            .patch_metadata(name, &parameters(), &Patch::Merge(patch))
+            .await
+            .map(drop)
+            .map_err(doing(format!("annotate NixosConfiguration {name}")))
     }
 
     async fn drain(

@@ -134,10 +134,10 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     if let Some(rolling) = became(kind::ROLLING_OUT, "False") {
         match ClusterReason::parse(&rolling.reason) {
             Some(ClusterReason::Finished) => {
-                events.push(normal("RolloutFinished", rolling.message.clone()))
+                events.push(normal("RolloutFinished", rolling.message.clone()));
             }
             Some(ClusterReason::NodeFailed) => {
-                events.push(warning("NodeFailed", rolling.message.clone()))
+                events.push(warning("NodeFailed", rolling.message.clone()));
             }
             _ => {}
         }

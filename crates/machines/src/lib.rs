@@ -21,7 +21,7 @@ mod settings;
 mod tree;
 
 pub use metrics::{Metrics, descriptions as metric_descriptions};
-pub use nix::look_at_version as look_at_nix_version;
+pub use nix::{check_tools, look_at_version as look_at_nix_version};
 pub use settings::Settings;
 
 use nico_runtime::context::Context;

@@ -1,5 +1,6 @@
 //! Metrics of the machine layer.
 
+mod cache;
 pub mod configurations;
 pub mod descriptions;
 pub(crate) mod machines;

@@ -155,15 +155,7 @@ fn log(reference: &ObjectReference, event: &Event) {
 
 /// The API server refuses notes of more than 1,024 bytes.
 fn cut(note: String) -> String {
-    const MAX_BYTES: usize = 1024;
-    if note.len() <= MAX_BYTES {
-        return note;
-    }
-    let end = (0..=MAX_BYTES - '…'.len_utf8())
-        .rev()
-        .find(|index| note.is_char_boundary(*index))
-        .unwrap_or(0);
-    format!("{}…", &note[..end])
+    nico_terminal::text::abridge(note, 1024)
 }
 
 #[cfg(test)]

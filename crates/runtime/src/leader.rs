@@ -16,6 +16,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
+use crate::causes::chain;
+
 /// How long a Lease lasts and how often it is renewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
@@ -45,6 +47,7 @@ pub struct Candidate {
     name: String,
     identity: String,
     timing: Timing,
+    hold: Option<&'static str>,
 }
 
 /// What is known of a Lease that somebody holds: its version, and since when by our clock.
@@ -117,6 +120,16 @@ impl Candidate {
             name: name.to_owned(),
             identity: identity.to_owned(),
             timing,
+            hold: None,
+        }
+    }
+
+    /// Does not acquire a Lease that has this annotation.
+    #[must_use]
+    pub fn unless_annotated(self, annotation: &'static str) -> Self {
+        Self {
+            hold: Some(annotation),
+            ..self
         }
     }
 
@@ -125,10 +138,19 @@ impl Candidate {
         let mut sighting = None;
         let asked = loop {
             let asked = Instant::now();
-            match self.try_acquire(&mut sighting).await {
-                Ok(true) => break asked,
-                Ok(false) => {}
-                Err(error) => warn!(%error, lease = self.name, "cannot acquire the lease"),
+            let attempt = tokio::time::timeout(self.timing.lease, self.try_acquire(&mut sighting));
+            match shutdown.run_until_cancelled(attempt).await? {
+                Ok(Ok(true)) => break asked,
+                Ok(Ok(false)) => {}
+                Ok(Err(error)) => warn!(
+                    error = chain(&error),
+                    lease = self.name,
+                    "cannot acquire the lease"
+                ),
+                Err(_) => warn!(
+                    lease = self.name,
+                    "cannot acquire the lease: the API does not answer"
+                ),
             }
             tokio::select! {
                 () = tokio::time::sleep(self.timing.retry) => {}
@@ -160,6 +182,12 @@ impl Candidate {
             };
             return accepted(self.leases.create(&PostParams::default(), &lease).await);
         };
+        if self
+            .hold
+            .is_some_and(|hold| lease.annotations().contains_key(hold))
+        {
+            return Ok(false);
+        }
         let spec = lease.spec.clone().unwrap_or_default();
         let holder = spec.holder_identity.clone().unwrap_or_default();
         if !holder.is_empty() && holder != self.identity {
@@ -191,13 +219,16 @@ impl Candidate {
             tokio::time::sleep(self.timing.retry).await;
             let asked = Instant::now();
             let left = self.timing.renew_deadline.saturating_sub(renewed.elapsed());
-            match tokio::time::timeout(left, self.try_renew()).await {
+            match tokio::time::timeout(left.min(self.timing.lease), self.try_renew()).await {
                 Ok(Ok(Renewal::Done)) => {
                     renewed = asked;
                     told.send_replace(Some(asked));
                 }
                 Ok(Ok(Renewal::Lost)) => {
-                    warn!(lease = self.name, "another process took the lease");
+                    warn!(
+                        lease = self.name,
+                        "another process took the lease, or deleted it"
+                    );
                     break;
                 }
                 Ok(Err(error)) => warn!(%error, lease = self.name, "cannot renew the lease"),
@@ -213,7 +244,9 @@ impl Candidate {
     }
 
     async fn try_renew(&self) -> Result<Renewal, kube::Error> {
-        let lease = self.leases.get(&self.name).await?;
+        let Some(lease) = self.leases.get_opt(&self.name).await? else {
+            return Ok(Renewal::Lost);
+        };
         let spec = lease.spec.clone().unwrap_or_default();
         if spec.holder_identity.as_deref() != Some(&self.identity) {
             return Ok(Renewal::Lost);

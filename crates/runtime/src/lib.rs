@@ -4,6 +4,7 @@
 //! - [`category`], [`backoff`]: severity of an error, and the delay before the next attempt
 //! - [`causes`]: an error with its causes as text
 //! - [`events`], [`status`]: writing Events and statuses
+//! - [`files`]: atomic writes of private files
 //! - [`finalizers`]: adding and removing one finalizer
 //! - [`unreadable`]: reporting objects that do not fit their CustomResourceDefinition
 //! - [`leader`]: leader election by a Lease
@@ -20,6 +21,7 @@ pub mod category;
 pub mod causes;
 pub mod context;
 pub mod events;
+pub mod files;
 pub mod finalizers;
 pub mod leader;
 pub mod metrics;

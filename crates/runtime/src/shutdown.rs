@@ -1,5 +1,8 @@
 //! From a signal to an orderly end.
 
+use futures::FutureExt;
+use kube::Resource;
+use kube::runtime::reflector::Store;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
@@ -35,6 +38,18 @@ pub fn on_signal(second: SecondSignal) -> std::io::Result<CancellationToken> {
         }
     });
     Ok(token)
+}
+
+/// Ends at a shutdown that comes before a controller's cache is filled, and never otherwise. The graceful
+/// shutdown of `kube::runtime` ends the watch, and then waits for that cache for ever.
+pub async fn before_sync<K>(shutdown: CancellationToken, cache: Store<K>)
+where
+    K: Resource<DynamicType = ()> + Clone + 'static,
+{
+    shutdown.cancelled().await;
+    if cache.wait_until_ready().now_or_never().is_some() {
+        std::future::pending::<()>().await;
+    }
 }
 
 async fn wait(

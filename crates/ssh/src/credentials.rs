@@ -128,6 +128,13 @@ impl fmt::Debug for Credentials {
     }
 }
 
+/// A new Ed25519 key, in OpenSSH form.
+pub fn generate_key() -> Zeroizing<String> {
+    let key = PrivateKey::random(&mut rand::rng(), keys::Algorithm::Ed25519);
+    let encoded = key.and_then(|key| key.to_openssh(keys::ssh_key::LineEnding::LF));
+    encoded.expect("Ed25519 keys can be made and encoded")
+}
+
 fn parse(pem: &str) -> Result<PrivateKey, KeyError> {
     let pem = pem.trim();
     if pem.parse::<PublicKey>().is_ok() {

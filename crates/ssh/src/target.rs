@@ -84,7 +84,7 @@ pub fn fingerprint(key: &PublicKey) -> String {
 }
 
 /// A public key in OpenSSH form, without a comment.
-pub(crate) fn encode(key: &PublicKey) -> String {
+pub fn encode(key: &PublicKey) -> String {
     PublicKey::new(key.key_data().clone(), "")
         .to_openssh()
         .expect("a decoded public key can be encoded")

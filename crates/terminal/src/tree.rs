@@ -2,6 +2,8 @@
 //!
 //! Text from outside may hold anything: control characters never reach a terminal.
 
+use crate::text::printable;
+
 /// How a piece of text is meant, which a terminal may show by a colour.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Tone {
@@ -187,28 +189,18 @@ impl Row {
 }
 
 fn clean_span(span: &Span) -> Span {
-    Span::new(span.tone, clean(&span.text))
-}
-
-/// Text without what a terminal would take for a command.
-fn clean(text: &str) -> String {
-    text.chars()
-        .map(|character| match character {
-            '\t' => ' ',
-            other if other.is_control() => '\u{fffd}',
-            other => other,
-        })
-        .collect()
+    Span::new(span.tone, printable(&span.text))
 }
 
 /// The lines of a paragraph, broken between words where that is possible, none longer than
-/// `width`; at most [`LONGEST_NOTE`], the last with `…` when something is left out.
+/// `width`; at most [`LONGEST_NOTE`], the last with `…` when something is left out. A text of
+/// several lines is the output of a program, which writes its error last, and stays whole.
 fn wrap(text: &str, width: usize) -> Vec<String> {
     let width = width.max(20);
     let mut lines: Vec<String> = vec![];
     for paragraph in text.lines() {
         let mut line = String::new();
-        for word in clean(paragraph).split_whitespace() {
+        for word in printable(paragraph).split_whitespace() {
             let mut word: Vec<char> = word.chars().collect();
             let needed = line.chars().count() + usize::from(!line.is_empty()) + word.len();
             if needed > width && !line.is_empty() {
@@ -228,7 +220,7 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
             lines.push(line);
         }
     }
-    if lines.len() > LONGEST_NOTE {
+    if lines.len() > LONGEST_NOTE && text.lines().count() == 1 {
         lines.truncate(LONGEST_NOTE);
         if let Some(last) = lines.last_mut() {
             let kept: String = last.chars().take(width - 2).collect();

@@ -9,6 +9,7 @@ mod k3s;
 mod machines;
 mod mistakes;
 mod networks;
+mod progress;
 mod removal;
 mod retries;
 mod sandbox;

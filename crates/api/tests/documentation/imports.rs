@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
 /// Files and folders that hold tests alone.
-const TESTS: &[&str] = &["conformance", "properties.rs", "tests"];
+const TESTS: &[&str] = &["conformance", "fixtures.rs", "properties.rs", "tests"];
 
 /// Recursive types: a node of a schema holds its compiled CEL rules, which are evaluated on nodes.
 const RECURSIVE: &[&str] = &["apiserver-schema/rules"];
@@ -47,8 +47,7 @@ fn no_import_cycle_runs_through_a_folder() {
 }
 
 fn digraph(title: &str, edges: &str) -> String {
-    let style =
-        "fontname=sans; ranksep=0.25; node [shape=box, fontname=sans, height=0.3, label=\"\\N\"]";
+    let style = "fontname=sans; ranksep=0.25; node [shape=box, fontname=sans, height=0.3]";
     format!(
         "digraph {{ {style}\nsubgraph \"cluster {title}\" {{ label={title:?}; color=gray\n{edges}}} }}\n"
     )

@@ -2,10 +2,10 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::labels::RECONCILE_AT;
 use nico_api::names::MachineName;
 use nico_api::{NixosConfiguration, labels};
 
-use super::secret_actions;
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
@@ -13,7 +13,9 @@ use crate::role::Role;
 
 use super::configuration::{Wanted, without_fields_of_the_user};
 use super::marks::Marks;
+use super::readiness::has_run;
 use super::rollout::Move;
+use super::secret_actions;
 use super::{Assessment, deletion, has_finalizer, identity, renewal};
 
 /// What is done now about a cluster that is to be. Machines are given back and claimed before
@@ -48,6 +50,7 @@ pub(super) fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -
         return actions;
     }
     actions.extend(changes(observed, assessment, now));
+    actions.extend(retries(observed, assessment));
     actions.extend(installed(observed, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions
@@ -68,6 +71,37 @@ fn has_run_before(observed: &Observed, configuration: &str) -> bool {
         (Workload::NotAsked, _) => !configuration.spec.hold,
         _ => true,
     }
+}
+
+/// Another try for machines that never joined. Those that run something get theirs from a rollout.
+fn retries(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
+    let cluster = &observed.cluster;
+    let request = cluster.annotations().get(RECONCILE_AT);
+    let Some(request) = request.filter(|_| !cluster.spec.paused) else {
+        return vec![];
+    };
+    let stalled = assessment
+        .members
+        .iter()
+        .filter(|member| member.is_stalled() && member.updated);
+    stalled
+        .filter(|member| {
+            assessment
+                .step
+                .moves
+                .iter()
+                .all(|(name, _)| *name != member.machine)
+        })
+        .filter_map(|member| {
+            let configuration = observed.configuration_of(&member.machine)?;
+            let is_told = configuration.annotations().get(RECONCILE_AT) == Some(request);
+            (!is_told && !has_run(configuration)).then(|| Action::RetryConfiguration {
+                machine: member.machine.clone(),
+                name: configuration.name_any(),
+                request: request.clone(),
+            })
+        })
+        .collect()
 }
 
 /// Publishes the kubeconfig, or another one in its place.

@@ -52,6 +52,7 @@ fn words(world: &World) -> Vec<String> {
             Action::RestoreNode { node, .. } => format!("restore {node}"),
             Action::DeleteNode { node, .. } => format!("delete node {node}"),
             Action::DeleteConfiguration { machine, .. } => format!("remove {machine}"),
+            Action::RetryConfiguration { machine, .. } => format!("retry {machine}"),
             Action::MarkInstalled { machine, .. } => format!("installed {machine}"),
             Action::PublishKubeconfig(_) => "publish".to_owned(),
             Action::RenewKubeconfig { kubeconfig, .. } => {

@@ -132,7 +132,7 @@ fn entry(member: &Member) -> String {
 
 /// A Nix string that stands for exactly `text`, whatever it contains. A NUL character cannot be
 /// part of a Nix string and is left out.
-fn quote(text: &str) -> String {
+pub fn quote(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
     for character in text.chars() {

@@ -202,6 +202,7 @@ impl World {
                 }
             }
             Action::SetSecretOwner { .. }
+            | Action::RetryConfiguration { .. }
             | Action::MarkInstalled { .. }
             | Action::PublishKubeconfig(_)
             | Action::RenewKubeconfig { .. } => {}

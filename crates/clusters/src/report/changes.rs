@@ -3,13 +3,35 @@
 
 use std::collections::BTreeMap;
 
+use nico_terminal::text::printable;
+
+use super::inventory::Inventory;
 use super::status::{ClusterReport, MachineReport, StatusReport};
 use super::text::short;
 
 /// What is new in `after`, one line each. Everything, when there is nothing before.
 pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<String> {
-    let known = before.map(lines_of).unwrap_or_default();
-    let now = lines_of(after);
+    difference(&before.map(lines_of).unwrap_or_default(), &lines_of(after))
+}
+
+/// The same for two lists of machines.
+pub fn between_inventories(before: Option<&Inventory>, after: &Inventory) -> Vec<String> {
+    let lines_of = |report: &Inventory| {
+        let machines = report.machines.iter().map(|machine| {
+            let reasons: String = machine.reasons.iter().map(|it| format!("; {it}")).collect();
+            (
+                format!("{}/{}", machine.namespace, machine.name),
+                format!("{}{reasons}", machine.state),
+            )
+        });
+        warnings(&report.unread, report.operator.clone())
+            .chain(machines)
+            .collect()
+    };
+    difference(&before.map(lines_of).unwrap_or_default(), &lines_of(after))
+}
+
+fn difference(known: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> Vec<String> {
     let gone = known
         .keys()
         .filter(|subject| !now.contains_key(*subject))
@@ -18,33 +40,33 @@ pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<Strin
         .iter()
         .filter(|(subject, line)| known.get(*subject) != Some(line))
         .map(|(subject, line)| format!("{subject}: {line}"));
-    changed.chain(gone).collect()
+    let lines = changed.chain(gone);
+    lines
+        .map(|line| printable(&line.replace('\n', " ")))
+        .collect()
 }
 
 /// A line for everything that a report tells of, by what it is about.
 fn lines_of(report: &StatusReport) -> BTreeMap<String, String> {
-    let unread = report
-        .unread
-        .iter()
-        .map(|what| match what.split_once(": ") {
-            Some((subject, why)) => (subject.to_owned(), why.to_owned()),
-            None => (what.clone(), "not read".to_owned()),
-        });
     let clusters = report.clusters.iter().flat_map(|cluster| {
         let path = format!("{}/{}", cluster.namespace, cluster.name);
-        let machines = [
-            &cluster.control_plane.machines,
-            &cluster.data_plane.machines,
-            &cluster.leaving,
-        ];
-        let machines = machines
-            .into_iter()
-            .flatten()
+        let machines = cluster
+            .machines()
             .map(|machine| (format!("{path} {}", machine.name), of_machine(machine)))
             .collect::<Vec<_>>();
         std::iter::once((path, of_cluster(cluster))).chain(machines)
     });
-    unread.chain(clusters).collect()
+    warnings(&report.unread, report.operator.clone())
+        .chain(clusters)
+        .collect()
+}
+
+fn warnings(unread: &[String], operator: Option<String>) -> impl Iterator<Item = (String, String)> {
+    let unread = unread.iter().map(|what| match what.split_once(": ") {
+        Some((subject, why)) => (subject.to_owned(), why.to_owned()),
+        None => (what.clone(), "not read".to_owned()),
+    });
+    unread.chain(operator.map(|absence| ("warning".to_owned(), absence)))
 }
 
 fn of_cluster(cluster: &ClusterReport) -> String {
@@ -58,7 +80,12 @@ fn of_cluster(cluster: &ClusterReport) -> String {
         .iter()
         .map(|concern| format!("; {}: {}", concern.reason, concern.message));
     let concerns: String = concerns.collect();
-    format!("{}, {counts}{concerns}", cluster.state())
+    let activity: String = cluster
+        .activity
+        .iter()
+        .map(|it| format!("; {it}"))
+        .collect();
+    format!("{}, {counts}{activity}{concerns}", cluster.state())
 }
 
 fn of_machine(machine: &MachineReport) -> String {

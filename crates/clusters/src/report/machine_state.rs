@@ -9,6 +9,7 @@ use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::reason::ClusterReason;
 use nico_api::{Machine, NixosConfiguration};
+use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +43,22 @@ pub enum MachineState {
     Leaving,
     /// What decides it could not be read, or the new cluster does not answer.
     Unknown,
+}
+
+impl MachineState {
+    /// How the state is shown.
+    pub fn tone(self) -> Tone {
+        use MachineState::{
+            Changing, Draining, Failed, Joining, Leaving, Missing, NotReady, Prepared, Preparing,
+            Ready, Unknown, Waiting,
+        };
+        match self {
+            Ready => Tone::Good,
+            Missing | Failed | NotReady => Tone::Bad,
+            Joining | Preparing | Draining | Changing | Leaving | Waiting => Tone::Busy,
+            Prepared | Unknown => Tone::Plain,
+        }
+    }
 }
 
 /// Everything that tells where a machine stands.

@@ -7,11 +7,13 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use futures::stream::{self, Stream, StreamExt};
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration, operator};
 use serde::de::DeserializeOwned;
 
 use nico_runtime::causes::chain;
@@ -38,6 +40,8 @@ pub struct Snapshot {
     pub machines: Known<Machine>,
     /// All NixosConfigurations of the scope.
     pub configurations: Known<NixosConfiguration>,
+    /// The Leases of operators, in all namespaces. Few people may read them, and nobody has to.
+    pub leases: Known<Lease>,
 }
 
 /// What is known of the objects of one kind.
@@ -59,6 +63,7 @@ enum News {
     Cluster(Heard<KubernetesCluster>),
     Machine(Heard<Machine>),
     Configuration(Heard<NixosConfiguration>),
+    Lease(Heard<Lease>),
 }
 
 impl<K> Default for Known<K> {
@@ -74,15 +79,20 @@ impl<K> Default for Known<K> {
 impl Snapshot {
     /// Reads everything once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
-        let (clusters, machines, configurations) = tokio::join!(
+        let (clusters, machines, configurations, leases) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
+            Known::read_some(
+                Api::all(client.clone()),
+                ListParams::default().fields(&of_operators())
+            ),
         );
         Self {
             clusters,
             machines,
             configurations,
+            leases,
         }
     }
 
@@ -95,12 +105,20 @@ impl Snapshot {
             None => every.clone(),
         };
         let clusters = watcher(api(client, scope), of_clusters).default_backoff();
-        let machines = watcher(api(client, scope), every.clone()).default_backoff();
+        let machines = watcher(api(client, scope), every.clone())
+            .default_backoff()
+            .modify(slim);
+        let leases = watcher(
+            Api::all(client.clone()),
+            every.clone().fields(&of_operators()),
+        )
+        .default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
         let news = stream::select_all([
             clusters.map(News::Cluster).boxed(),
             machines.map(News::Machine).boxed(),
             configurations.map(News::Configuration).boxed(),
+            leases.map(News::Lease).boxed(),
         ]);
         news.scan(Self::default(), |snapshot, news| {
             snapshot.hear(news);
@@ -115,6 +133,7 @@ impl Snapshot {
             News::Cluster(heard) => self.clusters.hear(heard),
             News::Machine(heard) => self.machines.hear(heard),
             News::Configuration(heard) => self.configurations.hear(heard),
+            News::Lease(heard) => self.leases.hear(heard),
         }
     }
 
@@ -122,6 +141,14 @@ impl Snapshot {
         self.clusters.is_answered()
             && self.machines.is_answered()
             && self.configurations.is_answered()
+            && self.leases.is_answered()
+    }
+
+    /// That no operator works, and what to do; `None` when one does, or it is not known.
+    pub fn operator_absence(&self, now: Timestamp) -> Option<String> {
+        let is_known = self.leases.is_read() && self.leases.problem.is_none();
+        let absence = operator::absence(self.leases.iter(), now).filter(|_| is_known)?;
+        Some(format!("{absence}: {}", absence.remedy()))
     }
 
     /// What could not be read, a sentence each.
@@ -203,7 +230,11 @@ where
     }
 
     async fn read_all(api: Api<DeserializeGuard<K>>) -> Self {
-        match api.list(&ListParams::default()).await {
+        Self::read_some(api, ListParams::default()).await
+    }
+
+    async fn read_some(api: Api<DeserializeGuard<K>>, which: ListParams) -> Self {
+        match api.list(&which).await {
             Ok(list) => Self {
                 objects: Some(list.items.into_iter().map(keyed).collect()),
                 ..Self::default()
@@ -246,6 +277,24 @@ where
     }
 }
 
+fn of_operators() -> String {
+    format!("metadata.name={}", operator::LEASE)
+}
+
+/// Drops what no report shows of a Machine, which is most of it.
+fn slim(guard: &mut DeserializeGuard<Machine>) {
+    if let Ok(Machine {
+        status: Some(status),
+        ..
+    }) = &mut guard.0
+    {
+        status.nix_facter_result = None;
+        if let Some(facts) = &mut status.hardware_facts {
+            facts.retain(|name, _| matches!(&**name, "cpu" | "memory" | "storage" | "system"));
+        }
+    }
+}
+
 async fn read_clusters(client: &Client, scope: &Scope) -> Known<KubernetesCluster> {
     let clusters: Api<DeserializeGuard<KubernetesCluster>> = api(client, scope);
     let Some(name) = &scope.cluster else {
@@ -271,10 +320,11 @@ where
     }
 }
 
-fn keyed<K>(guard: DeserializeGuard<K>) -> ((String, String), Result<Arc<K>, String>)
+fn keyed<K>(mut guard: DeserializeGuard<K>) -> ((String, String), Result<Arc<K>, String>)
 where
     K: Resource<DynamicType = ()>,
 {
+    guard.meta_mut().managed_fields = None;
     let key = (guard.namespace().unwrap_or_default(), guard.name_any());
     (key, guard.0.map(Arc::new).map_err(|invalid| invalid.error))
 }

@@ -17,6 +17,7 @@ use crate::naming;
 use crate::ownership::is_owned_by;
 use crate::role::Role;
 
+use super::activity;
 use super::machine_state::{self, Evidence, MachineState};
 use super::snapshot::Snapshot;
 
@@ -30,6 +31,9 @@ pub struct StatusReport {
     pub clusters: Vec<ClusterReport>,
     /// What could not be read, and why, a sentence each. What hangs on it is missing below.
     pub unread: Vec<String>,
+    /// That no operator works, and what to do about it; absent when one does, or its Lease may not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
 }
 
 /// A cluster.
@@ -56,6 +60,9 @@ pub struct ClusterReport {
     /// The rollout that is under way, or stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// How many machines are at which step of an apply; absent when none is under way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub activity: Option<String>,
     /// Conditions that are not as they are in a cluster that is well.
     pub waits_for: Vec<Concern>,
     /// The control plane.
@@ -136,6 +143,16 @@ pub struct ConfigurationReport {
 }
 
 impl ClusterReport {
+    /// Its machines: control planes, workers, and those that leave.
+    pub fn machines(&self) -> impl Iterator<Item = &MachineReport> {
+        let planes = [
+            &self.control_plane.machines,
+            &self.data_plane.machines,
+            &self.leaving,
+        ];
+        planes.into_iter().flatten()
+    }
+
     /// Where the cluster stands, in a word: its phase, but for one that is Ready as far as its
     /// phase goes and is being changed or is to be when it is paused no more, and for one of which
     /// nothing is known.
@@ -164,6 +181,7 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
             .map(|cluster| of_cluster(snapshot, cluster))
             .collect(),
         unread: snapshot.unread(),
+        operator: snapshot.operator_absence(now),
     }
 }
 
@@ -196,6 +214,7 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
+        activity: activity::summary(parts.configurations()),
         waits_for: concerns(&status),
         leaving: parts.leaving(&shown),
         control_plane,
@@ -399,7 +418,7 @@ fn revision_on(
     by_configuration().or_else(|| machine?.status.as_ref()?.applied_commit.clone())
 }
 
-fn of_configuration(configuration: &NixosConfiguration) -> ConfigurationReport {
+pub(super) fn of_configuration(configuration: &NixosConfiguration) -> ConfigurationReport {
     let ready = machine_state::ready_condition(configuration);
     let is_removed = configuration.metadata.deletion_timestamp.is_some();
     ConfigurationReport {
@@ -417,6 +436,6 @@ fn of_configuration(configuration: &NixosConfiguration) -> ConfigurationReport {
             .filter(|ready| {
                 ready.status != "True" && ready.reason != ConfigurationReason::Staged.as_str()
             })
-            .map(|ready| ready.message.clone()),
+            .map(|ready| activity::details(configuration, &ready.message)),
     }
 }

@@ -127,6 +127,7 @@ fn snapshot(world: &World) -> Snapshot {
     let machines = world.observed.machines.values();
     let configurations = world.observed.configurations.values().cloned();
     Snapshot {
+        leases: Known::default(),
         clusters: Known::of([cluster]),
         machines: Known::of(machines.map(|machine| machine.as_ref().clone())),
         configurations: Known::of(configurations.map(|mut configuration| {

@@ -6,7 +6,7 @@ use nico_api::kubernetes_cluster::Phase;
 use nico_api::reason::ClusterReason;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
-use super::machine_state::MachineState;
+use super::inventory::Inventory;
 use super::plan_report::{PlanReport, StepReport};
 use super::status::{ClusterReport, Concern, ConfigurationReport, MachineReport, StatusReport};
 pub use crate::naming::short;
@@ -29,7 +29,49 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
         false => set(&["NAME", "STATE", "REVISION", "SINCE"], &roots, width),
     };
     lines.extend(unread(&report.unread, width));
+    lines.extend(operator(report.operator.as_deref(), width));
     lines
+}
+
+/// The table of `nico machines`.
+pub fn of_inventory(report: &Inventory, with_namespaces: bool, width: usize) -> Vec<Line> {
+    let rows: Vec<Branch> = report
+        .machines
+        .iter()
+        .map(|machine| Branch {
+            name: match with_namespaces {
+                true => Span::new(
+                    Tone::Strong,
+                    format!("{}/{}", machine.namespace, machine.name),
+                ),
+                false => Span::new(Tone::Strong, &machine.name),
+            },
+            cells: vec![
+                Span::new(machine.tone, &machine.state),
+                machine.cluster.as_deref().unwrap_or("-").into(),
+                (&*machine.address).into(),
+                (&*machine.hardware).into(),
+            ],
+            notes: faint(&machine.reasons),
+            branches: vec![],
+        })
+        .collect();
+    let mut lines = match rows.is_empty() {
+        true => list("", &["No machines were found.".into()], width),
+        false => set(
+            &["NAME", "STATE", "CLUSTER", "ADDRESS", "HARDWARE"],
+            &rows,
+            width,
+        ),
+    };
+    lines.extend(unread(&report.unread, width));
+    lines.extend(operator(report.operator.as_deref(), width));
+    lines
+}
+
+fn operator(absence: Option<&str>, width: usize) -> Vec<Line> {
+    let warning = absence.map(|absence| Span::new(Tone::Bad, sentence(absence)));
+    list("", warning.as_slice(), width)
 }
 
 fn unread(unread: &[String], width: usize) -> Vec<Line> {
@@ -45,13 +87,17 @@ fn unread(unread: &[String], width: usize) -> Vec<Line> {
     lines
 }
 
-fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
-    let tone = match cluster.phase {
+/// How the state of a cluster is shown.
+pub fn cluster_tone(cluster: &ClusterReport) -> Tone {
+    match cluster.phase {
         Some(Phase::Ready) if cluster.ready => Tone::Good,
         Some(Phase::Failed) => Tone::Bad,
         _ if cluster.silent => Tone::Bad,
         _ => Tone::Busy,
-    };
+    }
+}
+
+fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     let revision = cluster
         .revision
         .as_ref()
@@ -73,6 +119,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
             ),
         ));
     }
+    notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
     notes.extend(cluster.waits_for.iter().map(|concern| note(concern, now)));
     let planes = [
         ("control plane", &cluster.control_plane),
@@ -112,7 +159,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
             format!("{}/{}", cluster.namespace, cluster.name),
         ),
         cells: vec![
-            Span::new(tone, cluster.state()),
+            Span::new(cluster_tone(cluster), cluster.state()),
             revision.into(),
             since(cluster.since.as_ref(), now),
         ],
@@ -133,10 +180,11 @@ fn note(concern: &Concern, now: Timestamp) -> Span {
     let Concern {
         condition, reason, ..
     } = concern;
+    // As one paragraph, which is kept short: the whole output of a program is below its configuration.
     let text = format!(
         "{condition} {reason} for {}: {}",
         age(concern.since.0, now),
-        concern.message
+        concern.message.replace('\n', " ")
     );
     Span::new(tone, text)
 }
@@ -147,7 +195,7 @@ fn machines(machines: &[MachineReport], now: Timestamp) -> Vec<Branch> {
         .map(|machine| Branch {
             name: (&*machine.name).into(),
             cells: vec![
-                Span::new(machine_tone(machine.state), format!("{:?}", machine.state)),
+                Span::new(machine.state.tone(), format!("{:?}", machine.state)),
                 machine.revision.as_deref().map_or("-", short).into(),
                 since(machine.since.as_ref(), now),
             ],
@@ -179,19 +227,6 @@ fn faint(sentences: &[String]) -> Vec<Span> {
         .iter()
         .map(|sentence| Span::new(Tone::Faint, &**sentence))
         .collect()
-}
-
-fn machine_tone(state: MachineState) -> Tone {
-    use MachineState::{
-        Changing, Draining, Failed, Joining, Leaving, Missing, NotReady, Prepared, Preparing,
-        Ready, Unknown, Waiting,
-    };
-    match state {
-        Ready => Tone::Good,
-        Missing | Failed | NotReady => Tone::Bad,
-        Joining | Preparing | Draining | Changing | Leaving | Waiting => Tone::Busy,
-        Prepared | Unknown => Tone::Plain,
-    }
 }
 
 fn since(since: Option<&Time>, now: Timestamp) -> Span {
@@ -267,7 +302,7 @@ fn steps(steps: &[StepReport], width: usize) -> Vec<Line> {
 }
 
 /// The words as a sentence of their own.
-fn sentence(words: &str) -> String {
+pub fn sentence(words: &str) -> String {
     let mut letters = words.chars();
     let first: String = letters
         .next()

@@ -142,6 +142,8 @@ where
     let mut parameters = ListParams::default().limit(PAGE);
     if kind.name == "Event" {
         parameters = parameters.fields("type=Warning");
+    } else if kind.name == "Lease" {
+        parameters = parameters.fields(&format!("metadata.name={}", nico_api::operator::LEASE));
     }
     loop {
         match page::<T>(client, kind, path, &parameters, question, &mut malformed).await {

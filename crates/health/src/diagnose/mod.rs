@@ -151,7 +151,7 @@ fn layer_report<'a>(
     let (warnings, critical) = (warnings.len(), critical.len());
     let objects: usize = world
         .outcomes()
-        .filter(|(kind, _, _)| kind.layer == layer && kind.name != "Event")
+        .filter(|(kind, _, _)| kind.layer == layer && !matches!(kind.name, "Event" | "Lease"))
         .map(|(_, _, count)| count)
         .sum();
     let unknown = gaps.iter().filter(|gap| !gap.is_absent).count();

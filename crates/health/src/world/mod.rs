@@ -7,6 +7,7 @@ use std::fmt;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use k8s_openapi::api::coordination::v1::Lease;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -251,6 +252,8 @@ kinds! {
     configurations: Configuration = "NixosConfiguration", "nio.homystack.com", ["v1alpha1"], "nixosconfigurations", Everywhere, false, Nico, ReadWhen::First;
     /// Clusters.
     clusters: Cluster = "KubernetesCluster", "nico.homystack.com", ["v1alpha1"], "kubernetesclusters", Everywhere, false, Nico, ReadWhen::First;
+    /// The Leases of NICO's operators.
+    leases: Lease = "Lease", "coordination.k8s.io", ["v1"], "leases", Everywhere, true, Nico, ReadWhen::IfNeeded(needed::leases);
 }
 
 /// What calls for a second look.
@@ -265,6 +268,10 @@ mod needed {
                 .services_without_endpoints()
                 .next()
                 .is_some()
+    }
+
+    pub(super) fn leases(world: &World) -> bool {
+        world.machines.is_known()
     }
 
     pub(super) fn storage_classes(world: &World) -> bool {

@@ -1,5 +1,6 @@
 //! Result of listing the objects of a kind.
 
+use k8s_openapi::api::coordination::v1::Lease;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -102,6 +103,18 @@ impl Listed for StorageClass {
 
     fn place(&self) -> (&str, &str) {
         self.metadata.place()
+    }
+}
+
+impl Listed for Lease {
+    fn tell_kind(&mut self, _: &'static str) {}
+
+    fn place(&self) -> (&str, &str) {
+        let (namespace, name) = (&self.metadata.namespace, &self.metadata.name);
+        (
+            namespace.as_deref().unwrap_or_default(),
+            name.as_deref().unwrap_or_default(),
+        )
     }
 }
 

@@ -6,9 +6,11 @@
 //! once.
 
 mod activating;
+mod building;
 mod confirming;
 mod copying;
 mod installing;
+mod reporting;
 mod sessions;
 
 use k8s_openapi::jiff::Timestamp;
@@ -31,14 +33,13 @@ use super::install::Installation;
 use super::plan::Apply;
 use super::progress::{Applied, Failure, Progress};
 use super::related;
-use super::settings::BuildOn;
 use super::step_error::StepError;
 use super::trouble;
 use super::wanted::{Purpose, attempt_name};
 use super::workspace::Workspace;
 use crate::claim;
 use crate::nix::host::Cause;
-use crate::nix::{Provenance, Tree};
+use crate::nix::{Provenance, Tell, Tree};
 use crate::program::Redactor;
 
 /// After this many rollbacks nothing more is tried until something changes: each one may have
@@ -67,6 +68,8 @@ struct Run<'a> {
     progress: Progress,
     step: Step,
     redactor: Redactor,
+    /// Takes the progress of the step under way.
+    tell: Tell,
     /// The attempt of which the host remembers more than that it went well.
     told: Option<String>,
     /// How many commits lead to the one that is applied, where its flake asks for that.
@@ -105,6 +108,7 @@ pub(super) async fn apply(
         attempt,
         progress,
         step: Step::Source,
+        tell: Tell::default(),
         told: None,
         revisions: None,
         stop: world.context.shutdown.child_token(),
@@ -177,16 +181,8 @@ impl Run<'_> {
 
         self.enter(Step::Build).await?;
         let installation = self.installation();
-        // Whoever installs from scratch has no store to build in yet.
-        let on_host = self.world.settings.build_on == BuildOn::Target
-            && installation == Installation::NotWanted;
-        let system = if on_host {
-            let build = self.build_on_host(&derivation, &workspace);
-            self.cancellable(build).await?
-        } else {
-            let build = self.build(&derivation, &workspace);
-            self.cancellable(build).await?
-        };
+        let build = self.build(&derivation, &installation, &workspace);
+        let (system, on_host) = self.cancellable(build).await?;
 
         if self.attempt.wanted.request.hold {
             self.enter(Step::Copy).await?;
@@ -261,39 +257,13 @@ impl Run<'_> {
             .await?)
     }
 
-    async fn build(
-        &self,
-        derivation: &StorePath,
-        workspace: &Workspace,
-    ) -> Result<StorePath, StepError> {
-        let root = workspace.path().join("system");
-        let nix = &self.world.nix;
-        Ok(nix.build(derivation, &root, &self.redactor).await?)
-    }
-
-    /// Builds where the system will run, from a derivation that is brought there.
-    async fn build_on_host(
-        &self,
-        derivation: &StorePath,
-        workspace: &Workspace,
-    ) -> Result<StorePath, StepError> {
-        let session = self.connect().await?;
-        let destination = self.destination(&session, workspace).await?;
-        let nix = &self.world.nix;
-        let system = nix
-            .build_on_host(derivation, &destination, &session, &self.redactor)
-            .await?;
-        session.close().await;
-        Ok(system)
-    }
-
     /// Runs a step that may be cut off: its programs end with it.
     async fn cancellable<T>(
         &self,
         work: impl Future<Output = Result<T, StepError>>,
     ) -> Result<T, StepError> {
         tokio::select! {
-            result = work => result,
+            result = self.reporting(work) => result,
             () = self.stop.cancelled() => Err(self.interrupted()),
         }
     }

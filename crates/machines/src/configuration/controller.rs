@@ -20,6 +20,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
+use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
 use sha2::{Digest, Sha256};
@@ -169,7 +170,7 @@ pub(crate) async fn run(
     let _cleaning = AbortOnDropHandle::new(tokio::spawn(clean_mirrors(Arc::clone(&world))));
     let changes = MachineChanges::default();
     let by_machine = store.clone();
-    let by_secret = store;
+    let by_secret = store.clone();
     controller
         .watches(
             Api::<Machine>::all(client.clone()),
@@ -186,6 +187,7 @@ pub(crate) async fn run(
         )
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
         .run(reconcile, retry, world)
+        .take_until(before_sync(context.shutdown.clone(), store))
         .for_each(|result| async move {
             if let Err(error) = result {
                 tracing::debug!(%error, "reconcile of a configuration");

@@ -172,7 +172,7 @@ async fn report(
     if before != after
         && let Some(ready) = condition::find(&status.conditions, READY)
         && ready.status != "True"
-        && let Some(reason) = known(&ready.reason)
+        && let Some(reason) = ConfigurationReason::parse(&ready.reason)
     {
         let event = Event {
             kind: EventKind::Warning,
@@ -275,11 +275,6 @@ async fn change_host(
         world.context.events.publish(configuration, event).await;
     }
     Ok(result?)
-}
-
-fn known(reason: &str) -> Option<ConfigurationReason> {
-    let mut all = ConfigurationReason::ALL.iter();
-    all.find(|known| known.as_str() == reason).copied()
 }
 
 /// Puts the finalizer on, or takes it off. The plan may have written the status meanwhile, so the metadata is

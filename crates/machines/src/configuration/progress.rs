@@ -69,6 +69,9 @@ impl Progress {
             })
             .cloned()
             .unwrap_or_default();
+        if let Some(attempt) = &mut status.last_attempt {
+            attempt.progress = None;
+        }
         status.observed_generation = generation;
         status.target_machine = Some(machine.to_owned());
         Self { status, purpose }

@@ -104,7 +104,7 @@ impl Settings {
     }
 
     /// Home directory of `nix`: its caches, and a `nix.conf` if somebody puts one there.
-    pub(super) fn home(&self) -> PathBuf {
+    pub fn home(&self) -> PathBuf {
         self.base_path.join("home")
     }
 

@@ -18,6 +18,7 @@ use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
+use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::{Access, KNOWN_HOSTS_SECRET};
 use thiserror::Error;
@@ -133,11 +134,12 @@ pub(crate) async fn run(
         |machine, controller| Box::pin(reconcile(machine, controller)),
         |machine, error, controller| error_policy(&machine, error, &controller),
         controller,
-        store,
+        store.clone(),
         Box::pin(triggers),
         // A reconciliation only begins a probe; those bound themselves.
         Config::default(),
     )
+    .take_until(before_sync(shutdown.clone(), store))
     .for_each(|outcome| {
         match outcome {
             Err(controller::Error::QueueError(error)) => {

@@ -292,9 +292,7 @@ fn transition(before: &[Condition], after: &[Condition]) -> Option<Event> {
     if earlier.is_some_and(|earlier| earlier.status == now.status && earlier.reason == now.reason) {
         return None;
     }
-    let reason = MachineReason::ALL
-        .iter()
-        .find(|reason| reason.as_str() == now.reason)?;
+    let reason = MachineReason::parse(&now.reason)?;
     let kind = if now.status == "True" {
         EventKind::Normal
     } else {

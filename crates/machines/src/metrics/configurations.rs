@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use kube::ResourceExt;
@@ -19,10 +18,12 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use super::cache::Cache;
+
 type Guarded = kube::core::DeserializeGuard<nico_api::NixosConfiguration>;
 
 /// The objects that the controller watches, as soon as it does.
-pub(crate) type Watched = Arc<OnceLock<Store<Guarded>>>;
+pub(crate) type Watched = Cache<Guarded>;
 
 /// Counters and histograms of the configuration controller. Cheap to clone.
 #[derive(Clone)]
@@ -157,14 +158,13 @@ impl ConfigurationMetrics {
             "Configurations that are not tried again before a change",
             metrics.exhausted.clone(),
         );
-        registry.register_collector(Box::new(Configurations(Arc::clone(&metrics.watched))));
+        registry.register_collector(Box::new(Configurations(metrics.watched.clone())));
         metrics
     }
 
     /// Lets the gauges read the watch cache.
     pub(crate) fn watch(&self, store: Store<Guarded>) {
-        // Only the first run of the controller in a process is counted; there is no second.
-        let _ = self.watched.set(store);
+        self.watched.set(store);
     }
 
     /// Counts a question to a Git server which commit a reference means.
@@ -271,7 +271,7 @@ impl fmt::Debug for Configurations {
 
 impl Collector for Configurations {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let configurations = self.0.get().map(Store::state).unwrap_or_default();
+        let configurations = self.0.get().as_ref().map(Store::state).unwrap_or_default();
         let mut count: BTreeMap<String, u64> = BTreeMap::new();
         for configuration in configurations {
             *count

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use kube::ResourceExt;
@@ -18,10 +17,12 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use super::cache::Cache;
+
 type Guarded = kube::core::DeserializeGuard<nico_api::Machine>;
 
 /// The objects that the controller watches, as soon as it does.
-type Watched = Arc<OnceLock<Store<Guarded>>>;
+type Watched = Cache<Guarded>;
 
 /// Counters and gauges of the Machine controller. Cheap to clone.
 #[derive(Clone)]
@@ -61,14 +62,13 @@ impl MachineMetrics {
             "Time of one probe of a machine, waiting for its turn included",
             metrics.connection_seconds.clone(),
         );
-        registry.register_collector(Box::new(Machines(Arc::clone(&metrics.watched))));
+        registry.register_collector(Box::new(Machines(metrics.watched.clone())));
         metrics
     }
 
     /// Lets the gauges read the watch cache.
     pub(crate) fn watch(&self, store: Store<Guarded>) {
-        // The controller runs once in a process: a second store would be a second controller.
-        let _ = self.watched.set(store);
+        self.watched.set(store);
     }
 
     /// Counts a probe. One that ends when the last machine of its namespace is gone leaves no series.
@@ -111,7 +111,7 @@ impl fmt::Debug for Machines {
 
 impl Collector for Machines {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let guarded = self.0.get().map(Store::state).unwrap_or_default();
+        let guarded = self.0.get().as_ref().map(Store::state).unwrap_or_default();
         let machines: Vec<&Machine> = guarded
             .iter()
             .filter_map(|guarded| guarded.0.as_ref().ok())

@@ -21,7 +21,7 @@ use nico_ssh::{Agent, Bridge, Proof, PublicKey, Target, quote};
 use super::destination::{ALIAS, Authentication, JUMP_ALIAS, SshConfig, known_hosts_line, write};
 use super::error::NixError;
 use super::inputs::InputAccess;
-use super::local::Nix;
+use super::local::{Nix, pass_environment};
 use super::sources::Tree;
 use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
@@ -92,7 +92,7 @@ impl Nix {
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
-        self.pass_environment(&mut command);
+        pass_environment(&mut command);
         // The key stays in this process. A password goes through the environment of the one
         // program that needs it, which is how that program takes it.
         let agent = match host.proof {
@@ -156,9 +156,14 @@ impl Nix {
     }
 }
 
+/// The phase that `nixos-anywhere` announces in a line: its function `step` prints `### Installing NixOS ###`.
+pub fn phase(line: &str) -> Option<&str> {
+    Some(line.strip_prefix("### ")?.trim_end_matches(" ###"))
+}
+
 /// How often the machine refused to let `nixos-anywhere` in since its phase began.
 fn refusals_after(line: &str, before: usize) -> usize {
-    if line.starts_with("### ") {
+    if phase(line).is_some() {
         0
     } else {
         before + usize::from(REFUSALS.iter().any(|refusal| line.contains(refusal)))

@@ -3,11 +3,11 @@
 use std::time::Instant;
 
 use nico_api::names::StorePath;
-use nico_ssh::quote;
+use nico_ssh::{Session, quote};
 
 use super::destination::{ALIAS, Destination};
 use super::error::NixError;
-use super::local::{Nix, turn};
+use super::local::{Nix, Tell, turn};
 use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
 
@@ -31,9 +31,15 @@ impl Nix {
         &self,
         path: &StorePath,
         destination: &Destination,
+        session: &Session,
         redactor: &Redactor,
+        tell: &Tell,
     ) -> Result<(), NixError> {
-        self.copy_as(path, &[], destination, redactor).await
+        let _turn = turn(&self.copies).await;
+        tokio::select! {
+            copied = self.copy_as(path, &[], destination, redactor) => copied,
+            never = self.measure_copy(path, session, tell) => match never {},
+        }
     }
 
     /// Copies a derivation and all that building it needs, and not what comes out.
@@ -46,6 +52,7 @@ impl Nix {
         destination: &Destination,
         redactor: &Redactor,
     ) -> Result<(), NixError> {
+        let _turn = turn(&self.copies).await;
         let options = ["--derivation"];
         self.copy_as(derivation, &options, destination, redactor)
             .await
@@ -58,7 +65,6 @@ impl Nix {
         destination: &Destination,
         redactor: &Redactor,
     ) -> Result<(), NixError> {
-        let _turn = turn(&self.copies).await;
         let started = Instant::now();
         let mut command = self.nix(&["copy", "--no-check-sigs"]);
         command.args(options);

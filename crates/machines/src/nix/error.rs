@@ -4,6 +4,7 @@ use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::{Categorized, Category};
 
 use super::inputs::{advice, is_refused};
+use super::setup;
 use super::version::complaint;
 use crate::program::ProgramError;
 
@@ -69,7 +70,7 @@ pub enum NixError {
         source: nico_ssh::RunError,
     },
     /// The derivation does not build.
-    #[error("{derivation} does not build: {source}")]
+    #[error("{derivation} does not build{}: {source}", setup::advice(source.tail()))]
     Build {
         /// The derivation.
         derivation: String,
@@ -149,6 +150,11 @@ impl NixError {
             | Self::Agent(_)
             | Self::Bridge(_) => None,
         }
+    }
+
+    /// Whether a build failed because the operator has no builder for the platform of the system.
+    pub fn needs_other_platform(&self) -> bool {
+        matches!(self, Self::Build { source, .. } if setup::needs_other_platform(source.tail()))
     }
 
     /// The reason that a condition gives.

@@ -1,18 +1,23 @@
 //! Nix on the operator: how its programs are called, and building.
 
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nico_api::names::StorePath;
 use tokio::process::Command;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
+use super::build_log::BuildLog;
 use super::error::NixError;
 use super::evaluate::Evaluations;
 use super::kubernetes;
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
-use crate::program::{self, Redactor};
+use crate::program::{self, ProgramError, Redactor};
+
+/// Takes the progress of a long step, in words.
+pub type Tell = watch::Sender<Option<String>>;
 
 /// How Nix is used.
 #[derive(Clone, Debug)]
@@ -79,6 +84,7 @@ impl Nix {
         derivation: &StorePath,
         root: &Path,
         redactor: &Redactor,
+        tell: &Tell,
     ) -> Result<StorePath, NixError> {
         let _turn = turn(&self.builds).await;
         let started = Instant::now();
@@ -86,10 +92,21 @@ impl Nix {
         command
             .args(["--realise", derivation.as_str(), "--indirect", "--add-root"])
             .arg(root);
-        let answer = program::run(command, self.settings.build_deadline, redactor).await;
+        let mut log = BuildLog::default();
+        let hear = |line: &str| {
+            tracing::debug!(line, "nix-store says");
+            if let Some(progress) = log.read(line) {
+                tell.send_replace(Some(progress));
+            }
+            ControlFlow::Continue(())
+        };
+        let answer = program::follow(command, self.settings.build_deadline, redactor, hear).await;
         self.metrics
             .built(BuildType::Build, answer.is_ok(), started.elapsed());
-        answer.map_err(|source| {
+        answer.map_err(|mut source| {
+            if let ProgramError::Failed { tail, .. } = &mut source {
+                *tail = log.error();
+            }
             self.evaluations.forget(derivation);
             NixError::Build {
                 derivation: derivation.to_string(),
@@ -126,19 +143,19 @@ impl Nix {
         command
     }
 
-    fn program(&self, name: &str) -> Command {
+    pub(super) fn program(&self, name: &str) -> Command {
         let mut command = program::command(name, &self.settings.home);
-        self.pass_environment(&mut command);
+        pass_environment(&mut command);
         command
     }
+}
 
-    /// Adds how this Nix is set up: its store, its daemon, its substituters, and the authority that
-    /// the `git` trusts which it starts.
-    pub(super) fn pass_environment(&self, command: &mut Command) {
-        for (name, value) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("NIX_") || name == "GIT_SSL_CAINFO" {
-                command.env(name, value);
-            }
+/// Adds how this Nix is set up: its store, its daemon, its substituters, and the authority that
+/// the `git` trusts which it starts.
+pub(super) fn pass_environment(command: &mut Command) {
+    for (name, value) in std::env::vars_os() {
+        if name.to_string_lossy().starts_with("NIX_") || name == "GIT_SSL_CAINFO" {
+            command.env(name, value);
         }
     }
 }

@@ -7,6 +7,7 @@
 //! - [`host`]: ask a host what it runs, and make it run something else
 
 pub mod anywhere;
+mod build_log;
 mod copy;
 mod destination;
 mod error;
@@ -16,7 +17,9 @@ mod inputs;
 mod kubernetes;
 mod local;
 mod remote;
+mod setup;
 mod sources;
+mod transfer;
 mod version;
 
 #[cfg(test)]
@@ -24,6 +27,7 @@ pub(crate) mod tests;
 
 pub use destination::Destination;
 pub use error::NixError;
-pub use local::{Nix, Settings};
+pub use local::{Nix, Settings, Tell};
+pub use setup::check_tools;
 pub use sources::{Provenance, Tree, set_time};
 pub use version::look_at_version;

@@ -5,17 +5,21 @@ use std::time::Instant;
 use nico_api::names::StorePath;
 use nico_ssh::{Session, quote};
 
+use super::build_log::BuildLog;
 use super::destination::Destination;
 use super::error::NixError;
-use super::local::{Nix, store_path};
+use super::local::{Nix, Tell, store_path};
 use crate::metrics::configurations::BuildType;
-use crate::program::{Redactor, tail};
+use crate::program::Redactor;
 
 const REALISE: &str = include_str!("realise.sh");
 
 /// Protects what was built on the host until it is the system profile. There is one for each
 /// host, so that a new build takes the place of an old one that nobody wants any more.
 const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
+
+/// What is beyond this in one line of the log is dropped.
+const LINE_BYTES: usize = 64 * 1024;
 
 impl Nix {
     /// Copies the closure of a derivation to a host and builds it there.
@@ -28,14 +32,30 @@ impl Nix {
         destination: &Destination,
         session: &Session,
         redactor: &Redactor,
+        tell: &Tell,
     ) -> Result<StorePath, NixError> {
         self.copy_derivation(derivation, destination, redactor)
             .await?;
         let started = Instant::now();
         let command = format!("sh -s -- {} {ROOT}", quote(derivation.as_str()));
         let deadline = self.settings.build_deadline;
+        let (mut log, mut line) = (BuildLog::default(), Vec::new());
+        let hear = |data: &[u8]| {
+            for piece in data.split_inclusive(|byte| *byte == b'\n') {
+                if line.len() < LINE_BYTES {
+                    line.extend_from_slice(piece);
+                }
+                if piece.ends_with(b"\n") {
+                    let text = redactor.redact(String::from_utf8_lossy(&line).trim_end());
+                    if let Some(progress) = log.read(&text) {
+                        tell.send_replace(Some(progress));
+                    }
+                    line.clear();
+                }
+            }
+        };
         let answer = session
-            .run_as_root(&command, REALISE.as_bytes(), deadline)
+            .follow_as_root(&command, REALISE.as_bytes(), deadline, hear)
             .await;
         let built = answer.as_ref().is_ok_and(|output| output.status == 0);
         self.metrics
@@ -50,7 +70,7 @@ impl Nix {
                 derivation: derivation.to_string(),
                 host: host.clone(),
                 status: output.status,
-                tail: tail(&output.stderr, redactor),
+                tail: log.error(),
             });
         }
         store_path("build", &output.stdout)

@@ -175,7 +175,7 @@ async fn an_output_is_evaluated_and_built_and_kept_while_its_root_exists() {
     let redactor = Redactor::default();
     let system = fixture
         .nix
-        .build(&derivation, &root, &redactor)
+        .build(&derivation, &root, &redactor, &super::Tell::default())
         .await
         .unwrap();
     assert_eq!(fixture.read(&system), "system\n");
@@ -218,7 +218,7 @@ async fn a_build_that_fails_says_why() {
     let redactor = Redactor::default();
     let error = fixture
         .nix
-        .build(&derivation, &root, &redactor)
+        .build(&derivation, &root, &redactor, &super::Tell::default())
         .await
         .unwrap_err();
     assert_eq!(error.category(), Category::InvalidInput);

@@ -33,7 +33,7 @@ pub async fn look_at_version() {
 }
 
 /// What has to be said of the Nix that answers this to `--version`.
-fn warning(answer: &str) -> Option<String> {
+pub(super) fn warning(answer: &str) -> Option<String> {
     let version = answer.split_whitespace().next_back()?;
     let mut numbers = version
         .split(|letter: char| !letter.is_ascii_digit())

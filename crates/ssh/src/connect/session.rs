@@ -21,6 +21,9 @@ pub const MAX_OUTPUT_BYTES: usize = 8 * 1024 * 1024;
 /// Commands are shown in messages up to this length.
 const SHOWN_COMMAND_LENGTH: usize = 80;
 
+/// Takes the standard error of a command in the place of its [`Output`].
+type Hear<'a> = Option<&'a mut (dyn FnMut(&[u8]) + Send)>;
+
 /// An authenticated connection to a machine. Dropping it closes it.
 pub struct Session {
     handle: Handle<Verifier>,
@@ -172,14 +175,7 @@ impl Session {
         stdin: &[u8],
         deadline: Duration,
     ) -> Result<Output, RunError> {
-        let shown = shorten(command);
-        match timeout(deadline, self.exchange(command, &shown, stdin)).await {
-            Ok(result) => result,
-            Err(_) => Err(RunError::TimedOut {
-                command: shown,
-                after: deadline,
-            }),
-        }
+        self.run_with(command, stdin, deadline, None).await
     }
 
     /// Like [`Session::run`], as root: through `sudo -n` when the user is another one.
@@ -192,15 +188,47 @@ impl Session {
         stdin: &[u8],
         deadline: Duration,
     ) -> Result<Output, RunError> {
-        if self.root {
-            return self.run(command, stdin, deadline).await;
+        self.run(&self.as_root(command), stdin, deadline).await
+    }
+
+    /// Like [`Session::run_as_root`]; `hear` gets the standard error as it comes, of any size, and the
+    /// [`Output`] has none.
+    ///
+    /// # Errors
+    /// As [`Session::run`].
+    pub async fn follow_as_root(
+        &self,
+        command: &str,
+        stdin: &[u8],
+        deadline: Duration,
+        mut hear: impl FnMut(&[u8]) + Send,
+    ) -> Result<Output, RunError> {
+        self.run_with(&self.as_root(command), stdin, deadline, Some(&mut hear))
+            .await
+    }
+
+    fn as_root(&self, command: &str) -> String {
+        match self.root {
+            true => command.to_owned(),
+            false => format!("sudo -n -- sh -c {}", quote(command)),
         }
-        self.run(
-            &format!("sudo -n -- sh -c {}", quote(command)),
-            stdin,
-            deadline,
-        )
-        .await
+    }
+
+    async fn run_with(
+        &self,
+        command: &str,
+        stdin: &[u8],
+        deadline: Duration,
+        hear: Hear<'_>,
+    ) -> Result<Output, RunError> {
+        let shown = shorten(command);
+        match timeout(deadline, self.exchange(command, &shown, stdin, hear)).await {
+            Ok(result) => result,
+            Err(_) => Err(RunError::TimedOut {
+                command: shown,
+                after: deadline,
+            }),
+        }
     }
 
     /// Comes back when the server does not answer any more, which it is asked all the time. One whose
@@ -242,7 +270,13 @@ impl Session {
         }
     }
 
-    async fn exchange(&self, command: &str, shown: &str, stdin: &[u8]) -> Result<Output, RunError> {
+    async fn exchange(
+        &self,
+        command: &str,
+        shown: &str,
+        stdin: &[u8],
+        hear: Hear<'_>,
+    ) -> Result<Output, RunError> {
         let channel = match self.handle.channel_open_session().await {
             Ok(channel) => channel,
             Err(russh::Error::ChannelOpenFailure(_)) => return Err(refused(shown)),
@@ -251,7 +285,7 @@ impl Session {
         if let Err(error) = channel.exec(true, command).await {
             return Err(self.lost(shown, error));
         }
-        self.collect(channel, shown, stdin).await
+        self.collect(channel, shown, stdin, hear).await
     }
 
     /// Feeds and reads at once: a command may write before it has read everything, and may end
@@ -261,6 +295,7 @@ impl Session {
         channel: Channel<Msg>,
         shown: &str,
         stdin: &[u8],
+        mut hear: Hear<'_>,
     ) -> Result<Output, RunError> {
         let (mut incoming, outgoing) = channel.split();
         let mut feeding = pin!(async {
@@ -278,9 +313,10 @@ impl Session {
             };
             match message {
                 Some(ChannelMsg::Data { data }) => append(&mut stdout, &data, shown)?,
-                Some(ChannelMsg::ExtendedData { data, ext: 1 }) => {
-                    append(&mut stderr, &data, shown)?;
-                }
+                Some(ChannelMsg::ExtendedData { data, ext: 1 }) => match &mut hear {
+                    Some(hear) => hear(&data),
+                    None => append(&mut stderr, &data, shown)?,
+                },
                 Some(ChannelMsg::ExitStatus { exit_status }) => status = Some(exit_status),
                 Some(ChannelMsg::ExitSignal { signal_name, .. }) => {
                     let signal = format!("{signal_name:?}");

@@ -99,7 +99,9 @@ impl Run<'_> {
     ) -> Result<(), StepError> {
         let destination = self.destination(session, workspace).await?;
         let nix = &self.world.nix;
-        Ok(nix.copy(system, &destination, &self.redactor).await?)
+        Ok(nix
+            .copy(system, &destination, session, &self.redactor, &self.tell)
+            .await?)
     }
 
     /// The host, as the programs of Nix reach it.

@@ -84,7 +84,8 @@ impl Run<'_> {
         self.write().await?;
         self.announce(&preflight.summary).await;
 
-        let outcome = match self.run_installer(workspace, &preflight, &began).await {
+        let installer = self.run_installer(workspace, &preflight, &began);
+        let outcome = match self.reporting(installer).await {
             Ok(()) => self.await_mark(&began, BOOT_PATIENCE, true).await,
             Err(error) => Err(error.into()),
         };
@@ -185,7 +186,12 @@ impl Run<'_> {
         let namespace = self.configuration.namespace().unwrap_or_default();
         let name = self.configuration.name_any();
         let machine = self.attempt.machine.name_any();
-        let say = |line: &str| tracing::info!(namespace, name, machine, line, "nixos-anywhere");
+        let say = |line: &str| {
+            tracing::info!(namespace, name, machine, line, "nixos-anywhere");
+            if let Some(phase) = anywhere::phase(line) {
+                self.tell.send_replace(Some(phase.to_owned()));
+            }
+        };
         self.world
             .nix
             .install_from_scratch(&tree, &request.attribute, &host, &redactor, say)

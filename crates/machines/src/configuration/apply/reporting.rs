@@ -1,0 +1,57 @@
+//! Writes the progress of a long step into status and log.
+
+use std::time::Duration;
+
+use kube::ResourceExt;
+use nico_api::labels::CONFIGURATION_CONTROLLER;
+use nico_runtime::status;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::Run;
+
+/// Between two writes, and before the first: a short step costs none.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+impl Run<'_> {
+    /// Does `work`, and reports what it tells meanwhile. The next write of the status takes that away.
+    pub(super) async fn reporting<T>(&self, work: impl Future<Output = T>) -> T {
+        let done = CancellationToken::new();
+        let mut told = self.tell.subscribe();
+        let work = Box::pin(async {
+            let _done = done.drop_guard_ref();
+            work.await
+        });
+        // A write is not cut off: it could overtake that of the next step.
+        let report = async {
+            while done.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
+                if told.has_changed().unwrap_or_default() {
+                    let progress = told.borrow_and_update().clone();
+                    self.report(progress).await;
+                }
+            }
+        };
+        tokio::join!(work, report).0
+    }
+
+    async fn report(&self, progress: Option<String>) {
+        let (namespace, name) = (
+            self.configuration.namespace(),
+            self.configuration.name_any(),
+        );
+        tracing::info!(namespace, name, step = ?self.step, progress, "in progress");
+        let mut status = self.progress.status().clone();
+        status.last_attempt.get_or_insert_default().progress = progress;
+        let client = &self.world.context.client;
+        if let Err(error) = status::apply(
+            client,
+            CONFIGURATION_CONTROLLER,
+            self.configuration,
+            &status,
+        )
+        .await
+        {
+            tracing::debug!(%error, "progress not written");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The log of `nix-store --realise`: progress, and the error of a build that failed. Pure.
+//!
+//! Nix announces its work in `printMissing` (`src/libmain/shared.cc`), and begins each piece of it with a line.
+
+use std::collections::VecDeque;
+
+use nico_terminal::text::{abridge, printable};
+
+/// Messages that are kept. A message is a line and the indented ones after it.
+const MESSAGES: usize = 20;
+
+/// Bytes that are kept, of one message and of all.
+const BYTES: usize = 16 * 1024;
+
+/// Errors that follow the real one, one for each derivation that needed what failed.
+const CONSEQUENCES: [&str; 3] = [
+    "dependencies of derivation",
+    " dependency failed",
+    " dependencies failed",
+];
+
+/// A log that is being read.
+#[derive(Default)]
+pub(super) struct BuildLog {
+    builds: Count,
+    downloads: Count,
+    messages: VecDeque<String>,
+    /// Whether indented lines belong to a message that is not kept.
+    is_skipping: bool,
+}
+
+#[derive(Default)]
+struct Count {
+    begun: usize,
+    announced: usize,
+}
+
+impl BuildLog {
+    /// Takes a line, and gives the progress if it has changed.
+    pub(super) fn read(&mut self, line: &str) -> Option<String> {
+        let line = printable(line);
+        if let Some(number) = announced(&line, "derivation", "will be built") {
+            (self.builds.announced, self.is_skipping) = (number, true);
+        } else if let Some(number) = announced(&line, "path", "will be fetched") {
+            (self.downloads.announced, self.is_skipping) = (number, true);
+        } else if let Some(name) = line.strip_prefix("building '/").and_then(name) {
+            self.is_skipping = false;
+            return Some(self.builds.next("building", name));
+        } else if let Some(name) = line.strip_prefix("copying path '/").and_then(name) {
+            return Some(self.downloads.next("downloading", name));
+        } else if !line.is_empty() {
+            self.keep(line);
+        }
+        None
+    }
+
+    /// The last messages, each whole, without lists of paths and errors that only follow from another.
+    pub(super) fn error(&self) -> String {
+        abridge(Vec::from(self.messages.clone()).join("\n"), BYTES)
+    }
+
+    fn keep(&mut self, line: String) {
+        let is_indented = line.starts_with(' ');
+        if is_indented && self.is_skipping {
+            return;
+        }
+        let is_consequence = CONSEQUENCES.iter().any(|words| line.contains(words))
+            && ["error:", "Reason:"]
+                .iter()
+                .any(|start| line.trim_start().starts_with(start));
+        let message = match self.messages.pop_back_if(|_| is_indented) {
+            Some(begun) => format!("{begun}\n{line}"),
+            None => line,
+        };
+        self.is_skipping = is_consequence && !self.messages.is_empty();
+        if !self.is_skipping {
+            self.messages.push_back(abridge(message, BYTES));
+        }
+        if self.messages.len() > MESSAGES {
+            self.messages.pop_front();
+        }
+    }
+}
+
+impl Count {
+    fn next(&mut self, verb: &str, name: &str) -> String {
+        self.begun += 1;
+        format!(
+            "{verb} {name}, {} of {}",
+            self.begun,
+            self.announced.max(self.begun)
+        )
+    }
+}
+
+/// The number in "these 3 paths will be fetched" and "this path will be fetched".
+fn announced(line: &str, noun: &str, verb: &str) -> Option<usize> {
+    let words: Vec<&str> = line.split_once(verb)?.0.split_whitespace().collect();
+    match words[..] {
+        ["this", one] if one == noun => Some(1),
+        ["these", number, many] if many.starts_with(noun) => number.parse().ok(),
+        _ => None,
+    }
+}
+
+/// The name in a store path that ends with a quotation mark.
+fn name(quoted: &str) -> Option<&str> {
+    let (_, name) = quoted
+        .split_once('\'')?
+        .0
+        .rsplit('/')
+        .next()?
+        .split_once('-')?;
+    Some(name.trim_end_matches(".drv"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(text: &str) -> (Vec<String>, String) {
+        let mut log = BuildLog::default();
+        let progress = text.lines().filter_map(|line| log.read(line)).collect();
+        (progress, log.error())
+    }
+
+    #[test]
+    fn builds_and_downloads_are_named_and_counted() {
+        let (progress, error) = read(
+            "these 2 derivations will be built:\n  /nix/store/a-etc.drv\n  /nix/store/b-system.drv\n\
+             this path will be fetched (1.0 MiB download, 4.0 MiB unpacked):\n  /nix/store/c-k3s-1.33\n\
+             copying path '/nix/store/c-k3s-1.33' from 'https://cache.nixos.org'...\n\
+             building '/nix/store/a-etc.drv'...",
+        );
+        assert_eq!(
+            progress,
+            ["downloading k3s-1.33, 1 of 1", "building etc, 1 of 2"]
+        );
+        assert_eq!(error, "");
+    }
+
+    #[test]
+    fn the_error_stays_whole_whatever_comes_before_and_follows_from_it() {
+        let cause = format!(
+            "error: builder for 'a' failed{}",
+            "\n       > a line".repeat(40)
+        );
+        for consequence in [
+            "error: 1 dependencies of derivation 'b' failed to build\n",
+            "error: Cannot build 'b'.\n       Reason: 1 dependency failed.\n       Output paths:\n",
+        ] {
+            let (_, error) = read(&format!(
+                "{}{cause}\n{}",
+                "noise\n".repeat(99),
+                consequence.repeat(99)
+            ));
+            assert!(error.ends_with(&format!("noise\n{cause}")), "{error}");
+        }
+    }
+}

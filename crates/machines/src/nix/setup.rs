@@ -1,0 +1,225 @@
+//! Checks the operator's own tools, and recognizes builds that fail because of them.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Duration;
+
+use super::version;
+use crate::program::{self, Redactor};
+
+/// How long a program may take to answer.
+const DEADLINE: Duration = Duration::from_secs(30);
+
+const BUILD_USERS: &str = "create them (on Debian: apt install nix-setup-systemd), or write `build-users-group =` \
+                           into /etc/nix/nix.conf";
+
+/// What was found on the operator's computer.
+#[derive(Clone, Default)]
+struct Tools {
+    /// Programs that are not in `PATH`.
+    missing: Vec<&'static str>,
+    is_root: bool,
+    /// The answer of `nix --version`.
+    version: String,
+    /// The answer of `nix show-config`.
+    config: String,
+    /// Why a path cannot be added to the store.
+    store_error: Option<String>,
+    /// Whether the group of `build-users-group` is missing or empty.
+    lacks_build_users: bool,
+}
+
+/// Everything that is wrong with the programs that the operator runs, or worth knowing, a sentence each.
+/// `home` is that of these programs; `architectures` are those of the machines, as `uname -m` names them.
+pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<String> {
+    let is_missing = |name: &&str| program::find(Path::new(name)).is_none();
+    let mut tools = Tools {
+        missing: ["nix", "git", "ssh"]
+            .into_iter()
+            .filter(is_missing)
+            .collect(),
+        is_root: rustix::process::geteuid().is_root(),
+        ..Tools::default()
+    };
+    if let Ok(version) = ask(home, "nix", &["--version"]).await {
+        tools.version = version;
+        let config = [
+            "--extra-experimental-features",
+            "nix-command",
+            "show-config",
+        ];
+        tools.config = ask(home, "nix", &config).await.unwrap_or_default();
+        let group = tools.setting("build-users-group");
+        if tools.is_root && !group.is_empty() && !is_missing(&"getent") {
+            let entry = ask(home, "getent", &["group", group]).await;
+            tools.lacks_build_users = !entry.is_ok_and(|entry| !entry.trim().ends_with(':'));
+        }
+        if !tools.is_root {
+            let write = [
+                "--eval",
+                "--read-write-mode",
+                "--expr",
+                r#"builtins.toFile "nico" """#,
+            ];
+            tools.store_error = ask(home, "nix-instantiate", &write).await.err();
+        }
+    }
+    tools.findings(architectures)
+}
+
+/// The output of a program, or its last line of error.
+async fn ask(home: &Path, name: &str, arguments: &[&str]) -> Result<String, String> {
+    let mut command = program::command(name, home);
+    super::local::pass_environment(&mut command);
+    command.args(arguments);
+    match program::run(command, DEADLINE, &Redactor::default()).await {
+        Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
+        Err(error) => Err(error
+            .to_string()
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .to_owned()),
+    }
+}
+
+impl Tools {
+    fn setting(&self, name: &str) -> &str {
+        let value = self
+            .config
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(" ="));
+        value.unwrap_or_default().trim()
+    }
+
+    fn findings(&self, architectures: &BTreeSet<String>) -> Vec<String> {
+        let missing = self.missing.iter();
+        let mut findings: Vec<String> = missing
+            .map(|name| format!("{name} is not in PATH: install it"))
+            .collect();
+        findings.extend(version::warning(&self.version));
+        if let Some(error) = &self.store_error {
+            findings.push(format!(
+                "this process is not root and cannot write to the Nix store ({error}): run it as root, or as a \
+                 user of the Nix daemon"
+            ));
+        }
+        if self.lacks_build_users {
+            findings.push(format!(
+                "Nix has no build users, so every build fails: {BUILD_USERS}"
+            ));
+        }
+        let own = self.setting("system");
+        for platform in architectures.iter().map(|it| format!("{it}-linux")) {
+            let is_named = |setting| self.setting(setting).contains(&platform);
+            if !own.is_empty()
+                && !["system", "extra-platforms", "builders"]
+                    .into_iter()
+                    .any(is_named)
+            {
+                findings.push(format!(
+                    "Nix builds for {own} here, and some machines are {platform}: without a remote builder they \
+                     build their systems themselves, and cannot be installed from scratch"
+                ));
+            }
+        }
+        findings
+    }
+}
+
+/// Whether a build that ended with these words found no builder for its platform.
+pub(super) fn needs_other_platform(tail: &str) -> bool {
+    tail.contains("is required to build") || tail.contains("Required system:")
+}
+
+/// What to do about a build that failed because of the operator's Nix; goes before the words of Nix.
+pub(super) fn advice(tail: &str) -> String {
+    let is_about_users = |line: &str| {
+        line.starts_with("error:") && line.replace('-', " ").contains("build users group")
+    };
+    let remedy = if tail.lines().any(is_about_users) {
+        format!("build users: {BUILD_USERS}")
+    } else if needs_other_platform(tail) {
+        "builder for this platform: set `builders` or `extra-platforms` in /etc/nix/nix.conf"
+            .to_owned()
+    } else {
+        return String::new();
+    };
+    format!(
+        ", because the Nix of the operator has no {remedy}; then annotate this object, or its cluster, with a new \
+         value of nio.homystack.com/reconcile-at"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fault_of_the_tools_is_one_finding() {
+        let good = || Tools {
+            version: "nix (Nix) 2.26.3".to_owned(),
+            config: "extra-platforms = i686-linux\nsystem-features = kvm\nsystem = x86_64-linux"
+                .to_owned(),
+            ..Tools::default()
+        };
+        for (tools, architecture, expected) in [
+            (good(), "x86_64", None),
+            (good(), "i686", None),
+            (good(), "aarch64", Some("some machines are aarch64-linux")),
+            (
+                Tools {
+                    missing: vec!["git"],
+                    ..good()
+                },
+                "x86_64",
+                Some("git is not in PATH"),
+            ),
+            (
+                Tools {
+                    version: "nix (Nix) 2.8.0".to_owned(),
+                    ..good()
+                },
+                "x86_64",
+                Some("nix is 2.8.0"),
+            ),
+            (
+                Tools {
+                    lacks_build_users: true,
+                    ..good()
+                },
+                "x86_64",
+                Some("no build users"),
+            ),
+            (
+                Tools {
+                    store_error: Some("denied".to_owned()),
+                    ..good()
+                },
+                "x86_64",
+                Some("not root"),
+            ),
+        ] {
+            let findings = tools.findings(&[architecture.to_owned()].into());
+            assert_eq!(
+                findings.len(),
+                usize::from(expected.is_some()),
+                "{findings:?}"
+            );
+            assert!(
+                expected.is_none_or(|words| findings[0].contains(words)),
+                "{findings:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_warning_about_build_users_is_not_blamed_for_a_failure() {
+        let words = "the group 'nixbld' specified in 'build-users-group' does not exist";
+        assert!(advice(&format!("error: {words}")).contains("nix-setup-systemd"));
+        assert_eq!(
+            advice(&format!("warning: {words}\nerror: builder failed")),
+            ""
+        );
+    }
+}

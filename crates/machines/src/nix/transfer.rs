@@ -1,0 +1,129 @@
+//! Progress of a copy, measured on the host.
+//!
+//! `nix copy` tells neither what a host fetches from its own substituters nor, in 2.8, any bytes.
+
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::time::Duration;
+
+use nico_api::names::StorePath;
+use nico_ssh::{Session, quote};
+use nico_terminal::text::size;
+use tokio::time::{Instant, sleep};
+
+use super::local::{Nix, Tell};
+use crate::program::{self, Redactor};
+
+const MISSING: &str = include_str!("missing.sh");
+
+/// Between two measurements, and before the first: a short copy costs none.
+const INTERVAL: Duration = Duration::from_secs(3);
+
+/// How long one measurement may take.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+/// The NAR size of each path of a closure, in bytes.
+type Sizes = HashMap<String, u64>;
+
+impl Nix {
+    /// Tells how far the closure of `path` has arrived, until it is dropped. Tells nothing where that
+    /// cannot be measured.
+    pub(super) async fn measure_copy(
+        &self,
+        path: &StorePath,
+        session: &Session,
+        tell: &Tell,
+    ) -> Infallible {
+        let mut transfer = Transfer::default();
+        let mut measured = Instant::now();
+        sleep(INTERVAL).await;
+        let Some(sizes) = self.sizes(path).await else {
+            return std::future::pending().await;
+        };
+        let paths: String = sizes.keys().map(|path| format!("{path}\n")).collect();
+        let command = format!("sh -c {}", quote(MISSING));
+        loop {
+            let answer = session
+                .run_as_root(&command, paths.as_bytes(), DEADLINE)
+                .await;
+            if let Some(answer) = answer.ok().filter(nico_ssh::Output::success) {
+                let missing = String::from_utf8_lossy(&answer.stdout);
+                tell.send_replace(transfer.advance(&sizes, &missing, measured.elapsed()));
+                measured = Instant::now();
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    async fn sizes(&self, path: &StorePath) -> Option<Sizes> {
+        let paths = self.query("--requisites", path.as_str()).await?;
+        let sizes = self.query("--size", &paths).await?;
+        let pairs = paths.lines().zip(sizes.lines());
+        pairs
+            .map(|(path, size)| Some((path.to_owned(), size.parse().ok()?)))
+            .collect()
+    }
+
+    /// Asks the store about paths, one in each line.
+    async fn query(&self, question: &str, paths: &str) -> Option<String> {
+        let mut command = self.program("nix-store");
+        command.args(["--query", question]).args(paths.lines());
+        let answer = program::run(command, DEADLINE, &Redactor::default()).await;
+        String::from_utf8(answer.ok()?).ok()
+    }
+}
+
+/// Bytes of what the host lacked at the first measurement.
+#[derive(Default)]
+struct Transfer {
+    total: u64,
+    done: u64,
+}
+
+impl Transfer {
+    /// Takes the answer of `missing.sh`, which came so long after the last one.
+    fn advance(&mut self, sizes: &Sizes, missing: &str, after: Duration) -> Option<String> {
+        let (mut whole, mut left) = (0, 0);
+        for (path, arrived) in missing.lines().filter_map(|line| line.split_once(' ')) {
+            let size = sizes.get(path).copied().unwrap_or_default();
+            let arrived = arrived
+                .parse::<u64>()
+                .unwrap_or_default()
+                .saturating_mul(1024);
+            whole += size;
+            left += size.saturating_sub(arrived);
+        }
+        self.total = self.total.max(whole);
+        let done = self.done.max(self.total - left);
+        let speed = (done - self.done) as f64 / after.as_secs_f64();
+        self.done = done;
+        let share = (done * 100).checked_div(self.total)?;
+        Some(format!(
+            "{share}% of {}, {}/s",
+            size(self.total),
+            size(speed as u64)
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_the_host_lacked_counts_also_in_the_middle_of_a_path() {
+        let sizes = [
+            ("there", 900_000_000),
+            ("a", 102_400_000),
+            ("b", 102_400_000),
+        ];
+        let sizes = sizes.map(|(path, size)| (path.to_owned(), size)).into();
+        let mut transfer = Transfer::default();
+        let mut advance = |missing| transfer.advance(&sizes, missing, Duration::from_secs(2));
+        assert_eq!(advance(""), None);
+        assert_eq!(advance("a 50000\nb 0").unwrap(), "25% of 205 MB, 26 MB/s");
+        assert_eq!(advance("b 50000").unwrap(), "75% of 205 MB, 51 MB/s");
+        assert_eq!(advance("b 50000").unwrap(), "75% of 205 MB, 0 B/s");
+        assert_eq!(advance("b 999999").unwrap(), "100% of 205 MB, 26 MB/s");
+    }
+}
