@@ -13,7 +13,7 @@ use crate::spawn::spawn;
 pub struct ApiServer {
     folder: TempDir,
     client: Client,
-    _process: Child,
+    process: Child,
 }
 
 impl ApiServer {
@@ -23,26 +23,48 @@ impl ApiServer {
     /// When it does not serve in time.
     pub async fn start(nico: &Path) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir()?;
-        let kubeconfig = kubeconfig_in(folder.path());
         let mut command = Command::new(nico);
         command
             .args(["apiserver", "--listen", "127.0.0.1:0", "--kubeconfig-out"])
-            .arg(&kubeconfig);
-        let serves = |line: &str| line.starts_with("serving").then_some(());
+            .arg(kubeconfig_in(folder.path()));
+        Self::serve(command, folder, "serving").await
+    }
+
+    /// Starts `nico server` instead, with further arguments.
+    ///
+    /// # Errors
+    /// When it does not serve in time.
+    pub async fn start_with_operator(nico: &Path, arguments: &[String]) -> anyhow::Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let mut command = Command::new(nico);
+        command
+            .args(["server", "--listen", "127.0.0.1:0", "--data"])
+            .arg(folder.path())
+            .args(arguments);
+        Self::serve(command, folder, "Next").await
+    }
+
+    async fn serve(command: Command, folder: TempDir, greeting: &str) -> anyhow::Result<Self> {
+        let serves = |line: &str| line.starts_with(greeting).then_some(());
         let (process, ()) = spawn(command, serves).await?;
-        let kubeconfig = Kubeconfig::read_from(&kubeconfig)?;
+        let kubeconfig = Kubeconfig::read_from(kubeconfig_in(folder.path()))?;
         let options = KubeConfigOptions::default();
         let config = Config::from_custom_kubeconfig(kubeconfig, &options).await?;
         Ok(Self {
             folder,
             client: Client::try_from(config)?,
-            _process: process,
+            process,
         })
     }
 
     /// The file by which it is found.
     pub fn kubeconfig(&self) -> PathBuf {
         kubeconfig_in(self.folder.path())
+    }
+
+    /// Its process, until it has ended.
+    pub fn pid(&self) -> Option<u32> {
+        self.process.id()
     }
 
     /// A client of it.
@@ -57,5 +79,5 @@ impl ApiServer {
 }
 
 fn kubeconfig_in(folder: &Path) -> PathBuf {
-    folder.join("kubeconfig")
+    folder.join("admin.kubeconfig")
 }

@@ -1,10 +1,8 @@
 //! `nico apiserver`: the embedded Kubernetes API server as a process.
 
 use std::fs;
-use std::io::Write;
 use std::net::SocketAddr;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +10,7 @@ use anyhow::Context;
 use clap::{Args, ValueEnum};
 use nico_apiserver::Authorization;
 use nico_apiserver::storage::{Durable, Etcd, EtcdOptions, Storage};
+use nico_runtime::files::write_private;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
 
@@ -163,9 +162,10 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         .await
         .context("cannot start the API server")?;
     if let Some(file) = &arguments.kubeconfig_out {
-        write_whole(file, server.kubeconfig())
+        write_private(file, server.kubeconfig().as_bytes())
             .with_context(|| format!("cannot write the kubeconfig {}", file.display()))?;
     }
+    tracing::info!("this is for development and tests; `nico server` is for keeps");
     println!(
         "serving a Kubernetes API for development and tests on {}",
         server.url()
@@ -203,25 +203,4 @@ async fn storage(arguments: &Arguments) -> anyhow::Result<Option<Arc<dyn Storage
         .await
         .context("cannot use the URLs of --etcd")?;
     Ok(Some(Arc::new(etcd)))
-}
-
-/// Writes a file that only its owner can read, and that nobody ever sees half written.
-fn write_whole(path: &Path, content: &str) -> std::io::Result<()> {
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".{}", std::process::id()));
-    let temporary = path.with_file_name(name);
-    let written = fs::OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&temporary)
-        .and_then(|mut file| {
-            file.write_all(content.as_bytes())?;
-            file.sync_all()
-        })
-        .and_then(|()| fs::rename(&temporary, path));
-    if written.is_err() {
-        fs::remove_file(&temporary).ok();
-    }
-    written
 }

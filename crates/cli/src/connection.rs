@@ -8,6 +8,7 @@ use http::{HeaderValue, header};
 use kube::client::ClientBuilder;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
+use nico_enrolment::Fleet;
 use nico_runtime::proxy::Proxy;
 use tower::util::MapRequestLayer;
 
@@ -69,6 +70,17 @@ impl Connection {
             url: config.cluster_url.to_string(),
             client: client(config)?,
         })
+    }
+
+    /// The machines of the namespace.
+    pub(crate) async fn fleet(&self) -> anyhow::Result<Fleet> {
+        let Management {
+            client,
+            namespace,
+            url,
+        } = self.open().await?;
+        let fleet = Fleet::open(client, &namespace, "nico-cli").await;
+        fleet.with_context(|| format!("cannot use the API at {url}"))
     }
 
     /// A client, and the namespace if one was named: for who looks at all of them otherwise.

@@ -5,6 +5,9 @@
 
 #[cfg(feature = "dev")]
 mod apiserver;
+mod apply;
+#[cfg(feature = "server")]
+mod backup;
 mod build;
 mod check;
 mod confirm;
@@ -14,17 +17,24 @@ mod duration;
 #[cfg(feature = "dev")]
 mod faults;
 mod flux;
+mod follow;
 mod health;
+mod init;
 mod invocation;
+mod kubeconfig;
+mod machines;
 mod mesh;
 mod operator;
 mod output;
 mod pager;
 mod plan;
+mod preflight;
 mod process;
 mod reference;
 #[cfg(feature = "dev")]
 mod sandbox;
+#[cfg(feature = "server")]
+mod server;
 mod status;
 mod token_file;
 mod tree;
@@ -47,6 +57,17 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    #[cfg(feature = "server")]
+    Server(Box<server::Arguments>),
+    Machines(Box<machines::Arguments>),
+    Init(init::Arguments),
+    Preflight(preflight::Arguments),
+    Apply(apply::Arguments),
+    Kubeconfig(kubeconfig::Arguments),
+    #[cfg(feature = "server")]
+    Backup(backup::BackupArguments),
+    #[cfg(feature = "server")]
+    Restore(backup::RestoreArguments),
     /// Run the controllers for Machines, NixosConfigurations and KubernetesClusters.
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
@@ -58,7 +79,7 @@ enum Command {
     Mesh(mesh::Arguments),
     /// Print the CustomResourceDefinitions, or write them into a folder.
     Crds(crds::Arguments),
-    /// Serve an embedded Kubernetes API, for development and tests.
+    /// Serve an embedded Kubernetes API, for development and tests. `nico server` is for keeps.
     #[cfg(feature = "dev")]
     Apiserver(Box<apiserver::Arguments>),
     /// Run NICO with hosts made of Linux namespaces, on this machine alone.
@@ -91,7 +112,18 @@ struct Mesh {
 pub fn nico() -> ExitCode {
     let done = |()| ExitCode::SUCCESS;
     let result = match invocation::parse::<Arguments>(refuse).command {
-        Command::Operator(arguments) => operator::run(*arguments).map(done),
+        #[cfg(feature = "server")]
+        Command::Server(arguments) => block_on(server::run(*arguments)).map(done),
+        Command::Machines(arguments) => block_on(machines::run(*arguments)),
+        Command::Init(arguments) => block_on(init::run(arguments)).map(done),
+        Command::Preflight(arguments) => block_on(preflight::run(arguments)),
+        Command::Apply(arguments) => block_on(apply::run(arguments)).map(done),
+        Command::Kubeconfig(arguments) => block_on(kubeconfig::run(arguments)).map(done),
+        #[cfg(feature = "server")]
+        Command::Backup(arguments) => block_on(backup::back_up(arguments)).map(done),
+        #[cfg(feature = "server")]
+        Command::Restore(arguments) => backup::restore(&arguments).map(done),
+        Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
         Command::Status(arguments) => status::run(&arguments),
         Command::Plan(arguments) => plan::run(arguments),
         Command::Mesh(arguments) => mesh::run(arguments).map(done),
@@ -107,6 +139,10 @@ pub fn nico() -> ExitCode {
         Command::Reference(arguments) => reference::run(arguments, &Arguments::command()).map(done),
     };
     invocation::end(result)
+}
+
+fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    tokio::runtime::Runtime::new()?.block_on(Box::pin(command))
 }
 
 /// Runs `kaput-not`.
@@ -159,7 +195,8 @@ mod tests {
         }
         found.sort_unstable();
         let expected = [
-            "check", "graph", "health", "plan", "status", "status", "watch", "why",
+            "accept", "check", "graph", "health", "machines", "plan", "status", "status", "watch",
+            "why",
         ];
         assert_eq!(found, expected);
     }

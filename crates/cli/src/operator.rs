@@ -2,9 +2,12 @@
 
 mod kinds;
 mod settings;
+mod tools;
 
-use anyhow::{Context as _, bail};
-use kube::Config;
+use anyhow::Context as _;
+use kube::{Client, Config};
+use nico_api::labels::HELD;
+use nico_api::operator::LEASE;
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::{Candidate, Timing};
@@ -12,14 +15,14 @@ use nico_runtime::other_leaders;
 use nico_runtime::server::{self, Readiness};
 use nico_runtime::shutdown::{self, SecondSignal};
 use prometheus_client::registry::Registry;
-use tracing::info;
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
 
 use crate::connection;
 pub(crate) use settings::Arguments;
 
-const LEASE: &str = "nico-operator";
-
 /// The metrics of both layers.
+#[derive(Clone)]
 pub(crate) struct Metrics {
     machines: nico_machines::Metrics,
     clusters: nico_clusters::Metrics,
@@ -35,70 +38,111 @@ pub(crate) fn register_metrics(registry: &mut Registry) -> Metrics {
     }
 }
 
-pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
+pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     arguments.process.start_log()?;
-    tokio::runtime::Runtime::new()?.block_on(operate(arguments))
+    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
+    let config = Config::infer().await.context(
+        "cannot find a Kubernetes API: set KUBECONFIG, or run `nico server`, which has its own",
+    )?;
+    let operator = Operator::start(arguments, connection::client(config)?, stop).await?;
+    operator.lead(Timing::default()).await
 }
 
-async fn operate(arguments: Arguments) -> anyhow::Result<()> {
-    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
-    let config = Config::infer()
-        .await
-        .context("cannot find a Kubernetes API: set KUBECONFIG, or run in a cluster")?;
-    let namespace = arguments
-        .namespace
-        .clone()
-        .unwrap_or(config.default_namespace.clone());
-    let client = connection::client(config)?;
+/// An operator that serves its metrics and probes.
+pub(crate) struct Operator {
+    arguments: Arguments,
+    context: Context,
+    metrics: Metrics,
+}
 
-    let mut registry = Registry::default();
-    let metrics = register_metrics(&mut registry);
-    let readiness = Readiness::default();
-    let metrics_address =
-        server::serve_metrics(arguments.process.metrics_port, registry, stop.clone()).await?;
-    let probes_address = server::serve_probes(
-        arguments.process.health_check_port,
-        readiness.clone(),
-        stop.clone(),
-    )
-    .await?;
-    info!(%metrics_address, %probes_address, namespace, "started");
-    readiness.set(true);
-    tokio::spawn(nico_machines::look_at_nix_version());
-
-    let identity = arguments.process.identity();
-    let candidate = Candidate::new(
-        client.clone(),
-        &namespace,
-        LEASE,
-        &identity,
-        Timing::default(),
-    );
-    let Some(leadership) = candidate.lead(&stop).await else {
-        return Ok(());
-    };
-    let lost = leadership.lost();
-    let context = Context {
-        events: Events::new(client.clone(), "nico-operator"),
-        client,
-        shutdown: stop.child_token(),
-        namespace,
-    };
-    tokio::spawn(other_leaders::watch(context.clone(), LEASE));
-    let controllers = control(context, arguments, metrics);
-    tokio::select! {
-        // Somebody else leads now: whatever is in hand must end at once.
-        () = lost.cancelled() => bail!("the lease {LEASE} was lost"),
-        result = controllers => result?,
+impl Operator {
+    /// Opens the ports, and warns of what is wrong with the tools.
+    pub(crate) async fn start(
+        arguments: Arguments,
+        client: Client,
+        stop: CancellationToken,
+    ) -> anyhow::Result<Self> {
+        let namespace = arguments
+            .namespace
+            .as_deref()
+            .unwrap_or(client.default_namespace())
+            .to_owned();
+        let mut registry = Registry::default();
+        let metrics = register_metrics(&mut registry);
+        let (process, readiness) = (&arguments.process, Readiness::default());
+        let metrics_address = server::serve_metrics(process.metrics_port, registry, stop.clone())
+            .await
+            .context("choose another --metrics-port")?;
+        let probes_address =
+            server::serve_probes(process.health_check_port, readiness.clone(), stop.clone())
+                .await
+                .context("choose another --health-check-port")?;
+        info!(%metrics_address, %probes_address, namespace, "started");
+        readiness.set(true);
+        let settings = arguments.machines().configurations;
+        stop.run_until_cancelled(tools::check(&client, &settings))
+            .await;
+        let context = Context {
+            events: Events::new(client.clone(), "nico-operator"),
+            client,
+            shutdown: stop,
+            namespace,
+        };
+        Ok(Self {
+            arguments,
+            context,
+            metrics,
+        })
     }
-    leadership.release().await;
-    info!("ended");
-    Ok(())
+
+    /// Runs the controllers whenever this process holds the Lease, until shutdown.
+    pub(crate) async fn lead(self, timing: Timing) -> anyhow::Result<()> {
+        let Context {
+            client,
+            namespace,
+            shutdown,
+            ..
+        } = &self.context;
+        let identity = self.arguments.process.identity();
+        let candidate = Candidate::new(client.clone(), namespace, LEASE, &identity, timing)
+            .unless_annotated(HELD);
+        while let Some(leadership) = candidate.clone().lead(shutdown).await {
+            let term = Context {
+                shutdown: shutdown.child_token(),
+                ..self.context.clone()
+            };
+            let _end_of_term = term.shutdown.clone().drop_guard();
+            tokio::spawn(other_leaders::watch(term.clone(), LEASE));
+            // Somebody else may lead when the Lease is lost: whatever is in hand must end at once.
+            let controllers = control(term, &self.arguments, self.metrics.clone());
+            let ended = leadership
+                .lost()
+                .run_until_cancelled(Box::pin(controllers))
+                .await;
+            leadership.release().await;
+            match ended {
+                Some(result) => result?,
+                None => warn!(
+                    "the lease {LEASE} was lost; the controllers rest until this process leads again"
+                ),
+            }
+        }
+        info!("ended");
+        Ok(())
+    }
 }
 
 /// Runs until shutdown, or until a controller cannot go on.
-async fn control(context: Context, arguments: Arguments, metrics: Metrics) -> anyhow::Result<()> {
-    kinds::wait_until_installed(&context.client, &context.shutdown).await;
+async fn control(context: Context, arguments: &Arguments, metrics: Metrics) -> anyhow::Result<()> {
+    let installed = kinds::wait_until_installed(&context.client);
+    if context
+        .shutdown
+        .run_until_cancelled(installed)
+        .await
+        .is_none()
+    {
+        return Ok(());
+    }
     let machines = nico_machines::run(context.clone(), arguments.machines(), metrics.machines);
     let clusters = nico_clusters::run(context, arguments.clusters(), metrics.clusters);
     tokio::try_join!(

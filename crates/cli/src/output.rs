@@ -68,6 +68,11 @@ impl Screen {
         self.write(&format!("{text}\n"))
     }
 
+    /// Writes a line for the person to standard error, beside output that may go into a file.
+    pub(crate) fn remark(text: &str) {
+        writeln!(io::stderr(), "{text}").ok();
+    }
+
     /// Writes text that has all of its line ends.
     pub(crate) fn write(&self, text: &str) -> io::Result<()> {
         if self.is_closed() {

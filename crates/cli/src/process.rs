@@ -36,7 +36,7 @@ pub(crate) struct Process {
     /// was killed and starts again under the same name need not wait for its Lease to run out.
     /// No two that run at once may have the same. By default, a new one at each start.
     #[arg(long, env = "NICO_IDENTITY", value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    identity: Option<String>,
+    pub(crate) identity: Option<String>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]

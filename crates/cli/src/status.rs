@@ -1,26 +1,19 @@
 //! `nico status`: clusters, their machines and configurations, as a tree.
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::bail;
 use clap::Args;
-use futures::{FutureExt, StreamExt};
 use k8s_openapi::jiff::Timestamp;
-use kube::Client;
 use nico_clusters::report::snapshot::{Scope, Snapshot};
 use nico_clusters::report::status::{self, StatusReport};
 use nico_clusters::report::{changes, text};
-use nico_runtime::shutdown::{self, SecondSignal};
+use nico_terminal::tree::Line;
 
 use crate::NOT_THERE_YET;
 use crate::connection::{Connection, Management, Output, cluster_name};
+use crate::follow::{Followed, follow};
 use crate::output::Screen;
-use crate::pager::{Live, Wish};
-use crate::watch;
-
-/// How often ages are drawn anew.
-const TICK: Duration = Duration::from_secs(1);
 
 /// Show clusters with their machines and configurations, and what they wait for.
 ///
@@ -61,7 +54,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             cluster: arguments.cluster.clone(),
         };
         match arguments.watch {
-            true => follow(&management.client, &scope, arguments.output).await,
+            true => follow(&management.client, &scope, arguments.output, status::report).await,
             false => once(&management, &scope, arguments.output).await,
         }
     })
@@ -85,6 +78,10 @@ async fn once(management: &Management, scope: &Scope, output: Output) -> anyhow:
         Output::Json => screen.say(&serde_json::to_string_pretty(&report)?)?,
         Output::Text if report.clusters.is_empty() && report.unread.is_empty() => {
             screen.say("There are no clusters.")?;
+            if snapshot.machines.iter().next().is_some() {
+                screen.say("`nico machines` shows the machines.")?;
+            }
+            screen.print(&text::of_status(&report, screen.width()))?;
         }
         Output::Text => screen.print(&text::of_status(&report, screen.width()))?,
     }
@@ -95,66 +92,17 @@ async fn once(management: &Management, scope: &Scope, output: Output) -> anyhow:
     })
 }
 
-async fn follow(client: &Client, scope: &Scope, output: Output) -> anyhow::Result<ExitCode> {
-    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
-    let mut snapshots = Snapshot::follow(client, scope).boxed();
-    let screen = Screen::new();
-    let mut live = match output == Output::Text && screen.is_live() {
-        true => Some(Live::open(screen.has_colors())?),
-        false => None,
-    };
-    let mut ticks = tokio::time::interval(TICK);
-    let mut latest: Option<Snapshot> = None;
-    let mut told: Option<StatusReport> = None;
-    loop {
-        let is_news = tokio::select! {
-            () = stop.cancelled() => return Ok(ExitCode::SUCCESS),
-            snapshot = snapshots.next() => {
-                let Some(snapshot) = snapshot else {
-                    bail!("the watches ended");
-                };
-                latest = Some(snapshot);
-                // Of many changes at once only the last is worth to be seen.
-                while let Some(Some(newer)) = snapshots.next().now_or_never() {
-                    latest = Some(newer);
-                }
-                true
-            }
-            _ = ticks.tick() => false,
-            wish = watch::wish(&mut live) => match wish? {
-                Wish::Quit => return Ok(ExitCode::SUCCESS),
-                Wish::Resized => false,
-            },
-        };
-        let Some(snapshot) = &latest else {
-            continue;
-        };
-        let report = status::report(snapshot, Timestamp::now());
-        if let Some(live) = &mut live {
-            let lines = text::of_status(&report, live.width());
-            live.show(lines)?;
-            continue;
-        }
-        match output {
-            Output::Text if is_news => {
-                let now = watch::clock(report.observed_at.0);
-                for change in changes::between(told.as_ref(), &report) {
-                    screen.say(&format!("{now} {change}"))?;
-                }
-            }
-            Output::Json if is_news && is_changed(told.as_ref(), &report) => {
-                screen.say(&serde_json::to_string(&report)?)?;
-            }
-            Output::Text | Output::Json => {}
-        }
-        if is_news {
-            told = Some(report);
-        }
+impl Followed for StatusReport {
+    fn lines(&self, width: usize) -> Vec<Line> {
+        text::of_status(self, width)
     }
-}
 
-/// Whether anything but the time is different.
-fn is_changed(before: Option<&StatusReport>, after: &StatusReport) -> bool {
-    before
-        .is_none_or(|before| (&before.clusters, &before.unread) != (&after.clusters, &after.unread))
+    fn changes(&self, before: Option<&Self>) -> Vec<String> {
+        changes::between(before, self)
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        (&self.clusters, &self.unread, &self.operator)
+            == (&other.clusters, &other.unread, &other.operator)
+    }
 }

@@ -175,7 +175,7 @@ pub(crate) fn remove(id: &str) -> Result<(), StateError> {
 }
 
 /// Name of the network namespace of a sandbox, or of one of its hosts.
-pub(crate) fn namespace(id: &str, host: Option<&str>) -> String {
+pub fn namespace(id: &str, host: Option<&str>) -> String {
     match host {
         None => format!("nico-{id}"),
         Some(host) => format!("nico-{id}-{host}"),

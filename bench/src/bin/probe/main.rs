@@ -6,6 +6,7 @@
 
 mod hosts;
 mod operator;
+mod server;
 mod world;
 
 use std::path::PathBuf;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Parser, Subcommand};
+use nico_bench::api_server::ApiServer;
 use nico_bench::ending::until_signal;
 use nico_bench::table::{Against, Table};
 
@@ -40,6 +42,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Measure the memory of `nico server` after many probes in a short time.
+    Server(server::Arguments),
     /// Be the machines.
     #[command(hide = true)]
     Hosts(hosts::Arguments),
@@ -57,6 +61,10 @@ fn main() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     match arguments.command {
         Some(Command::Hosts(hosts)) => runtime.block_on(hosts::serve(&hosts)),
+        Some(Command::Server(server)) => {
+            let nico = nico_bench::spawn::nico(arguments.nico.as_deref())?;
+            runtime.block_on(until_signal(server::measure(&nico, &server)))
+        }
         None => runtime.block_on(until_signal(measure(&arguments))),
     }
 }
@@ -93,7 +101,7 @@ async fn measure_size(
 ) -> anyhow::Result<()> {
     let silent = machines * SILENT_PER_TEN / 10;
     let all = machines + 2 * silent;
-    let world = World::start(nico, machines, silent).await?;
+    let world = World::start(ApiServer::start(nico).await?, machines, silent).await?;
     let mut operator = Operator::start(nico, &world, interval).await?;
     let empty = operator.memory()?;
 

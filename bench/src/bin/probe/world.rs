@@ -1,12 +1,12 @@
 //! Surroundings of the operator: the API server and the machines, each a process of its own.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Context;
 use futures::{StreamExt, TryStreamExt, stream};
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::PostParams;
+use kube::api::{Patch, PatchParams, PostParams};
 use kube::runtime::conditions::is_crd_established;
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
@@ -35,13 +35,17 @@ pub struct World {
 
 impl World {
     /// Starts everything; `answering` hosts and `silent` ones.
-    pub async fn start(nico: &Path, answering: usize, silent: usize) -> anyhow::Result<Self> {
+    pub async fn start(
+        api_server: ApiServer,
+        answering: usize,
+        silent: usize,
+    ) -> anyhow::Result<Self> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["hosts", &answering.to_string(), &silent.to_string()]);
         let (hosts, port) = spawn(command, |line| line.parse().ok()).await?;
 
         let world = Self {
-            api_server: ApiServer::start(nico).await?,
+            api_server,
             port,
             _hosts: hosts,
         };
@@ -62,7 +66,12 @@ impl World {
     async fn prepare(&self) -> anyhow::Result<()> {
         let crds: Api<CustomResourceDefinition> = Api::all(self.api_server.client());
         for (_, crd) in nico_api::crds::all() {
-            crds.create(&PostParams::default(), &crd).await?;
+            crds.patch(
+                &crd.name_any(),
+                &PatchParams::apply("bench").force(),
+                &Patch::Apply(&crd),
+            )
+            .await?;
         }
         let secret: Secret = serde_json::from_value(json!({
             "metadata": {"name": SECRET},

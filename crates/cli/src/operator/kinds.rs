@@ -7,15 +7,14 @@ use kube::api::{Api, ListParams};
 use kube::{Client, Resource};
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use serde::de::DeserializeOwned;
-use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
 /// Between two looks.
 const PERIOD: Duration = Duration::from_secs(2);
 
 /// Waits until the API server knows all kinds, and says what to do while it does not. Ends
-/// early at `stop`, and when the API server cannot tell: the controllers meet that anew.
-pub(super) async fn wait_until_installed(client: &Client, stop: &CancellationToken) {
+/// early when the API server cannot tell: the controllers meet that anew.
+pub(super) async fn wait_until_installed(client: &Client) {
     let mut told = Vec::new();
     loop {
         let missing = missing(client).await;
@@ -29,10 +28,7 @@ pub(super) async fn wait_until_installed(client: &Client, stop: &CancellationTok
             );
             told = missing;
         }
-        tokio::select! {
-            () = tokio::time::sleep(PERIOD) => {}
-            () = stop.cancelled() => return,
-        }
+        tokio::time::sleep(PERIOD).await;
     }
 }
 

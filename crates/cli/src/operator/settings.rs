@@ -14,22 +14,18 @@ pub(crate) struct Arguments {
     /// Namespace of the operator's own objects: the Lease and the pinned host keys. By default
     /// that of the kubeconfig or of the ServiceAccount.
     #[arg(long, env = "NICO_NAMESPACE", value_name = "NAME")]
-    pub(super) namespace: Option<String>,
+    pub(crate) namespace: Option<String>,
     #[command(flatten)]
-    pub(super) process: Process,
+    pub(crate) process: Process,
 
     /// Repository of clusters that name none.
     #[arg(long, env = "NICO_DEFAULT_GIT_REPO", value_name = "URL")]
     default_git_repo: Option<String>,
 
-    /// Folder for Git mirrors and for the trees that are evaluated.
-    #[arg(
-        long,
-        env = "NIO_BASE_CONFIG_PATH",
-        value_name = "DIR",
-        default_value = "/var/lib/nico"
-    )]
-    base_config_path: PathBuf,
+    /// Folder for Git mirrors and for the trees that are evaluated. By default /var/lib/nico; for
+    /// `nico server`, `work` in its data folder.
+    #[arg(long, env = "NIO_BASE_CONFIG_PATH", value_name = "DIR")]
+    pub(crate) base_config_path: Option<PathBuf>,
     /// Time between two probes of a machine.
     #[arg(long, env = "NIO_MACHINE_DISCOVERY_INTERVAL", value_name = "TIME", default_value = "60s", value_parser = duration)]
     machine_discovery_interval: Duration,
@@ -77,7 +73,7 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     /// What concerns the machine layer.
-    pub(super) fn machines(&self) -> nico_machines::Settings {
+    pub(crate) fn machines(&self) -> nico_machines::Settings {
         nico_machines::Settings {
             machines: nico_machines::machine::Settings {
                 discovery_interval: self.machine_discovery_interval,
@@ -86,7 +82,10 @@ impl Arguments {
                 ..Default::default()
             },
             configurations: nico_machines::configuration::Settings {
-                base_path: self.base_config_path.clone(),
+                base_path: self
+                    .base_config_path
+                    .clone()
+                    .unwrap_or_else(|| "/var/lib/nico".into()),
                 reconcile_interval: self.config_reconcile_interval,
                 apply_timeout: self.nixos_apply_timeout,
                 backoff: self.backoff(),
@@ -101,7 +100,7 @@ impl Arguments {
     }
 
     /// What concerns the cluster layer.
-    pub(super) fn clusters(&self) -> nico_clusters::Settings {
+    pub(crate) fn clusters(&self) -> nico_clusters::Settings {
         nico_clusters::Settings {
             default_git_repo: self.default_git_repo.clone(),
             allow_file_urls: self.allow_file_urls,

@@ -95,14 +95,7 @@ impl Stack {
         options: &[&str],
     ) -> Result<Self, StackError> {
         let directory = sandbox.directory();
-        for name in [
-            "log",
-            "user",
-            "operator/nix",
-            "operator/home",
-            "operator/tmp",
-            "operator/state",
-        ] {
+        for name in ["log", "user", "operator/state"] {
             let path = directory.join(name);
             fs::create_dir_all(&path).map_err(file_error("create", &path))?;
         }
@@ -143,30 +136,19 @@ impl Stack {
         if self.operator.is_some() {
             return Ok(());
         }
-        let directory = self.sandbox.directory();
-        let own = directory.join("operator");
-        let root = directory.join("operator-root");
-        fs::create_dir_all(&root).map_err(file_error("create", &root))?;
-        let script = directory.join("own-nix.sh");
-        fs::write(&script, OWN_NIX).map_err(file_error("write", &script))?;
-        let mut command = in_network(&self.sandbox);
+        let kubeconfig = self
+            .operator_kubeconfig
+            .clone()
+            .unwrap_or_else(|| self.kubeconfig());
+        let mut command = on_management_host(&self.sandbox)?;
         command
-            .args(["unshare", "--mount", "sh"])
-            .arg(&script)
-            .arg(&root)
-            .arg(own.join("nix"))
             .arg(self.sandbox.nico())
             .arg("operator")
+            .env("KUBECONFIG", kubeconfig)
             .env(
-                "KUBECONFIG",
-                self.operator_kubeconfig
-                    .clone()
-                    .unwrap_or_else(|| self.kubeconfig()),
+                "NIO_BASE_CONFIG_PATH",
+                self.sandbox.directory().join("operator/state"),
             )
-            .env("HOME", own.join("home"))
-            .env("TMPDIR", own.join("tmp"))
-            .env("NIX_CONFIG", NIX_CONFIG)
-            .env("NIO_BASE_CONFIG_PATH", own.join("state"))
             .env("NIO_ALLOW_FILE_URLS", "true")
             // A push is to be seen while somebody looks.
             .env("NIO_CONFIG_RECONCILE_INTERVAL", "10s")
@@ -274,6 +256,33 @@ pub async fn client(kubeconfig: &Path) -> Result<Client, StackError> {
     let options = KubeConfigOptions::default();
     let config = Config::from_custom_kubeconfig(kubeconfig, &options).await?;
     Ok(Client::try_from(config)?)
+}
+
+/// A command whose further arguments run where the operator does: in the network of the sandbox, with its
+/// `/nix` and its home.
+///
+/// # Errors
+/// When their folders cannot be made.
+pub fn on_management_host(sandbox: &Sandbox) -> Result<Command, StackError> {
+    let folders = [
+        "operator-root",
+        "operator/nix",
+        "operator/home",
+        "operator/tmp",
+    ]
+    .map(|name| sandbox.directory().join(name));
+    for folder in &folders {
+        fs::create_dir_all(folder).map_err(file_error("create", folder))?;
+    }
+    let [root, nix, home, temporary] = folders;
+    let mut command = in_network(sandbox);
+    command
+        .args(["unshare", "--mount", "sh", "-c", OWN_NIX, "own-nix.sh"])
+        .args([root, nix])
+        .env("HOME", home)
+        .env("TMPDIR", temporary)
+        .env("NIX_CONFIG", NIX_CONFIG);
+    Ok(command)
 }
 
 fn in_network(sandbox: &Sandbox) -> Command {

@@ -1,0 +1,71 @@
+//! Memory of `nico server` after a day's worth of probes, run at speed.
+
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::Args;
+use nico_bench::api_server::ApiServer;
+use nico_bench::table::{Against, Table};
+use nico_bench::{metrics, process};
+
+use crate::world::World;
+
+#[derive(Args)]
+pub struct Arguments {
+    /// How many machines there are.
+    machines: u64,
+    /// Probes of each; a day has 1440.
+    #[arg(long, default_value_t = 1440)]
+    probes: u64,
+    /// Probes that are asked for in a second, of all machines together.
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..))]
+    rate: u64,
+}
+
+#[expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a program for people"
+)]
+pub async fn measure(nico: &Path, arguments: &Arguments) -> anyhow::Result<()> {
+    let Arguments {
+        machines,
+        probes,
+        rate,
+    } = *arguments;
+    let port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?
+        .local_addr()?
+        .port();
+    let interval = (machines * 1000 / rate).max(1);
+    let settings = [
+        format!("--metrics-port={port}"),
+        "--health-check-port=0".to_owned(),
+        format!("--machine-discovery-interval={interval}ms"),
+        // As by default, each fifth probe gathers the facts.
+        format!("--hardware-scan-interval={}ms", 5 * interval),
+    ];
+    let server = ApiServer::start_with_operator(nico, &settings).await?;
+    let pid = server.pid().context("the server has ended")?;
+    let world = World::start(server, machines.try_into()?, 0).await?;
+    world.create_machines(machines.try_into()?).await?;
+    let mut done = 0;
+    while done < machines * probes {
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        done = metrics::sum(&metrics::page(port).await?, "nio_ssh_connections_total{");
+        eprintln!(
+            "{done} probes: {} MB",
+            process::resident_memory(pid)? / 1_000_000
+        );
+    }
+    let mut table = Table::default();
+    table.add(
+        format!("{machines} machines, {done} probes: highest memory of the server"),
+        process::highest_memory(pid)? as f64 / 1e6,
+        "MB",
+        Against::AtMost(if machines <= 10 { 80.0 } else { 150.0 }),
+    );
+    println!("{table}");
+    Ok(())
+}

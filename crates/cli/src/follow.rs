@@ -1,0 +1,88 @@
+//! `--watch` for reports that are made of snapshots: a screen on a terminal, else a line for each change.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::bail;
+use futures::{FutureExt, StreamExt};
+use jiff::Timestamp;
+use kube::Client;
+use nico_clusters::report::snapshot::{Scope, Snapshot};
+use nico_runtime::shutdown::{self, SecondSignal};
+use nico_terminal::tree::Line;
+use serde::Serialize;
+
+use crate::connection::Output;
+use crate::output::Screen;
+use crate::pager::{Live, Wish};
+use crate::watch;
+
+/// How often a report is made without news: ages grow, and an operator falls silent.
+const TICK: Duration = Duration::from_secs(1);
+
+/// A report that can be followed.
+pub(crate) trait Followed: Serialize {
+    /// The screen.
+    fn lines(&self, width: usize) -> Vec<Line>;
+
+    /// What is different now, a line each; everything when there is nothing before.
+    fn changes(&self, before: Option<&Self>) -> Vec<String>;
+
+    /// Whether nothing but the time is different.
+    fn is_same(&self, other: &Self) -> bool;
+}
+
+/// Shows the report of each snapshot, until q or Ctrl-C.
+pub(crate) async fn follow<R: Followed>(
+    client: &Client,
+    scope: &Scope,
+    output: Output,
+    report: impl Fn(&Snapshot, Timestamp) -> R,
+) -> anyhow::Result<ExitCode> {
+    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
+    let mut snapshots = Snapshot::follow(client, scope).boxed();
+    let screen = Screen::new();
+    let mut live = match output == Output::Text && screen.is_live() {
+        true => Some(Live::open(screen.has_colors())?),
+        false => None,
+    };
+    let mut ticks = tokio::time::interval(TICK);
+    let mut latest: Option<Snapshot> = None;
+    let mut told: Option<R> = None;
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return Ok(ExitCode::SUCCESS),
+            snapshot = snapshots.next() => {
+                let Some(snapshot) = snapshot else {
+                    bail!("the watches ended");
+                };
+                latest = Some(snapshot);
+                // Of many changes at once only the last is worth to be seen.
+                while let Some(Some(newer)) = snapshots.next().now_or_never() {
+                    latest = Some(newer);
+                }
+            }
+            _ = ticks.tick() => {}
+            wish = watch::wish(&mut live) => match wish? {
+                Wish::Quit => return Ok(ExitCode::SUCCESS),
+                Wish::Resized => {}
+            },
+        }
+        let Some(snapshot) = &latest else {
+            continue;
+        };
+        let now = Timestamp::now();
+        let report = report(snapshot, now);
+        match (&mut live, output) {
+            (Some(live), _) => live.show(report.lines(live.width()))?,
+            _ if told.as_ref().is_some_and(|told| told.is_same(&report)) => {}
+            (None, Output::Json) => screen.say(&serde_json::to_string(&report)?)?,
+            (None, Output::Text) => {
+                for change in report.changes(told.as_ref()) {
+                    screen.say(&format!("{} {change}", watch::clock(now)))?;
+                }
+            }
+        }
+        told = Some(report);
+    }
+}

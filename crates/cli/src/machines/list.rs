@@ -1,0 +1,114 @@
+//! The list of `nico machines`.
+
+use std::process::ExitCode;
+
+use anyhow::bail;
+use clap::Args;
+use jiff::Timestamp;
+use nico_clusters::report::inventory::{self, Inventory};
+use nico_clusters::report::snapshot::{Scope, Snapshot};
+use nico_clusters::report::{changes, status, text};
+use nico_terminal::tree::Line;
+use serde::Serialize;
+
+use crate::NOT_THERE_YET;
+use crate::connection::{Connection, Output};
+use crate::follow::{Followed, follow};
+use crate::output::Screen;
+
+#[derive(Args)]
+pub(super) struct List {
+    /// Only machines that are not ready.
+    #[arg(long)]
+    not_ready: bool,
+    /// Only machines that wait to be accepted.
+    #[arg(long)]
+    pending: bool,
+    /// Only the machines of this cluster.
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+    /// The machines of all namespaces.
+    #[arg(long, short = 'A', conflicts_with = "namespace")]
+    all_namespaces: bool,
+    /// Go on until q or Ctrl-C, as `nico status` does.
+    #[arg(long, short)]
+    watch: bool,
+    /// How the answer is written.
+    #[arg(
+        long,
+        short,
+        visible_alias = "format",
+        value_name = "FORMAT",
+        default_value = "text"
+    )]
+    output: Output,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Serialize)]
+#[serde(transparent)]
+struct Table {
+    inventory: Inventory,
+    #[serde(skip)]
+    with_namespaces: bool,
+}
+
+pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
+    let management = list.connection.open().await?;
+    let scope = Scope {
+        namespace: (!list.all_namespaces).then_some(management.namespace),
+        cluster: None,
+    };
+    if list.watch {
+        return follow(&management.client, &scope, list.output, |snapshot, now| {
+            list.table(snapshot, now)
+        })
+        .await;
+    }
+    let snapshot = Snapshot::read(&management.client, &scope).await;
+    if let Some(why) = snapshot.machines.problem() {
+        bail!("cannot read the machines at {}: {why}", management.url);
+    }
+    let (table, screen) = (list.table(&snapshot, Timestamp::now()), Screen::new());
+    match list.output {
+        Output::Json => screen.say(&serde_json::to_string_pretty(&table)?)?,
+        Output::Text => screen.print(&table.lines(screen.width()))?,
+    }
+    Ok(
+        match table.inventory.machines.iter().all(|machine| machine.ready) {
+            true => ExitCode::SUCCESS,
+            false => ExitCode::from(NOT_THERE_YET),
+        },
+    )
+}
+
+impl List {
+    fn table(&self, snapshot: &Snapshot, now: Timestamp) -> Table {
+        let mut inventory = inventory::report(snapshot, &status::report(snapshot, now));
+        let machines = &mut inventory.machines;
+        machines.retain(|it| !self.not_ready || !it.ready);
+        machines.retain(|it| !self.pending || it.pending);
+        machines.retain(|it| self.cluster.is_none() || self.cluster == it.cluster);
+        Table {
+            inventory,
+            with_namespaces: self.all_namespaces,
+        }
+    }
+}
+
+impl Followed for Table {
+    fn lines(&self, width: usize) -> Vec<Line> {
+        text::of_inventory(&self.inventory, self.with_namespaces, width)
+    }
+
+    fn changes(&self, before: Option<&Self>) -> Vec<String> {
+        changes::between_inventories(before.map(|table| &table.inventory), &self.inventory)
+    }
+
+    fn is_same(&self, other: &Self) -> bool {
+        let (one, other) = (&self.inventory, &other.inventory);
+        (&one.machines, &one.unread, &one.operator)
+            == (&other.machines, &other.unread, &other.operator)
+    }
+}

@@ -1,0 +1,98 @@
+//! `nico preflight`: checks that a flake fits its cluster.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use anyhow::Context;
+use clap::Args;
+use kube::Api;
+use nico_api::KubernetesCluster;
+use nico_enrolment::preflight::{self, Finding};
+use nico_enrolment::{Fleet, manifests};
+use nico_terminal::tree::{Line, Span, Tone};
+
+use crate::NOT_THERE_YET;
+use crate::connection::{Connection, Management, cluster_name};
+use crate::output::Screen;
+
+/// Check before the first try that a flake fits its cluster.
+///
+/// Evaluates the last commit: an output for each machine and for its removal (`minimal`), NICO's key in each,
+/// locked inputs. Nothing is built. Ends with 0 when it fits, with 3 when it does not, and with 1 when that
+/// cannot be told.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// The Git repository with the flake.
+    #[arg(value_name = "DIR", default_value = ".")]
+    folder: PathBuf,
+    /// File or folder with the KubernetesCluster; by default `manifests` in the repository.
+    #[arg(long, short, value_name = "PATH")]
+    filename: Option<PathBuf>,
+    /// A cluster that is applied already, instead of one in a file.
+    #[arg(long, value_name = "NAME", value_parser = cluster_name, conflicts_with = "filename")]
+    cluster: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
+    let Management {
+        client, namespace, ..
+    } = arguments.connection.open().await?;
+    let clusters = match &arguments.cluster {
+        Some(name) => vec![
+            Api::namespaced(client.clone(), &namespace)
+                .get(name)
+                .await?,
+        ],
+        None => {
+            in_files(&arguments).context("cannot find the cluster: give --filename or --cluster")?
+        }
+    };
+    let (screen, mut code) = (Screen::new(), ExitCode::SUCCESS);
+    let mut tell = |finding| {
+        let (tone, word, text) = match finding {
+            Finding::Passed(text) => (Tone::Good, "ok       ", text),
+            Finding::Warning(text) => (Tone::Busy, "warning  ", text),
+            Finding::Failed(text) => {
+                code = ExitCode::from(NOT_THERE_YET);
+                (Tone::Bad, "FAILED   ", text)
+            }
+        };
+        // Where nothing can be printed, the code still tells.
+        screen
+            .print(&[Line(vec![
+                Span::new(tone, word),
+                Span::new(Tone::Plain, text),
+            ])])
+            .ok();
+    };
+    for cluster in &clusters {
+        let namespace = cluster.metadata.namespace.as_ref().unwrap_or(&namespace);
+        let fleet = Fleet::open(client.clone(), namespace, "nico-cli").await?;
+        preflight::check(&fleet, &arguments.folder, cluster, &mut tell).await?;
+    }
+    Ok(code)
+}
+
+fn in_files(arguments: &Arguments) -> anyhow::Result<Vec<KubernetesCluster>> {
+    let path = arguments
+        .filename
+        .clone()
+        .unwrap_or_else(|| arguments.folder.join("manifests"));
+    let mut objects = manifests::read(&path)?;
+    objects.retain(|it| {
+        it.types
+            .as_ref()
+            .is_some_and(|types| types.kind == "KubernetesCluster")
+    });
+    anyhow::ensure!(
+        !objects.is_empty(),
+        "there is no KubernetesCluster in {}",
+        path.display()
+    );
+    objects
+        .into_iter()
+        .map(|object| Ok(object.try_parse()?))
+        .collect()
+}

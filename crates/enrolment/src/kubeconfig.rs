@@ -1,0 +1,125 @@
+//! The kubeconfig of a cluster, and its merge into that of a person.
+
+use k8s_openapi::api::core::v1::Secret;
+use kube::{Api, Client, ResourceExt};
+use nico_api::KubernetesCluster;
+use serde_json::{Value, json};
+
+use crate::error::Error;
+
+/// The kubeconfig that the operator has published.
+///
+/// # Errors
+/// When there is none yet, or it may not be read.
+pub async fn fetch(client: &Client, cluster: &KubernetesCluster) -> Result<String, Error> {
+    let name = cluster.name_any();
+    let missing = || {
+        Error::Refused(format!(
+            "{name} has no kubeconfig yet; `nico status {name}` says what it waits for"
+        ))
+    };
+    let secret = cluster
+        .status
+        .as_ref()
+        .and_then(|it| it.kubeconfig_secret.as_ref())
+        .ok_or_else(missing)?;
+    let secrets: Api<Secret> =
+        Api::namespaced(client.clone(), &cluster.namespace().unwrap_or_default());
+    let text = secrets
+        .get(secret)
+        .await?
+        .data
+        .unwrap_or_default()
+        .remove("kubeconfig");
+    text.and_then(|text| String::from_utf8(text.0).ok())
+        .ok_or_else(missing)
+}
+
+/// Adds cluster, user and context of `published` to `own`, all under `name`. Everything else stays, the current
+/// context too if there is one. Pure.
+///
+/// # Errors
+/// When a text is no kubeconfig, or another cluster has the name and `replace` is false.
+pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<String, Error> {
+    let (mut own, published) = (parse(own)?, parse(published)?);
+    let cluster = &published["clusters"][0]["cluster"];
+    let is_same = |it: &Value| {
+        ["server", "certificate-authority-data"]
+            .iter()
+            .any(|field| it["cluster"][field] == cluster[field])
+    };
+    let mut clusters = own["clusters"].as_array().into_iter().flatten();
+    let is_update = clusters.any(|it| it["name"] == name && is_same(it));
+    for (list, field, value) in [
+        ("clusters", "cluster", cluster),
+        ("users", "user", &published["users"][0]["user"]),
+        (
+            "contexts",
+            "context",
+            &json!({"cluster": name, "user": name}),
+        ),
+    ] {
+        let mut entries = own[list].as_array().cloned().unwrap_or_default();
+        match entries.iter_mut().find(|entry| entry["name"] == name) {
+            // It may have a namespace by now.
+            Some(_) if is_update && field == "context" => {}
+            Some(entry) if is_update || replace => entry[field] = value.clone(),
+            Some(_) => {
+                return Err(Error::Refused(format!(
+                    "it has another {field} named {name}: choose a --name, or replace it with --force"
+                )));
+            }
+            None => entries.push(json!({"name": name, field: value})),
+        }
+        own[list] = entries.into();
+    }
+    if own["current-context"].as_str().is_none_or(str::is_empty) {
+        own["current-context"] = name.into();
+    }
+    Ok(serde_saphyr::to_string(&own).expect("JSON can be written as YAML"))
+}
+
+/// An error quotes nothing of the text, which holds keys.
+fn parse(text: &str) -> Result<Value, Error> {
+    match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
+        Ok([]) => Ok(json!({"apiVersion": "v1", "kind": "Config"})),
+        Ok([config]) if config.is_object() => Ok(config.clone()),
+        _ => Err(Error::Refused(
+            "it is no kubeconfig; `kubectl config view` says what is wrong".to_owned(),
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn published(server: &str, token: &str) -> String {
+        let cluster = json!({"server": server, "certificate-authority-data": server});
+        json!({"clusters": [{"cluster": cluster}], "users": [{"user": {"token": token}}]})
+            .to_string()
+    }
+
+    #[test]
+    fn a_merge_keeps_what_is_there_and_renews_its_own() {
+        let own = "\u{feff}current-context: work\r\nclusters: null\r\nusers: [{name: work, user: {new-field: 'no'}}]\r\n";
+        let once = merge(own, &published("a", "old"), "home", false).unwrap();
+        let twice = parse(&merge(&once, &published("a", "new"), "home", false).unwrap()).unwrap();
+        assert_eq!(twice["current-context"], "work");
+        let users = json!([{"name": "work", "user": {"new-field": "no"}}, {"name": "home", "user": {"token": "new"}}]);
+        assert_eq!(twice["users"], users);
+    }
+
+    #[test]
+    fn another_cluster_of_the_same_name_is_replaced_only_by_force() {
+        let own = merge("", &published("a", "1"), "home", false).unwrap();
+        assert!(own.contains("current-context: home"));
+        assert!(merge(&own, &published("b", "2"), "home", false).is_err());
+        assert!(
+            merge(&own, &published("b", "2"), "home", true)
+                .unwrap()
+                .contains("server: b")
+        );
+        assert!(merge("[broken", &published("b", "2"), "home", true).is_err());
+    }
+}

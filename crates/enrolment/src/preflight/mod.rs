@@ -1,0 +1,254 @@
+//! `nico preflight`: evaluates the last commit of a flake as the operator would for a cluster.
+//!
+//! That happens in a clone, with placeholders for the secrets. Nothing is built, and no machine is reached.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use kube::ResourceExt;
+use kube::api::ListParams;
+use kube::core::{Selector, SelectorExt};
+use nico_api::kubernetes_cluster::Plane;
+use nico_api::nixos_configuration::Delivery;
+use nico_api::{KubernetesCluster, Machine};
+use nico_cluster_plan::plan::topology::{Member, Topology, quote, with_join};
+use serde::de::DeserializeOwned;
+
+use crate::error::Error;
+use crate::fleet::Fleet;
+use crate::programs::{AUTHOR, git, nix};
+
+const OUTPUT: &str = include_str!("output.nix");
+
+/// The result of one check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Finding {
+    /// This is as it must be.
+    Passed(String),
+    /// This could not be checked, or may surprise.
+    Warning(String),
+    /// This has to be corrected.
+    Failed(String),
+}
+
+/// Checks the Git repository in `folder`, and tells each result when it is known.
+///
+/// # Errors
+/// When the repository cannot be cloned, or Machines and their keys cannot be read.
+pub async fn check(
+    fleet: &Fleet,
+    folder: &Path,
+    cluster: &KubernetesCluster,
+    mut tell: impl FnMut(Finding),
+) -> Result<(), Error> {
+    if !git(folder, &["status", "--porcelain"]).await?.is_empty() {
+        tell(Finding::Warning(
+            "there are changes that are not committed: neither this check nor NICO sees them"
+                .to_owned(),
+        ));
+    }
+    let mut all = fleet.machines().list(&ListParams::default()).await?.items;
+    let planes = [
+        cluster.spec.control_plane.clone(),
+        cluster.spec.data_plane(),
+    ];
+    let planes = planes.map(|plane| take_members(&plane, &mut all, &mut tell));
+    let clone = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
+    let flake = prepare(folder, clone.path(), cluster, &planes).await?;
+    tell(lock_file(&flake).await);
+    let outputs: Vec<String> = match evaluate(&flake, "builtins.attrNames").await {
+        Ok(outputs) => outputs,
+        Err(error) => {
+            tell(Finding::Failed(format!(
+                "the flake does not evaluate: {error}"
+            )));
+            return Ok(());
+        }
+    };
+    for machine in planes.iter().flatten() {
+        let (name, keys) = (machine.name_any(), fleet.public_keys(machine).await?);
+        for choices in [
+            vec![name.clone()],
+            vec![format!("minimal-{name}"), "minimal".to_owned()],
+        ] {
+            tell(match choices.iter().find(|it| outputs.contains(it)) {
+                Some(output) => judge(&flake, output, machine, &keys).await,
+                None => Finding::Failed(format!(
+                    "{name}: nixosConfigurations has no {}",
+                    choices.join(" and no ")
+                )),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Takes the machines of a plane out of `all`; for a selector, all that it could choose.
+fn take_members(
+    plane: &Plane,
+    all: &mut Vec<Machine>,
+    tell: &mut impl FnMut(Finding),
+) -> Vec<Machine> {
+    let mut members = Vec::new();
+    if let Some(names) = plane.named_machines() {
+        for name in names {
+            match all
+                .iter()
+                .position(|it| it.name_any() == *name && !it.is_pending())
+            {
+                Some(index) => members.push(all.remove(index)),
+                None => tell(Finding::Failed(format!(
+                    "{name}: there is no accepted Machine of this name"
+                ))),
+            }
+        }
+    } else if let Some(Ok(selector)) = plane.machine_selector.clone().map(Selector::try_from) {
+        members.extend(all.extract_if(.., |it| selector.matches(it.labels()) && !it.is_pending()));
+        if members.len() < plane.size() {
+            let (found, wanted) = (members.len(), plane.size());
+            tell(Finding::Warning(format!(
+                "the selector {selector} finds {found} further machines, and {wanted} are wanted"
+            )));
+        }
+    }
+    members
+}
+
+/// Clones the repository, and commits the files that the operator adds. Gives the folder of the flake.
+async fn prepare(
+    folder: &Path,
+    clone: &Path,
+    cluster: &KubernetesCluster,
+    planes: &[Vec<Machine>; 2],
+) -> Result<PathBuf, Error> {
+    let top = git(folder, &["rev-parse", "--show-toplevel"]).await?;
+    git(clone, &["clone", "--recurse-submodules", "--", &top, "."]).await?;
+    // The operator evaluates a tree that has the files of submodules.
+    let submodules = git(
+        clone,
+        &[
+            "submodule",
+            "foreach",
+            "--quiet",
+            "--recursive",
+            r#"echo "$displaypath""#,
+        ],
+    )
+    .await?;
+    for link in submodules.lines().map(|path| clone.join(path).join(".git")) {
+        fs::remove_file(&link).map_err(Error::file(&link))?;
+    }
+    git(clone, &["read-tree", "--empty"]).await?;
+    let subdirectory = cluster
+        .spec
+        .configuration_subdir
+        .as_deref()
+        .unwrap_or_default();
+    let clone = &clone.canonicalize().map_err(Error::file(clone))?;
+    let flake = clone.join(subdirectory).canonicalize().ok();
+    let flake = flake
+        .filter(|it| it.starts_with(clone) && it.join("flake.nix").exists())
+        .ok_or_else(|| {
+            Error::Refused(format!(
+                "the last commit has no {}",
+                Path::new(subdirectory).join("flake.nix").display()
+            ))
+        })?;
+    let mut files = vec![("cluster.nix", topology(cluster, planes))];
+    if cluster.spec.secret_delivery == Delivery::Flake {
+        files.extend(
+            ["join-token", "bootstrap-token", "machine-ssh-key"]
+                .map(|it| (it, "placeholder".to_owned())),
+        );
+    }
+    for (name, content) in files {
+        let file = flake.join(name);
+        // It may be a link that leads out of the clone.
+        fs::remove_file(&file).ok();
+        fs::write(&file, content).map_err(Error::file(&file))?;
+    }
+    git(clone, &["add", "--all", "--force"]).await?;
+    let commit = [
+        "commit",
+        "--allow-empty",
+        "--no-gpg-sign",
+        "--no-verify",
+        "--message=preflight",
+    ];
+    git(clone, &[&AUTHOR[..], &commit].concat()).await?;
+    Ok(flake)
+}
+
+fn topology(cluster: &KubernetesCluster, planes: &[Vec<Machine>; 2]) -> String {
+    let member = |machine: &Machine| Some(Member::new(&machine.name_any().parse().ok()?, machine));
+    let [control_plane, workers] = planes
+        .each_ref()
+        .map(|plane| plane.iter().filter_map(member).collect());
+    let topology = Topology {
+        cluster: cluster.name_any(),
+        endpoint: cluster.spec.control_plane_endpoint.clone(),
+        control_plane,
+        workers,
+    };
+    match topology.control_plane.first() {
+        Some(founder) => with_join(&topology.to_nix(), founder),
+        None => topology.to_nix(),
+    }
+}
+
+async fn lock_file(flake: &Path) -> Finding {
+    const REMEDY: &str = "run `nix flake lock` and commit flake.lock, or machines that join later get other versions";
+    let lock = flake.join("flake.lock");
+    let before = fs::read(&lock).ok();
+    let locked = nix(flake, &["flake", "lock"]).await;
+    match locked {
+        Ok(_) if fs::read(&lock).ok() == before => {
+            Finding::Passed("all inputs are locked".to_owned())
+        }
+        Ok(_) => Finding::Failed(format!("inputs are not locked: {REMEDY}")),
+        Err(_) if before.is_none() => Finding::Failed(format!("there is no flake.lock: {REMEDY}")),
+        Err(error) => Finding::Failed(format!("flake.lock cannot be checked: {error}")),
+    }
+}
+
+async fn judge(flake: &Path, output: &str, machine: &Machine, keys: &[String]) -> Finding {
+    let (name, user) = (machine.name_any(), &machine.spec.ssh_user);
+    let function = format!("({OUTPUT}) {} {}", quote(user), quote(output));
+    let is_ours = |line: &str| {
+        !line.trim_start().starts_with('#') && keys.iter().any(|key| line.contains(key))
+    };
+    match (
+        evaluate::<Option<String>>(flake, &function).await,
+        keys.first(),
+    ) {
+        (Err(error), _) => Finding::Failed(format!("{name}: #{output} does not evaluate: {error}")),
+        (Ok(Some(authorized)), _) if authorized.lines().any(is_ours) => {
+            Finding::Passed(format!("{name}: #{output} evaluates, and lets NICO in"))
+        }
+        (Ok(Some(_)), Some(key)) => Finding::Failed(format!(
+            "{name}: #{output} locks NICO out; authorize this key for {user}: {key}"
+        )),
+        (Ok(_), _) => Finding::Warning(format!(
+            "{name}: #{output} evaluates; whether it lets NICO in cannot be told"
+        )),
+    }
+}
+
+/// Applies a function to `nixosConfigurations`.
+async fn evaluate<T: DeserializeOwned>(flake: &Path, function: &str) -> Result<T, Error> {
+    let answer = nix(
+        flake,
+        &[
+            "eval",
+            "--json",
+            ".#nixosConfigurations",
+            "--apply",
+            function,
+        ],
+    )
+    .await?;
+    serde_json::from_str(&answer).map_err(|error| Error::Program {
+        program: "nix".to_owned(),
+        said: error.to_string(),
+    })
+}

@@ -1,0 +1,186 @@
+//! The file format of backups: JSON lines with a header, one object each, and a checksum.
+
+use std::io::Write;
+
+use jiff::Timestamp;
+use nico_apiserver::storage::{Page, Revision, Stored};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use crate::error::Error;
+
+const FORMAT: u32 = 1;
+
+/// All objects at one revision, with their uids and statuses, and the certificate authority.
+pub struct Backup {
+    pub(crate) header: Header,
+    pub(crate) entries: Vec<Stored>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Header {
+    nico_backup: u32,
+    created: Timestamp,
+    pub(crate) revision: Revision,
+    pub(crate) certificates: String,
+}
+
+#[derive(Deserialize)]
+struct Line {
+    key: String,
+    revision: Revision,
+    object: Value,
+}
+
+impl Backup {
+    pub(crate) fn new(objects: Page, certificates: String, created: Timestamp) -> Self {
+        let header = Header {
+            nico_backup: FORMAT,
+            created,
+            revision: objects.revision,
+            certificates,
+        };
+        Self {
+            header,
+            entries: objects.entries,
+        }
+    }
+
+    /// When it was made.
+    pub fn created(&self) -> Timestamp {
+        self.header.created
+    }
+
+    /// How many objects it has.
+    pub fn objects(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// The content of its file.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut file = format!("{}\n", json!(self.header)).into_bytes();
+        for Stored {
+            key,
+            value,
+            revision,
+        } in &self.entries
+        {
+            write!(
+                file,
+                r#"{{"key":{},"revision":{revision},"object":"#,
+                json!(**key)
+            )
+            .expect("a Vec takes everything");
+            file.extend_from_slice(value);
+            file.extend_from_slice(b"}\n");
+        }
+        let last = checksum(&file);
+        file.extend_from_slice(format!("{last}\n").as_bytes());
+        file
+    }
+
+    /// Reads a file, also after an editor has changed its line ends.
+    ///
+    /// # Errors
+    /// When it is something else, cut off, changed, or of a newer format.
+    pub fn decode(file: &[u8]) -> Result<Self, Error> {
+        let text = str::from_utf8(file)
+            .map_err(|_| Error::Damaged("it is not UTF-8 text; unpack or decrypt it first"))?;
+        let text = text
+            .trim_start_matches('\u{feff}')
+            .trim_end()
+            .replace("\r\n", "\n");
+        let header: Value =
+            serde_json::from_str(text.lines().next().unwrap_or_default()).unwrap_or_default();
+        let found = u32::deserialize(&header["nicoBackup"])
+            .map_err(|_| Error::Damaged("it does not begin like one"))?;
+        if found > FORMAT {
+            return Err(Error::Newer {
+                what: "the backup".to_owned(),
+                found,
+                known: FORMAT,
+            });
+        }
+        let (body, last) = text.split_at(text.rfind('\n').map_or(0, |end| end + 1));
+        if last != checksum(body.as_bytes()) {
+            return Err(Error::Damaged(
+                "its checksum is missing or wrong, so it was cut off or changed",
+            ));
+        }
+        let unreadable = |_| Error::Damaged("a line cannot be read");
+        let entries = body.lines().skip(1).map(|line| {
+            let Line {
+                key,
+                revision,
+                object,
+            } = serde_json::from_str(line)?;
+            Ok(Stored {
+                key: key.into(),
+                value: object.to_string().into(),
+                revision,
+            })
+        });
+        Ok(Self {
+            header: serde_json::from_value(header).map_err(unreadable)?,
+            entries: entries
+                .collect::<serde_json::Result<_>>()
+                .map_err(unreadable)?,
+        })
+    }
+}
+
+fn checksum(body: &[u8]) -> String {
+    json!({"sha256": sha256(body)}).to_string()
+}
+
+/// The digest in hexadecimal digits.
+pub(crate) fn sha256(bytes: &[u8]) -> String {
+    Sha256::digest(bytes)
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file() -> String {
+        let entry = Stored {
+            key: "/secrets/a/\"b\"".into(),
+            value: r#"{"data":"ü\n"}"#.into(),
+            revision: 6,
+        };
+        let page = Page {
+            entries: vec![entry],
+            revision: 7,
+            remaining: 0,
+        };
+        String::from_utf8(Backup::new(page, "a\nb".to_owned(), Timestamp::UNIX_EPOCH).encode())
+            .unwrap()
+    }
+
+    #[test]
+    fn a_backup_is_read_as_it_was_written_also_by_way_of_windows() {
+        for saved in [file(), format!("\u{feff}{}", file().replace('\n', "\r\n"))] {
+            assert_eq!(
+                Backup::decode(saved.as_bytes()).unwrap().encode(),
+                file().as_bytes()
+            );
+        }
+    }
+
+    #[test]
+    fn a_backup_that_is_cut_changed_or_newer_is_refused() {
+        for end in 0..file().trim_end().len() {
+            assert!(Backup::decode(&file().as_bytes()[..end]).is_err(), "{end}");
+        }
+        assert!(Backup::decode(file().replace('ü', "u").as_bytes()).is_err());
+        assert!(matches!(
+            Backup::decode(br#"{"nicoBackup":2}"#),
+            Err(Error::Newer { found: 2, .. })
+        ));
+    }
+}

@@ -1,0 +1,78 @@
+//! The web page: HTML from the server, which a script only keeps current.
+//!
+//! - [`state`]: watches; [`visitor`]: sessions, and the check of forms
+//! - [`route`]: from a path to one of the [`views`], which are pure and made of [`parts`]
+//! - [`live`]: server-sent events; [`actions`]: forms; [`problem`]: error pages
+
+mod actions;
+mod live;
+mod parts;
+mod problem;
+mod route;
+mod state;
+mod views;
+mod visitor;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::http::header::{self, HeaderValue};
+use axum::middleware::map_response;
+use axum::response::{Redirect, Response};
+use axum::routing::{get, post};
+use kube::Client;
+use tokio::task::JoinSet;
+
+use state::Page;
+
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
+                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+
+/// The routes of the page. Its watches run in `tasks`.
+pub(crate) fn router(
+    client: Client,
+    settings: nico_clusters::Settings,
+    tasks: &mut JoinSet<()>,
+) -> Router {
+    let file = |kind: &'static str, text: &'static str| {
+        get(async move || ([(header::CONTENT_TYPE, kind)], text))
+    };
+    Router::new()
+        .route("/", get(async || Redirect::to("/ui/")))
+        .route("/ui/style.css", file("text/css", include_str!("style.css")))
+        .route(
+            "/ui/live.js",
+            file("text/javascript", include_str!("live.js")),
+        )
+        .route(
+            "/ui/login/{token}",
+            get(actions::offer_login).post(actions::log_in),
+        )
+        .route("/ui/logout", post(actions::log_out))
+        .route("/ui/events", get(live::events))
+        .route(
+            "/ui/machines/{namespace}/{name}",
+            get(route::show).post(actions::on_machine),
+        )
+        .route(
+            "/ui/clusters/{namespace}/{name}",
+            get(route::show).post(actions::on_cluster),
+        )
+        .fallback(get(route::show))
+        .layer(map_response(protect))
+        .with_state(Arc::new(Page::watch(client, settings, tasks)))
+}
+
+async fn protect(mut response: Response) -> Response {
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::REFERRER_POLICY, "no-referrer"),
+        (header::CACHE_CONTROL, "no-store"),
+    ] {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
+    response
+}

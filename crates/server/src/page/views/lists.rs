@@ -1,0 +1,157 @@
+//! Home, the list of machines, and the log.
+
+use maud::{Markup, html};
+use nico_clusters::report::inventory::Entry;
+use nico_clusters::report::text::cluster_tone;
+use nico_terminal::text::abridge;
+use nico_terminal::tree::Tone;
+
+use super::super::parts::{Text, View, events, link, message, state, table};
+use super::super::state::Record;
+use super::{FEW, Reports};
+
+/// Events on one page of the log.
+const LOG_PAGE: usize = 100;
+
+/// Bytes of a reason in a long list; the machine's own view has all of it.
+const BRIEF: usize = 120;
+
+impl Reports<'_> {
+    /// What is wrong, then who waits for a person, then what runs.
+    pub(in super::super) fn home(&self) -> View {
+        let section = |title: &str, tone: Tone| {
+            let all = Vec::from_iter(self.inventory.machines.iter().filter(|it| it.tone == tone));
+            html! { section { @if !all.is_empty() { h2 { (title) } (rows(&all[..all.len().min(FEW)])) (more(all.len())) } } }
+        };
+        let body = html! {
+            (self.summary())
+            (section("Needs attention", Tone::Bad))
+            (self.pending())
+            section { h2 { "Clusters" } (self.clusters()) }
+            (section("In progress", Tone::Busy))
+        };
+        View::new("Home", body)
+    }
+
+    pub(in super::super) fn machines(&self, only_not_ready: bool) -> View {
+        let shown = Vec::from_iter(
+            self.inventory
+                .machines
+                .iter()
+                .filter(|it| !(only_not_ready && it.ready)),
+        );
+        let body = html! {
+            (self.summary())
+            (self.pending())
+            p {
+                @if only_not_ready { a href="?" { "Show all" } }
+                @else { a href="?only=not-ready" { "Show only those that are not ready" } }
+            }
+            @if !shown.is_empty() { (rows(&shown)) }
+            p { "To add a machine: " code { "nico machines add ADDRESS" } }
+        };
+        View::new("Machines", body)
+    }
+
+    pub(in super::super) fn log(&self, log: &[Record], only_warnings: bool, skip: usize) -> View {
+        let next = skip.saturating_add(LOG_PAGE);
+        let body = html! {
+            p { @if only_warnings { a href="?" { "Show all" } } @else { a href="?only=warnings" { "Show only warnings" } } }
+            (events(log.iter().skip(skip).take(LOG_PAGE), self.now))
+            @if log.len() > next { p { a href={ "?skip=" (next) @if only_warnings { "&only=warnings" } } { "Older" } } }
+        };
+        View::new("Log", body)
+    }
+
+    fn summary(&self) -> Markup {
+        let machines = &self.inventory.machines;
+        let ready = machines.iter().filter(|it| it.ready).count();
+        html! { p aria-live="polite" { "Machines that are ready: " (ready) " of " (machines.len()) } }
+    }
+
+    fn pending(&self) -> Markup {
+        let pending = Vec::from_iter(self.inventory.machines.iter().filter(|it| it.pending));
+        let serial = |it: &Entry| {
+            self.snapshot
+                .machines
+                .get(&it.namespace, &it.name)?
+                .fact("system.serial")?
+                .as_str()
+        };
+        let rows = html! {
+            @for machine in pending.iter().take(FEW) {
+                tr id={ (machine.namespace) "/" (machine.name) } {
+                    td {
+                        (link("machines", &machine.namespace, &machine.name)) " " (Text(&machine.address))
+                        p { small { (Text(&machine.hardware)) @if let Some(serial) = serial(machine) { ", serial " (Text(serial)) } } }
+                    }
+                    td { (self.acceptance(machine)) }
+                }
+            }
+        };
+        html! {
+            section {
+                @if !pending.is_empty() {
+                    h2 { "Waiting to be accepted" }
+                    (table(&["Machine", "Accepting changes nothing on it"], &rows))
+                    (more(pending.len()))
+                }
+            }
+        }
+    }
+
+    fn clusters(&self) -> Markup {
+        if self.status.clusters.is_empty() {
+            return html! {
+                p {
+                    "None yet. Add machines with " code { "nico machines add ADDRESS" } " and accept them here; "
+                    code { "nico init" } " then writes the flake for them."
+                }
+            };
+        }
+        let rows = html! {
+            @for cluster in &self.status.clusters {
+                tr {
+                    td { (link("clusters", &cluster.namespace, &cluster.name)) }
+                    td { (state(cluster_tone(cluster), &cluster.state())) }
+                    td {
+                        (cluster.control_plane.ready + cluster.data_plane.ready) " of "
+                        (cluster.control_plane.total + cluster.data_plane.total) " ready"
+                    }
+                    td {
+                        @let concern = cluster.waits_for.first().map(|it| &it.message);
+                        @if let Some(now) = cluster.activity.as_ref().or(concern) { (message(now)) }
+                    }
+                }
+            }
+        };
+        table(&["Name", "State", "Nodes", "Now"], &rows)
+    }
+}
+
+fn rows(machines: &[&Entry]) -> Markup {
+    let rows = html! {
+        @for machine in machines {
+            tr {
+                td { (link("machines", &machine.namespace, &machine.name)) }
+                td { (state(machine.tone, &machine.state)) }
+                td { (Text(machine.cluster.as_deref().unwrap_or_default())) }
+                td { small { (Text(&machine.hardware)) } }
+                td { (reasons(&machine.reasons, machines.len())) }
+            }
+        }
+    };
+    table(&["Name", "State", "Cluster", "Hardware", "Why"], &rows)
+}
+
+/// The reasons of a machine in a list of so many.
+pub(super) fn reasons(reasons: &[String], machines: usize) -> Markup {
+    html! {
+        @if machines <= FEW { @for reason in reasons { (message(reason)) } }
+        @else if !reasons.is_empty() { p { (Text(&abridge(reasons.join("; "), BRIEF))) } }
+    }
+}
+
+fn more(all: usize) -> Markup {
+    html! { @if all > FEW { p { a href="/ui/machines?only=not-ready" { "and " (all - FEW) " more" } } } }
+}

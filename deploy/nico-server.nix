@@ -1,0 +1,81 @@
+# A NixOS module that runs `nico server`, as nico-server.service does elsewhere.
+{
+  config,
+  lib,
+  pkgs,
+  utils,
+  ...
+}:
+let
+  inherit (lib) mkOption types;
+  cfg = config.services.nico-server;
+in
+{
+  options.services.nico-server = {
+    enable = mkOption {
+      type = types.bool;
+      default = false;
+      description = "Whether to run NICO's API server, operator and web page.";
+    };
+    package = mkOption {
+      type = types.package;
+      description = "The package with `bin/nico`.";
+    };
+    port = mkOption {
+      type = types.port;
+      default = 6443;
+      description = "Port of API and page.";
+    };
+    openFirewall = mkOption {
+      type = types.bool;
+      default = false;
+      description = "Whether other computers may reach that port.";
+    };
+    extraArgs = mkOption {
+      type = types.listOf types.str;
+      default = [ ];
+      example = [ "--advertise-name=nico.lan" ];
+      description = "Further arguments of `nico server`.";
+    };
+  };
+
+  config = lib.mkIf cfg.enable {
+    environment.systemPackages = [ cfg.package ];
+    networking.firewall.allowedTCPPorts = lib.optional cfg.openFirewall cfg.port;
+
+    systemd.services.nico-server = {
+      description = "NICO server";
+      wantedBy = [ "multi-user.target" ];
+      wants = [ "network-online.target" ];
+      after = [ "network-online.target" ];
+      startLimitIntervalSec = 0;
+      path = [
+        config.nix.package
+        pkgs.git
+        pkgs.git-lfs
+        pkgs.nixos-anywhere
+        pkgs.openssh
+      ];
+      serviceConfig = {
+        Type = "exec";
+        ExecStart = utils.escapeSystemdExecArgs (
+          [
+            "${cfg.package}/bin/nico"
+            "server"
+            "--no-login-link"
+            "--listen=0.0.0.0:${toString cfg.port}"
+          ]
+          ++ cfg.extraArgs
+        );
+        Restart = "always";
+        RestartSec = 5;
+        KillMode = "mixed";
+        TimeoutStopSec = "1h";
+        OOMPolicy = "continue";
+        NoNewPrivileges = true;
+        PrivateTmp = true;
+        ProtectSystem = "full";
+      };
+    };
+  };
+}

@@ -1,0 +1,267 @@
+//! The steps of docs/guide/first-cluster.md, and what goes wrong on the way.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use kube::Api;
+use nico_api::KubernetesCluster;
+use nico_e2e::{condition, eventually, skipped, skipped_without};
+use nico_sandbox::FIVE_HOSTS;
+
+use crate::browser::{self, Browser, ENTER};
+use crate::laptop::{Laptop, output};
+
+/// What `nixos-generate-config` leaves on a machine.
+const NIXOS: &str = r#"mkdir /etc/nixos && cd /etc/nixos
+echo '{ fileSystems."/".device = "/dev/sda1"; }' >hardware-configuration.nix
+printf '{\n  boot.loader.systemd-boot.enable = true;\n  system.stateVersion = "25.05"; # Keep.\n}\n' >configuration.nix"#;
+
+/// Makes the repository that stands in for nixpkgs, and the one that the person pushes to.
+const REPOSITORIES: &str = "git init -q --bare -b main origin && git clone -q $SANDBOX sandbox
+git init -q -b main inputs && cd inputs
+cp -r $TESTS/example_flake/nixpkgs $TESTS/example_flake/disko.nix . && cp $TESTS/server/inputs.nix flake.nix
+cp -r ../sandbox/clusters/home sandbox && git add . && git commit -qm inputs";
+
+fn shell(laptop: &Laptop, script: &str) -> Result<String> {
+    output(
+        Command::new("sh")
+            .args(["-ec", script])
+            .current_dir(laptop.path(""))
+            .env("HOME", laptop.path(""))
+            .env_remove("KUBECONFIG")
+            .envs([
+                ("GIT_AUTHOR_NAME", "test"),
+                ("GIT_COMMITTER_NAME", "test"),
+                ("EMAIL", "test@example.com"),
+            ])
+            .env("TESTS", concat!(env!("CARGO_MANIFEST_DIR"), "/tests"))
+            .env("SANDBOX", laptop.sandbox()?.repository().url()),
+    )
+}
+
+/// Adds all hosts, which know only the person's key.
+pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
+    let sandbox = laptop.sandbox()?;
+    fs::write(laptop.path("key"), sandbox.private_key()?)?;
+    fs::set_permissions(laptop.path("key"), fs::Permissions::from_mode(0o600))?;
+    for host in sandbox.hosts() {
+        ensure!(host.run(NIXOS)?.status.success());
+        fs::write(
+            laptop.path("known"),
+            format!("{} {}\n", host.address(), host.public_key()),
+        )?;
+        let add = format!(
+            "machines add {} --ssh-option IdentityFile=key --ssh-option UserKnownHostsFile=known",
+            host.address()
+        );
+        laptop.expect(&add, 0, &format!("name: {}", host.name()))?;
+    }
+    Ok(())
+}
+
+async fn init(laptop: &Laptop) -> Result<String> {
+    laptop
+        .until("machines --not-ready", 0, "No machines")
+        .await?;
+    shell(laptop, REPOSITORIES)?;
+    let home = format!("file://{}", laptop.path("").display());
+    let init = format!(
+        "init clusters --repository {home}origin --nixpkgs git+{home}inputs?ref=main --disko git+{home}inputs?ref=main"
+    );
+    laptop.expect(&init, 0, "first commit")?;
+    Ok(init)
+}
+
+/// Waits until all nodes run the last commit.
+async fn rolled_out(laptop: &Laptop) -> Result<()> {
+    let commit = shell(laptop, "git -C origin rev-parse main")?;
+    let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
+    let ready = async {
+        eventually("the commit runs", async || {
+            let revision = clusters
+                .get("home")
+                .await?
+                .status
+                .and_then(|it| it.revision);
+            Ok(revision.filter(|it| it.commit == commit.trim()))
+        })
+        .await?;
+        condition(&clusters, "home", "Ready", "True").await
+    };
+    ready
+        .await
+        .map(drop)
+        .with_context(|| format!("{:?}", laptop.nico("status")))
+}
+
+fn reconcile(laptop: &Laptop) -> Result<()> {
+    let annotate = "annotate --overwrite kcluster home nio.homystack.com/reconcile-at=$(date +%N)";
+    shell(
+        laptop,
+        &format!("kubectl --kubeconfig data/admin.kubeconfig {annotate}"),
+    )
+    .map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() -> Result<()> {
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::with_hosts(FIVE_HOSTS)?;
+    let (server, link) = laptop.serve().await?;
+    add_machines(&laptop)?;
+    laptop.expect("init clusters", 1, "is not accepted yet")?;
+
+    // Without script, and by the keyboard alone.
+    let browser = Browser::log_in(laptop.sandbox()?, &link, false).await?;
+    browser.photograph("home")?;
+    for (name, _) in FIVE_HOSTS {
+        browser
+            .tab_to(&format!("[name=name][value={name}]"))
+            .await?;
+        browser.press(ENTER)?;
+        browser
+            .holds(&format!("!document.querySelector('[value={name}]')"))
+            .await?;
+    }
+
+    init(&laptop).await?;
+    laptop.expect(
+        "preflight clusters",
+        0,
+        "w-02: #minimal-w-02 evaluates, and lets NICO in",
+    )?;
+    shell(&laptop, "git -C clusters push -q -u origin main")?;
+    laptop.nico("apply clusters/manifests")?;
+    rolled_out(&laptop).await?;
+    laptop.expect("status", 0, "3/3 ready")?;
+    laptop.nico("kubeconfig home")?;
+    ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
+    ensure!(
+        shell(&laptop, "kubectl --context home get nodes")?
+            .matches(" Ready")
+            .count()
+            == 5
+    );
+
+    for (path, words) in [
+        ("log", "ClusterReady"),
+        ("machines/default/cp-01", "Configuration home-cp-01"),
+        ("clusters/default/home/plan", "Every node is to run"),
+        ("clusters/default/home", "Control plane"),
+    ] {
+        browser.open(path)?;
+        browser.shows(words).await?;
+    }
+    browser.photograph("cluster")?;
+    browser.tab_to("[value=pause]").await?;
+    browser.press(ENTER)?;
+    browser.shows("paused: true").await?;
+    let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
+    ensure!(
+        !clusters.get("home").await?.spec.paused,
+        "the page changed what Git owns"
+    );
+    server.stop().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_changes_no_machine()
+-> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let mut laptop = Laptop::with_hosts(&[("cp", 11), ("w", 21)])?;
+    laptop.environment.push((
+        "NIX_CONFIG",
+        "build-users-group = missing\nsandbox = false\nsubstitute = false".to_owned(),
+    ));
+    let (server, _) = laptop.serve().await?;
+    add_machines(&laptop)?;
+    laptop.nico("machines accept cp w")?;
+    let init = init(&laptop).await?;
+    for (mistake, words) in [
+        (
+            "echo ssh-ed25519 AAAA >authorized_keys",
+            "w: #w locks NICO out",
+        ),
+        ("git rm -q flake.lock", "inputs are not locked"),
+        (
+            "sed -i s/minimal/empty/ flake.nix",
+            "has no minimal-w and no minimal",
+        ),
+        (
+            "sed -i 's/ cluster.workers/ [ ]/' flake.nix",
+            "nixosConfigurations has no w",
+        ),
+        (
+            "echo '{ wrong = 1; }' >modules/base.nix",
+            "cp: #cp does not evaluate",
+        ),
+    ] {
+        let from_the_first =
+            "cd clusters && git reset -q --hard $(git rev-list --max-parents=0 HEAD)";
+        shell(
+            &laptop,
+            &format!("{from_the_first} && {mistake} && git commit -qam mistake"),
+        )?;
+        laptop.expect("preflight clusters", 3, words)?;
+    }
+    laptop.expect(
+        &init,
+        0,
+        "modules/base.nix exists with other content, and was kept",
+    )?;
+    shell(&laptop, "git -C clusters push -q -u origin main")?;
+    laptop.nico("apply clusters/manifests")?;
+    laptop.until("status", 3, "EvaluationFailed").await?;
+
+    shell(
+        &laptop,
+        "cd clusters && git revert --no-edit HEAD && git push -q",
+    )?;
+    reconcile(&laptop)?;
+    laptop
+        .until("status", 3, "the Nix of the operator has no build users")
+        .await?;
+    server.stop().await?;
+    laptop.environment.clear();
+    let (server, _) = laptop.serve().await?;
+    reconcile(&laptop)?;
+    rolled_out(&laptop).await?;
+
+    laptop.nico("backup backup.jsonl")?;
+    shell(
+        &laptop,
+        "cd clusters && echo '# new' >>authorized_keys && git commit -qam new && git push -q",
+    )?;
+    reconcile(&laptop)?;
+    rolled_out(&laptop).await?;
+    let hosts = laptop.sandbox()?.hosts();
+    let activations = || {
+        Vec::from_iter(
+            hosts
+                .iter()
+                .map(|it| fs::read_to_string(it.disk().join("var/log/activations")).ok()),
+        )
+    };
+    let before = activations();
+    drop(server);
+    fs::remove_dir_all(laptop.path("data"))?;
+    laptop.nico("restore backup.jsonl")?;
+    let (server, _) = laptop.serve().await?;
+    laptop.expect("machines --cluster home", 0, "w     Ready")?;
+    laptop.expect("status", 0, "is held after a restore")?;
+    ensure!(!server.log().contains("leading"));
+    laptop.nico("server resume")?;
+    rolled_out(&laptop).await?;
+    ensure!(
+        before.iter().all(Option::is_some) && activations() == before,
+        "{:#?}",
+        activations()
+    );
+    Ok(())
+}

@@ -1,0 +1,215 @@
+//! A computer on which a person runs `nico server` and other commands.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+
+use anyhow::{Context, Result, ensure};
+use kube::Client;
+use nico_e2e::{eventually, nico_binary};
+use nico_sandbox::{Sandbox, stack};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+/// All programs of a laptop beside `nico`. The last ones are for the scripts of `git`.
+const PROGRAMS: &[&str] = &["git", "nix", "nix-store", "ssh", "basename", "sed", "uname"];
+
+pub(crate) struct Laptop {
+    /// Its network; without one, it has only the loopback address.
+    sandbox: Option<Sandbox>,
+    pub(crate) environment: Vec<(&'static str, String)>,
+    folder: TempDir,
+}
+
+/// A process that is killed when it is dropped.
+pub(crate) struct Process {
+    child: Child,
+    log: PathBuf,
+}
+
+impl Laptop {
+    pub(crate) fn new() -> Result<Self> {
+        let laptop = Self {
+            sandbox: None,
+            environment: vec![],
+            folder: TempDir::new()?,
+        };
+        fs::create_dir(laptop.path("bin"))?;
+        for program in PROGRAMS {
+            let found = output(Command::new("sh").args(["-c", "command -v $0", program]))?;
+            std::os::unix::fs::symlink(found.trim(), laptop.path("bin").join(program))?;
+        }
+        Ok(laptop)
+    }
+
+    /// One in a network of its own, with these hosts.
+    pub(crate) fn with_hosts(hosts: &[(&str, u8)]) -> Result<Self> {
+        let mut sandbox = Sandbox::create(&nico_binary()?)?;
+        sandbox.add_hosts(hosts)?;
+        Ok(Self {
+            sandbox: Some(sandbox),
+            ..Self::new()?
+        })
+    }
+
+    pub(crate) fn sandbox(&self) -> Result<&Sandbox> {
+        self.sandbox.as_ref().context("it has no network")
+    }
+
+    /// A path in its home.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// `nico` with arguments that are apart by spaces, started by the programs in `before`.
+    pub(crate) fn command(&self, before: &str, arguments: &str) -> Result<Command> {
+        let mut command = match &self.sandbox {
+            Some(sandbox) => stack::on_management_host(sandbox)?,
+            None => Command::new("env"),
+        };
+        command
+            .args(before.split_whitespace())
+            .args(["env", "-C"])
+            .arg(self.path(""))
+            .arg(format!("PATH={}", self.path("bin").display()))
+            .arg(nico_binary()?)
+            .args(arguments.split_whitespace())
+            .env("HOME", self.path(""))
+            .env("KUBECONFIG", self.path("data/admin.kubeconfig"))
+            .envs([
+                ("NICO_DATA", "data"),
+                ("METRICS_PORT", "0"),
+                ("HEALTH_CHECK_PORT", "0"),
+                ("COLUMNS", "300"),
+            ])
+            .envs(self.environment.clone());
+        Ok(command)
+    }
+
+    /// The output of a command that succeeds.
+    pub(crate) fn nico(&self, arguments: &str) -> Result<String> {
+        output(&mut self.command("", arguments)?)
+    }
+
+    /// Checks that a command ends with this code and says these words.
+    pub(crate) fn expect(&self, arguments: &str, code: i32, words: &str) -> Result<()> {
+        let ended = self.command("", arguments)?.output()?;
+        let said = String::from_utf8([ended.stdout, ended.stderr].concat())?;
+        ensure!(
+            ended.status.code() == Some(code) && said.contains(words),
+            "nico {arguments}, {}:\n{said}",
+            ended.status
+        );
+        Ok(())
+    }
+
+    /// Waits until it does.
+    pub(crate) async fn until(&self, arguments: &str, code: i32, words: &str) -> Result<()> {
+        eventually(words, async || {
+            self.expect(arguments, code, words).map(Some)
+        })
+        .await
+    }
+
+    pub(crate) fn apply(&self, object: &Value) -> Result<()> {
+        fs::write(self.path("object.json"), object.to_string())?;
+        self.nico("apply object.json").map(drop)
+    }
+
+    pub(crate) fn spawn(&self, arguments: &str) -> Result<Process> {
+        Process::start(
+            self.command("", arguments)?,
+            self.path(&format!("{}.log", rand::random::<u64>())),
+        )
+    }
+
+    /// Starts `nico server`, and gives its login link.
+    pub(crate) async fn serve(&self) -> Result<(Process, String)> {
+        let address = self
+            .sandbox
+            .as_ref()
+            .map(|it| format!("{}:6443", it.network().management()));
+        let address = address.as_deref().unwrap_or("127.0.0.1:0");
+        let server = self.spawn(&format!("server --listen {address} --allow-file-urls true"))?;
+        let link = server.says("/ui/login/").await?;
+        Ok((server, link))
+    }
+
+    pub(crate) async fn client(&self) -> Result<Client> {
+        Ok(stack::client(&self.path("data/admin.kubeconfig")).await?)
+    }
+}
+
+impl Process {
+    pub(crate) fn start(mut command: Command, log: PathBuf) -> Result<Self> {
+        let file = File::create(&log)?;
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(file.try_clone()?)
+            .stderr(file)
+            .spawn()?;
+        Ok(Self { child, log })
+    }
+
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(&self.log).unwrap_or_default()
+    }
+
+    /// Waits for a line with these words, and gives it.
+    pub(crate) async fn says(&self, words: &str) -> Result<String> {
+        let line = async || {
+            Ok(self
+                .log()
+                .lines()
+                .find(|line| line.contains(words))
+                .map(|line| line.trim().to_owned()))
+        };
+        eventually(words, line).await.with_context(|| self.log())
+    }
+
+    pub(crate) fn signal(&self, name: &str) -> Result<()> {
+        output(Command::new("kill").args(["-s", name, &self.child.id().to_string()])).map(drop)
+    }
+
+    /// Sends SIGTERM, and checks that it ends in order.
+    pub(crate) async fn stop(mut self) -> Result<()> {
+        self.signal("TERM")?;
+        let ended = eventually("the end", async || Ok(self.child.try_wait()?)).await;
+        ensure!(
+            ended.as_ref().is_ok_and(ExitStatus::success),
+            "{ended:?}\n{}",
+            self.log()
+        );
+        Ok(())
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.child.kill().ok();
+        self.child.wait().ok();
+    }
+}
+
+/// The output of a program that succeeds.
+pub(crate) fn output(command: &mut Command) -> Result<String> {
+    let ended = command.output()?;
+    let (said, errors) = (
+        String::from_utf8(ended.stdout)?,
+        String::from_utf8(ended.stderr)?,
+    );
+    ensure!(
+        ended.status.success(),
+        "{:?}: {said}{errors}",
+        command.get_args().last()
+    );
+    Ok(said)
+}
+
+/// A Machine without credentials, to which nobody connects.
+pub(crate) fn machine(name: &str) -> Value {
+    json!({
+        "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
+        "metadata": {"name": name}, "spec": {"hostname": "machine.invalid"},
+    })
+}

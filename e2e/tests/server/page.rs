@@ -1,0 +1,192 @@
+//! The web page: who may come in, many machines, and text from outside.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::jiff::Timestamp;
+use kube::api::{ListParams, Patch, PatchParams};
+use kube::{Api, ResourceExt};
+use nico_api::{Machine, labels};
+use nico_e2e::{say, skipped_without};
+use serde_json::{Value, json};
+
+use crate::browser::{self, Browser, CURL, ENTER, TAB};
+use crate::laptop::{Laptop, machine, output};
+
+const HOSTILE: &str = "<script>alert(\"1\")</script>'\u{202e}box";
+
+/// Gives a Machine the status of one that was probed.
+async fn probe(machines: &Api<Machine>, name: &str, processor: &str) -> Result<()> {
+    let mut facts: Value = serde_json::from_str(include_str!(
+        "../../../crates/machines/src/facts/fixtures/nixos.json"
+    ))?;
+    facts["cpu"]["model"] = json!(processor);
+    let ready = json!({
+        "type": "Ready", "status": "True", "reason": "Available", "message": "",
+        "lastTransitionTime": "2026-01-01T00:00:00Z",
+    });
+    let status = Patch::Merge(json!({"status": {"hardwareFacts": facts, "conditions": [ready]}}));
+    machines
+        .patch_status(name, &PatchParams::default(), &status)
+        .await?;
+    Ok(())
+}
+
+async fn create(machines: &Api<Machine>, name: &str, is_pending: bool) -> Result<()> {
+    let mut machine = machine(name);
+    if is_pending {
+        machine["metadata"]["labels"][labels::ENROLMENT] = json!(labels::PENDING);
+    }
+    machines
+        .patch(name, &PatchParams::apply("nico"), &Patch::Apply(machine))
+        .await?;
+    probe(machines, name, "Intel(R) N100").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_link_is_good_once_and_a_change_needs_an_administrator_and_a_form_of_the_page()
+-> Result<()> {
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::new()?;
+    let (_server, link) = laptop.serve().await?;
+    let origin = link.split("/ui/").next().context("a link")?;
+    let machines = Api::default_namespaced(laptop.client().await?);
+    create(&machines, "m", false).await?;
+    let ask = |who: &str, url: &str, form: Option<&str>, code: u16| {
+        let (mut curl, jar) = (Command::new("curl"), laptop.path(who));
+        curl.args(CURL)
+            .args(["--insecure", "--include", "--cookie"])
+            .arg(&jar)
+            .arg("--cookie-jar")
+            .arg(&jar);
+        let answer = output(
+            curl.args(form.iter().flat_map(|form| ["--data", form]))
+                .arg(url.trim()),
+        )?;
+        ensure!(
+            answer.starts_with(&format!("HTTP/2 {code}")),
+            "{who} at {url}: {answer}"
+        );
+        Ok(answer)
+    };
+    let page = format!("{origin}/ui/machines/default/m");
+    ask("nobody", &page, None, 401)?;
+    ask(
+        "nobody",
+        &format!("{origin}/ui/events?view=/ui/"),
+        None,
+        401,
+    )?;
+    ask("preview", &link, None, 200)?;
+    ensure!(ask("admin", &link, Some(""), 303)?.contains("Secure; HttpOnly; SameSite=Strict"));
+    ask("second", &link, Some(""), 401)?;
+    ask("admin", &format!("{origin}/nico/backup"), None, 403)?;
+    ask("guest", &laptop.nico("server login --view")?, Some(""), 303)?;
+
+    let form = |who| {
+        let page = ask(who, &page, None, 200)?;
+        let csrf = page
+            .split("name=\"csrf\" value=\"")
+            .nth(1)
+            .context("a form")?;
+        anyhow::Ok(format!("action=begin-maintenance&csrf={}", &csrf[..64]))
+    };
+    ask("guest", &page, Some(&form("guest")?), 403)?;
+    ask("admin", &page, Some(&form("guest")?), 403)?;
+    ask("admin", &page, Some("action=begin-maintenance"), 403)?;
+    ensure!(!machines.get("m").await?.spec.maintenance);
+    ask("admin", &page, Some(&form("admin")?), 303)?;
+    ensure!(machines.get("m").await?.spec.maintenance);
+
+    laptop.nico("server logout")?;
+    ask("admin", &page, None, 401)?;
+    let late = laptop.nico("server login")?;
+    let secrets: Api<Secret> = Api::namespaced(laptop.client().await?, "kube-system");
+    let past = Patch::Merge(
+        json!({"metadata": {"annotations": {"nico.homystack.com/expires": "2020-01-01T00:00:00Z"}}}),
+    );
+    for secret in secrets.list(&ListParams::default()).await? {
+        secrets
+            .patch(&secret.name_any(), &PatchParams::default(), &past)
+            .await?;
+    }
+    ask("late", &late, Some(""), 401).map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> Result<()> {
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::with_hosts(&[])?;
+    let (server, link) = laptop.serve().await?;
+    server.says("leading").await?;
+    // Another operator leads, so that nobody probes these machines.
+    laptop.apply(&json!({
+    "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "nico-operator"},
+    "spec": {"holderIdentity": "test", "leaseDurationSeconds": 3600, "renewTime": "2100-01-01T00:00:00.000000Z"},
+}))?;
+    server.says("was lost").await?;
+    let machines = Api::default_namespaced(laptop.client().await?);
+    for number in 1..=200 {
+        create(&machines, &format!("node-{number:03}"), number == 200).await?;
+    }
+    let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
+    browser.shows("199 of 200").await?;
+    browser.open("machines")?;
+    browser
+        .holds("performance.getEntriesByType('paint').length > 1")
+        .await?;
+    let painted =
+        browser.evaluate("performance.getEntriesByName('first-contentful-paint')[0].startTime")?;
+    let bytes = browser.evaluate(
+        "performance.getEntries().reduce((sum, it) => sum + (it.decodedBodySize ?? 0), 0)",
+    )?;
+    ensure!(
+        bytes
+            .as_u64()
+            .is_some_and(|bytes| (10_000..100_000).contains(&bytes)),
+        "{bytes}"
+    );
+    browser.photograph("machines")?;
+    browser.emulate(360, "dark")?;
+    browser
+        .holds("document.documentElement.scrollWidth <= 360")
+        .await?;
+    browser
+        .holds("getComputedStyle(document.body).backgroundColor === 'rgb(17, 21, 27)'")
+        .await?;
+    browser.photograph("telephone")?;
+
+    // What is being typed stays with its machine while rows come and change.
+    browser.tab_to("[name=name]").await?;
+    browser.press("Typed")?;
+    create(&machines, "earlier", true).await?;
+    let changed = Timestamp::now();
+    probe(&machines, "node-001", HOSTILE).await?;
+    let as_text = HOSTILE.replace('\u{202e}', "\u{fffd}");
+    browser.shows(&as_text).await?;
+    say(&format!(
+        "{bytes} bytes, first paint after {painted} ms, a change seen after {:#}",
+        Timestamp::now().duration_since(changed)
+    ));
+    browser.press(&format!("{TAB}rack=2{ENTER}"))?;
+    browser.shows("Home").await?;
+    ensure!(machines.get("typed").await?.label("rack") == Some("2"));
+    ensure!(machines.get_opt("node-200").await?.is_none());
+
+    browser.open("machines/default/node-001")?;
+    browser.shows(&as_text).await?;
+    laptop.expect("machines", 3, &as_text)?;
+    for field in ["name", "labels"] {
+        browser.open("")?;
+        browser.tab_to(&format!("[name={field}]")).await?;
+        browser.press(&format!("a={HOSTILE}{ENTER}"))?;
+        browser.shows("<script>alert(").await?;
+        browser.holds("!document.querySelector('main script') && !document.body.innerText.includes('\\u202e')").await?;
+    }
+    Ok(())
+}
