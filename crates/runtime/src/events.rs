@@ -1,5 +1,6 @@
 //! Events on objects, for people. An event that cannot be published never stops a controller.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -41,8 +42,10 @@ pub struct Events {
 /// A recorder keeps each event for minutes and looks through all of them for each new one: with
 /// thousands of objects that is most of an operator's time and memory. So it is replaced by a new
 /// one after [`Recent::MOST`] events.
+#[derive(Default)]
 struct Recent {
-    recorder: Recorder,
+    /// By note: one recorder counts events that differ only in their note as repetitions of the first.
+    recorders: HashMap<String, Recorder>,
     published: usize,
 }
 
@@ -57,14 +60,10 @@ impl Events {
             controller: controller.to_owned(),
             instance: None,
         };
-        let recent = Recent {
-            recorder: Recorder::new(client.clone(), reporter.clone()),
-            published: 0,
-        };
         Self {
             client,
             reporter,
-            recent: Arc::new(Mutex::new(recent)),
+            recent: Arc::default(),
         }
     }
 
@@ -84,17 +83,19 @@ impl Events {
     /// itself, whose events are in `default`.
     async fn send(&self, reference: &ObjectReference, event: Event) {
         let (kind, reason) = (event.kind, event.reason);
+        let note = cut(event.note);
+        let recorder = self.recorder(&note);
         let event = kube::runtime::events::Event {
             type_: match kind {
                 EventKind::Normal => EventType::Normal,
                 EventKind::Warning => EventType::Warning,
             },
             reason: reason.to_owned(),
-            note: Some(cut(event.note)),
+            note: Some(note),
             action: event.action.to_owned(),
             secondary: None,
         };
-        let mut published = self.recorder().publish(&event, reference).await;
+        let mut published = recorder.publish(&event, reference).await;
         if let (Err(kube::Error::Api(status)), EventKind::Warning) = (&published, kind)
             && status.code == 403
             && status.message.contains("being terminated")
@@ -105,23 +106,25 @@ impl Events {
                 name: reference.namespace.clone(),
                 ..ObjectReference::default()
             };
-            published = self.recorder().publish(&event, &namespace).await;
+            published = recorder.publish(&event, &namespace).await;
         }
         if let Err(error) = published {
             debug!(%error, reason, "event not published");
         }
     }
 
-    fn recorder(&self) -> Recorder {
+    fn recorder(&self, note: &str) -> Recorder {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         if recent.published == Recent::MOST {
-            *recent = Recent {
-                recorder: Recorder::new(self.client.clone(), self.reporter.clone()),
-                published: 0,
-            };
+            *recent = Recent::default();
         }
         recent.published += 1;
-        recent.recorder.clone()
+        let new = || Recorder::new(self.client.clone(), self.reporter.clone());
+        recent
+            .recorders
+            .entry(note.to_owned())
+            .or_insert_with(new)
+            .clone()
     }
 }
 

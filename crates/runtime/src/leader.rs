@@ -231,7 +231,13 @@ impl Candidate {
                     );
                     break;
                 }
-                Ok(Err(error)) => warn!(%error, lease = self.name, "cannot renew the lease"),
+                Ok(Err(error)) => {
+                    warn!(
+                        error = chain(&error),
+                        lease = self.name,
+                        "cannot renew the lease"
+                    );
+                }
                 Ok(Ok(Renewal::Overtaken)) | Err(_) => {}
             }
             if renewed.elapsed() >= self.timing.renew_deadline {
