@@ -271,7 +271,7 @@ mod needed {
     }
 
     pub(super) fn leases(world: &World) -> bool {
-        world.machines.is_known()
+        matches!(world.machines.outcome, Outcome::Known { .. })
     }
 
     pub(super) fn storage_classes(world: &World) -> bool {

@@ -6,8 +6,8 @@ use nico_health::collect::collect;
 use nico_health::world::{KINDS, Kind, Outcome, Scope};
 use serde_json::{Value, json};
 
-/// As many requests as one look may take.
-const LIMIT: usize = 40;
+/// As many requests as one look may take, that for the Lease of NICO's operator among them.
+const LIMIT: usize = 41;
 /// Pods of the cluster for which that holds.
 const PODS: usize = 10_000;
 /// Kinds that the embedded API server does not serve, and others do: APIServices.
