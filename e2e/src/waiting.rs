@@ -1,11 +1,12 @@
 //! Waiting for conditions, with deadlines far beyond what is usual.
 
 use std::fmt::Debug;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, anyhow};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::Api;
+use nico_testbed::poll;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -13,7 +14,7 @@ use serde_json::Value;
 /// Far more than anything takes: what is not there by then does not come.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// Between two looks.
+/// Between two looks, however long one takes: some states of a host are short.
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// Looks until `look` gives something.
@@ -24,20 +25,14 @@ pub async fn eventually<T>(
     what: &str,
     mut look: impl AsyncFnMut() -> Result<Option<T>>,
 ) -> Result<T> {
-    let end = Instant::now() + DEADLINE;
-    loop {
-        let seen = look().await;
-        if let Ok(Some(value)) = seen {
-            return Ok(value);
-        }
-        if Instant::now() > end {
-            return match seen {
-                Err(error) => Err(error.context(format!("waited for: {what}"))),
-                Ok(_) => bail!("waited {} s for: {what}", DEADLINE.as_secs()),
-            };
-        }
-        tokio::time::sleep(PERIOD).await;
-    }
+    let seen = poll(
+        DEADLINE,
+        |_| PERIOD,
+        async || look().await?.context("it has not come"),
+    )
+    .await;
+    let seen = seen.map_err(|last| last.unwrap_or_else(|| anyhow!("no look has ended")));
+    seen.with_context(|| format!("waited {} s for: {what}", DEADLINE.as_secs()))
 }
 
 /// Waits until an object has the condition with that status, and gives the condition.

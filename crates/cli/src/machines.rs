@@ -63,7 +63,7 @@ struct Add {
     connection: Connection,
 }
 
-/// Accept machines that were added, so that clusters may select them. Nothing is changed on them.
+/// Accept machines that were added, so that clusters may select them.
 #[derive(Args)]
 struct Accept {
     /// Name of a pending Machine.

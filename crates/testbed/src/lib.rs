@@ -21,7 +21,7 @@ use nico_apiserver::{Server, StartError};
 
 use real::Real;
 
-pub use waiting::{eventually, within};
+pub use waiting::{eventually, poll, within};
 
 /// The folder with the binaries to test against, as the ecosystem's other tools have it.
 pub const ASSETS: &str = "KUBEBUILDER_ASSETS";

@@ -15,6 +15,18 @@ const PERIOD: Duration = Duration::from_millis(20);
 /// The last result of `look` when the deadline has passed; `None` if there was none.
 pub async fn within<T, S>(
     deadline: Duration,
+    look: impl AsyncFnMut() -> Result<T, S>,
+) -> Result<T, Option<S>> {
+    poll(deadline, |took| (took * 10).max(PERIOD), look).await
+}
+
+/// As [`within`]; `pause` makes the time until the next look of the time that the last one took.
+///
+/// # Errors
+/// As [`within`].
+pub async fn poll<T, S>(
+    deadline: Duration,
+    pause: fn(Duration) -> Duration,
     mut look: impl AsyncFnMut() -> Result<T, S>,
 ) -> Result<T, Option<S>> {
     let end = Instant::now() + deadline;
@@ -29,7 +41,7 @@ pub async fn within<T, S>(
         if Instant::now() >= end {
             return Err(last);
         }
-        sleep((asked.elapsed() * 10).max(PERIOD)).await;
+        sleep(pause(asked.elapsed())).await;
     }
 }
 

@@ -9,6 +9,7 @@ use kube::Api;
 use nico_api::KubernetesCluster;
 use nico_e2e::{condition, eventually, skipped, skipped_without};
 use nico_sandbox::FIVE_HOSTS;
+use serde_json::json;
 
 use crate::browser::{self, Browser, ENTER};
 use crate::laptop::{Laptop, output};
@@ -148,7 +149,7 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
     );
 
     for (path, words) in [
-        ("log", "ClusterReady"),
+        ("log", "claimed Machine w-02"),
         ("machines/default/cp-01", "Configuration home-cp-01"),
         ("clusters/default/home/plan", "Every node is to run"),
         ("clusters/default/home", "Control plane"),
@@ -264,4 +265,65 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
         activations()
     );
     Ok(())
+}
+
+/// Makes a host look like an installer that was booted from a stick, with a file for its disk.
+const INSTALLER: &str = "set -e; echo VARIANT_ID=installer >>/etc/os-release; hostname nixos
+mount -t tmpfs disks /sys/block && cd /sys/block && mkdir -p sda/device sdb/device /dev/disk/by-id
+for disk in sda sdb; do echo 0 >$disk/ro; echo 1000000000 >$disk/size; done
+echo 1 >sda/removable; echo 0 >sdb/removable
+head -c 1M /dev/zero >/var/disk; : >/dev/sdb; mount --bind /var/disk /dev/sdb; ln -s ../../sdb /dev/disk/by-id/ata-SSD";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not_chosen()
+-> Result<()> {
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::with_hosts(&[("m", 11)])?;
+    let host = &laptop.sandbox()?.hosts()[0];
+    let prepared = host.run(INSTALLER)?;
+    ensure!(prepared.status.success(), "{prepared:?}");
+    let (_server, link) = laptop.serve().await?;
+    add_machines(&laptop)?;
+    let pending = format!("m-{}", host.address()).replace('.', "-");
+    laptop.nico(&format!("machines blink {pending}"))?;
+    let accept = format!("machines accept {pending} --name cp --label rack=2");
+    laptop.expect(&format!("{accept} --dry-run -o yaml"), 0, "name: cp")?;
+    laptop.expect("machines --pending", 3, &pending)?;
+    laptop.nico(&accept)?;
+    laptop.expect(
+        &format!("machines add {}", host.address()),
+        0,
+        "is Machine cp already",
+    )?;
+
+    let another = json!({"spec": {"sshHostKeys": [laptop.nico("machines key")?.trim()]}});
+    shell(
+        &laptop,
+        &format!(
+            "kubectl --kubeconfig data/admin.kubeconfig patch machine cp --type=merge -p '{another}'"
+        ),
+    )?;
+    let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
+    let fingerprint = shell(&laptop, "ssh-keygen -lf known | cut -d ' ' -f 2")?;
+    for (typed, answer) in [
+        ("SHA256:wrong", "another fingerprint"),
+        (fingerprint.trim(), "HostKeyTrusted"),
+    ] {
+        browser.open("machines/default/cp")?;
+        browser.tab_to("[name=fingerprint]").await?;
+        browser.press(&format!("{typed}{ENTER}"))?;
+        browser.shows(answer).await?;
+    }
+    browser.shows("Available at").await?;
+    browser.photograph("machine")?;
+
+    init(&laptop).await?;
+    let module = fs::read_to_string(laptop.path("clusters/hosts/cp.nix"))?;
+    ensure!(
+        module.contains(r#"device = "/dev/disk/by-id/ata-SSD";"#),
+        "{module}"
+    );
+    laptop.expect("preflight clusters", 0, "cp: #cp evaluates")
 }

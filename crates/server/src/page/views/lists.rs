@@ -93,7 +93,7 @@ impl Reports<'_> {
             section {
                 @if !pending.is_empty() {
                     h2 { "Waiting to be accepted" }
-                    (table(&["Machine", "Accepting changes nothing on it"], &rows))
+                    (table(&["Machine", "Accept it, so that clusters may select it"], &rows))
                     (more(pending.len()))
                 }
             }
