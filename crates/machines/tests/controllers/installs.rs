@@ -254,6 +254,11 @@ async fn an_operator_that_dies_during_an_installation_does_not_begin_another() {
     lab.hold("after-disk");
     lab.wish().await;
     lab.reached("after-disk").await;
+    eventually(&lab.cluster.configurations(), "web", |it| {
+        let attempt = it.status.clone().and_then(|status| status.last_attempt);
+        attempt.and_then(|it| it.progress).as_deref() == Some("Formatting hard drive with disko")
+    })
+    .await;
     operator.kill().await;
     std::fs::remove_file(lab.file("hold")).unwrap();
 
