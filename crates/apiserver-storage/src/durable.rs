@@ -379,7 +379,8 @@ impl Storage for Durable {
         let write = Write {
             key: key.to_owned(),
             expected,
-            value,
+            // Without the spare room of the buffer that it was serialised into.
+            value: value.as_deref().map(Bytes::copy_from_slice),
             done,
         };
         let queue = self.queue.as_ref().ok_or_else(gone)?;

@@ -37,7 +37,7 @@ pub(crate) fn forget_what_decides_nothing(guard: &mut GuardedMachine) {
     {
         status.nix_facter_result = None;
         if let Some(facts) = &mut status.hardware_facts {
-            facts.retain(|name, _| name == "os");
+            *facts = facts.remove_entry("os").into_iter().collect();
         }
     }
 }

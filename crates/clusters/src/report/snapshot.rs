@@ -15,6 +15,7 @@ use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, operator};
 use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use nico_runtime::causes::chain;
 
@@ -283,15 +284,23 @@ fn of_operators() -> String {
 
 /// Drops what no report shows of a Machine, which is most of it.
 fn slim(guard: &mut DeserializeGuard<Machine>) {
-    if let Ok(Machine {
-        status: Some(status),
-        ..
-    }) = &mut guard.0
-    {
+    let Ok(machine) = &mut guard.0 else {
+        return;
+    };
+    let disks = machine
+        .fact("storage.disks")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let shown = json!({
+        "cpu": {"model": machine.fact("cpu.model")},
+        "memory": {"mb": machine.fact("memory.mb")},
+        "storage": {"disks": Vec::from_iter(disks.map(|disk| json!({"sizeBytes": disk["sizeBytes"]})))},
+        "system": {"serial": machine.fact("system.serial")},
+    });
+    if let Some(status) = &mut machine.status {
         status.nix_facter_result = None;
-        if let Some(facts) = &mut status.hardware_facts {
-            facts.retain(|name, _| matches!(&**name, "cpu" | "memory" | "storage" | "system"));
-        }
+        status.hardware_facts = shown.as_object().cloned();
     }
 }
 

@@ -363,7 +363,7 @@ fn slim(guarded: &mut Guarded) {
         return;
     };
     if let Some(facts) = &mut status.hardware_facts {
-        facts.retain(|name, _| name == "nixos");
+        *facts = facts.remove_entry("nixos").into_iter().collect();
     }
     if let Some(report) = &mut status.nix_facter_result {
         *report = serde_json::Map::new();
