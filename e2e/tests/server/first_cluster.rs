@@ -312,6 +312,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         (fingerprint.trim(), "HostKeyTrusted"),
     ] {
         browser.open("machines/default/cp")?;
+        browser.shows("Trust this host key").await?;
         browser.tab_to("[name=fingerprint]").await?;
         browser.press(&format!("{typed}{ENTER}"))?;
         browser.shows(answer).await?;

@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use super::parts::{View, path};
 use super::problem::Problem;
-use super::state::Page;
+use super::state::{Page, has_seen};
 use super::visitor::{Visitor, cookie};
 use crate::login::SESSION;
 
@@ -89,6 +89,12 @@ pub(super) async fn on_machine(
             let new = fields.name.trim().to_lowercase().parse::<MachineName>();
             let new = new.map_err(|error| Error::Refused(error.to_string()))?;
             fleet.accept(&name, Some(&new), &labels).await?;
+            page.catch_up(|seen| {
+                seen.machines
+                    .get(&namespace, &name)
+                    .is_none_or(|it| !it.is_pending())
+            })
+            .await;
             return Ok(Redirect::to("/ui/"));
         }
         "blink" => return Ok(fleet.blink(&name).await.map(|()| back)?),
@@ -132,6 +138,8 @@ pub(super) async fn on_machine(
         note,
     )
     .await;
+    page.catch_up(|seen| has_seen(&seen.machines, &machine))
+        .await;
     Ok(back)
 }
 
@@ -184,5 +192,7 @@ pub(super) async fn on_cluster(
         note.to_owned(),
     )
     .await;
+    page.catch_up(|seen| has_seen(&seen.clusters, &cluster))
+        .await;
     Ok(response)
 }

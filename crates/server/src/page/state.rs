@@ -1,13 +1,14 @@
 //! Watches the objects and Events that the page shows.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures::StreamExt;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
-use nico_clusters::report::snapshot::{Scope, Snapshot};
+use nico_clusters::report::snapshot::{Known, Scope, Snapshot};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -15,6 +16,9 @@ use crate::login::Logins;
 
 /// How many Events are held for the page; the API has those of seven days.
 const EVENTS: usize = 5000;
+
+/// How long the watches may be behind a write.
+const LAG: Duration = Duration::from_secs(10);
 
 /// What all requests share.
 pub(super) struct Page {
@@ -84,6 +88,13 @@ impl Page {
             .unwrap_or_default()
     }
 
+    /// Waits until the watches have seen a write: without script, the next page is not corrected later.
+    pub(super) async fn catch_up(&self, is_seen: impl Fn(&Snapshot) -> bool) {
+        let mut seen = self.seen.clone();
+        let current = seen.wait_for(|seen| seen.snapshot.as_ref().is_some_and(&is_seen));
+        tokio::time::timeout(LAG, current).await.ok();
+    }
+
     /// The Events that are wanted, the newest first.
     pub(super) fn log(&self, is_wanted: impl Fn(&Record) -> bool) -> Vec<Record> {
         let mut log: Vec<Record> = self
@@ -97,6 +108,16 @@ impl Page {
         log.sort_by_key(|record| std::cmp::Reverse(record.time));
         log
     }
+}
+
+/// Whether an object is known as it was written, or newer. The versions of our API server are numbers that grow.
+pub(super) fn has_seen<K: ResourceExt>(known: &Known<K>, written: &K) -> bool {
+    let version = |object: &K| object.resource_version()?.parse::<u64>().ok();
+    let seen = known.get(
+        &written.namespace().unwrap_or_default(),
+        &written.name_any(),
+    );
+    seen.and_then(version) >= version(written)
 }
 
 impl Seen {
