@@ -32,10 +32,6 @@ pub(super) fn of(world: &World, layers: &[Layer]) -> BTreeMap<Layer, Vec<Gap>> {
         }
     }
     for (kind, outcome, _) in world.outcomes() {
-        // The role `view` has no Leases, and without them `nico-not-followed` still finds a lost operator.
-        if kind.name == "Lease" && matches!(outcome, Outcome::Forbidden(_)) {
-            continue;
-        }
         let what = format!("{} objects", kind.name);
         if let Some(why) = collect::reason(outcome) {
             let is_absent = is_absent(kind, outcome);
