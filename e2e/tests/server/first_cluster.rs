@@ -318,7 +318,6 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         browser.shows(answer).await?;
     }
     browser.shows("Available at").await?;
-    browser.photograph("machine")?;
 
     init(&laptop).await?;
     let module = fs::read_to_string(laptop.path("clusters/hosts/cp.nix"))?;

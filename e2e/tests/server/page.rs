@@ -136,12 +136,17 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     }
     let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
     browser.shows("199 of 200").await?;
-    browser.open("machines")?;
-    browser
-        .holds("performance.getEntriesByType('paint').length > 1")
-        .await?;
-    let painted =
-        browser.evaluate("performance.getEntriesByName('first-contentful-paint')[0].startTime")?;
+    // At the first ones, Chromium itself is still starting.
+    let mut paints = vec![];
+    for _ in 0..5 {
+        browser.open("machines")?;
+        browser
+            .holds("performance.getEntriesByType('paint').length > 1")
+            .await?;
+        let painted = browser
+            .evaluate("performance.getEntriesByName('first-contentful-paint')[0].startTime")?;
+        paints.push(painted.as_f64().context("a time")?);
+    }
     let bytes = browser.evaluate(
         "performance.getEntries().reduce((sum, it) => sum + (it.decodedBodySize ?? 0), 0)",
     )?;
@@ -170,7 +175,7 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     let as_text = HOSTILE.replace('\u{202e}', "\u{fffd}");
     browser.shows(&as_text).await?;
     say(&format!(
-        "{bytes} bytes, first paint after {painted} ms, a change seen after {:#}",
+        "{bytes} bytes, first paint after {paints:?} ms, a change seen after {:#}",
         Timestamp::now().duration_since(changed)
     ));
     browser.press(&format!("{TAB}rack=2{ENTER}"))?;

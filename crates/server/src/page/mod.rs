@@ -13,20 +13,28 @@ mod state;
 mod views;
 mod visitor;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::http::header::{self, HeaderValue};
 use axum::middleware::map_response;
 use axum::response::{Redirect, Response};
 use axum::routing::{get, post};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use kube::Client;
+use sha2::{Digest, Sha256};
 use tokio::task::JoinSet;
 
 use state::Page;
 
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
-                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+static POLICY: LazyLock<String> = LazyLock::new(|| {
+    let style = BASE64_STANDARD.encode(Sha256::digest(parts::STYLE));
+    format!(
+        "default-src 'none'; script-src 'self'; style-src 'sha256-{style}'; connect-src 'self'; img-src data:; \
+         form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+    )
+});
 
 /// The routes of the page. Its watches run in `tasks`.
 pub(crate) fn router(
@@ -34,16 +42,15 @@ pub(crate) fn router(
     settings: nico_clusters::Settings,
     tasks: &mut JoinSet<()>,
 ) -> Router {
-    let file = |kind: &'static str, text: &'static str| {
-        get(async move || ([(header::CONTENT_TYPE, kind)], text))
+    let script = async || {
+        (
+            [(header::CONTENT_TYPE, "text/javascript")],
+            include_str!("live.js"),
+        )
     };
     Router::new()
         .route("/", get(async || Redirect::to("/ui/")))
-        .route("/ui/style.css", file("text/css", include_str!("style.css")))
-        .route(
-            "/ui/live.js",
-            file("text/javascript", include_str!("live.js")),
-        )
+        .route("/ui/live.js", get(script))
         .route(
             "/ui/login/{token}",
             get(actions::offer_login).post(actions::log_in),
@@ -65,7 +72,7 @@ pub(crate) fn router(
 
 async fn protect(mut response: Response) -> Response {
     for (name, value) in [
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_SECURITY_POLICY, POLICY.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
         (header::CACHE_CONTROL, "no-store"),

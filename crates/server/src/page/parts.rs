@@ -2,12 +2,15 @@
 
 use axum::response::Html;
 use jiff::Timestamp;
-use maud::{DOCTYPE, Markup, Render, html};
+use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
 use nico_clusters::report::text::age;
 use nico_terminal::text::printable;
 use nico_terminal::tree::Tone;
 
 use super::state::Record;
+
+/// In each document, so that the first paint waits for no second request.
+pub(super) const STYLE: &str = include_str!("style.css");
 
 /// Text from outside: escaped, and without controls that would reorder what stands around it.
 pub(super) struct Text<'a>(pub(super) &'a str);
@@ -49,7 +52,7 @@ impl View {
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (Text(&self.title)) " · NICO" }
                     link rel="icon" href="data:,";
-                    link rel="stylesheet" href="/ui/style.css";
+                    style { (PreEscaped(STYLE)) }
                     @if logout.is_some() { script type="module" src="/ui/live.js" {} }
                 }
                 body {
