@@ -411,8 +411,13 @@ async fn an_agent_waits_for_its_server_and_is_known_by_its_password() -> Result<
         .await
     };
     is_there().await?;
-    let secret = "get secret w-01.node-password.k3s --namespace kube-system";
-    lab.kubectl("cp-01", secret)?;
+    // A password outlives a Node that is deleted before it has become the owner.
+    let secret = "get secret w-01.node-password.k3s --namespace kube-system --output yaml";
+    eventually("the Node owns its password", async || {
+        let secret = lab.kubectl("cp-01", secret)?;
+        Ok(secret.contains("kind: Node").then_some(()))
+    })
+    .await?;
 
     lab.empty("w-01")?;
     lab.run("w-01", "cp-01", TOKEN)?;

@@ -60,15 +60,14 @@ impl Kubelet {
                 let client = servers.client();
                 if !is_registered {
                     self.register(client).await?;
+                    log::info(format!("Successfully registered node {}", self.name));
+                    is_registered = true;
                 }
                 self.beat(client, started).await
             };
             let wait = match beat.await {
                 Ok(()) => {
-                    if !is_registered {
-                        log::info(format!("Successfully registered node {}", self.name));
-                    }
-                    (is_registered, failures) = (true, 0);
+                    failures = 0;
                     servers.refresh().await;
                     HEARTBEAT
                 }
