@@ -156,7 +156,9 @@ impl State {
     fn remember(&mut self, change: Change, limit: usize) {
         self.history_bytes += bytes_before(&change);
         self.history.push_back(Arc::new(change));
-        while (self.history.len() > limit || self.history_bytes > HISTORY_BYTES)
+        // A shorter history also has fewer bytes, and still room for several of the largest objects.
+        let most_bytes = HISTORY_BYTES / HISTORY * limit.clamp(HISTORY / 4, HISTORY);
+        while (self.history.len() > limit || self.history_bytes > most_bytes)
             && let Some(forgotten) = self.history.pop_front()
         {
             self.history_bytes -= bytes_before(&forgotten);

@@ -182,7 +182,8 @@ impl Feed {
             piece.first = piece.first.min(last);
             piece.events += 1;
         }
-        piece.lines = lines.into();
+        // Without spare capacity, which the limit does not count.
+        piece.lines = lines.into_boxed_slice().into();
         Ok(piece)
     }
 

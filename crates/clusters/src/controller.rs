@@ -18,6 +18,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind, Events};
+use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
@@ -77,12 +78,9 @@ pub async fn run_with(
 ) -> Result<(), RunError> {
     let client = context.client.clone();
     let (machines, machines_writer) = store();
-    let machine_events = watcher(
-        Api::<GuardedMachine>::all(client.clone()),
-        Config::default(),
-    )
-    .default_backoff()
-    .modify(triggers::forget_what_decides_nothing);
+    let machine_events = watcher(Api::<GuardedMachine>::all(client.clone()), small_pages())
+        .default_backoff()
+        .modify(triggers::forget_what_decides_nothing);
     let machine_changes = triggers::changes_that_matter(reflector(machines_writer, machine_events));
     let (configurations, configurations_writer) = store();
     let configuration_events = watcher(

@@ -26,6 +26,7 @@ pub mod finalizers;
 pub mod leader;
 pub mod metrics;
 pub mod other_leaders;
+pub mod paging;
 pub mod process;
 pub mod proxy;
 pub mod server;

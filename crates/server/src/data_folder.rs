@@ -26,7 +26,7 @@ const RESTORING: &str = "objects.restoring";
 const RESTORED: &str = "objects.restored";
 
 /// Changes that watches can catch up on. Few clients watch, and each change holds an old object.
-const HISTORY: usize = 512;
+const HISTORY: usize = 2048;
 
 /// Backups that are kept, of the daily ones and of those before upgrades.
 const KEPT: usize = 7;

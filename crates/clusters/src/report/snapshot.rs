@@ -18,6 +18,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use nico_runtime::causes::chain;
+use nico_runtime::paging::small_pages;
 
 /// What is said of a kind that the API does not know.
 const NOT_INSTALLED: &str =
@@ -53,8 +54,11 @@ pub struct Known<K> {
     problem: Option<String>,
 }
 
-/// By namespace and name: the object, or why it cannot be understood.
-type Objects<K> = BTreeMap<(String, String), Result<Arc<K>, String>>;
+/// Namespace and name; shared, because a snapshot is cloned at each change.
+type Key = Arc<(String, String)>;
+
+/// Each object, or why it cannot be understood.
+type Objects<K> = BTreeMap<Key, Result<Arc<K>, String>>;
 
 /// What a watch says.
 type Heard<K> = Result<watcher::Event<DeserializeGuard<K>>, watcher::Error>;
@@ -106,7 +110,7 @@ impl Snapshot {
             None => every.clone(),
         };
         let clusters = watcher(api(client, scope), of_clusters).default_backoff();
-        let machines = watcher(api(client, scope), every.clone())
+        let machines = watcher(api(client, scope), small_pages())
             .default_backoff()
             .modify(slim);
         let leases = watcher(
@@ -197,7 +201,8 @@ impl<K> Known<K> {
     fn unread(&self, kind: &str) -> Vec<String> {
         let problem = self.problem.iter().map(|why| format!("{kind}s: {why}"));
         let objects = self.objects.iter().flatten();
-        let invalid = objects.filter_map(|((namespace, name), object)| {
+        let invalid = objects.filter_map(|(key, object)| {
+            let (namespace, name) = &**key;
             let why = object.as_ref().err()?;
             Some(format!(
                 "{kind} {namespace}/{name} cannot be understood: {why}"
@@ -329,12 +334,12 @@ where
     }
 }
 
-fn keyed<K>(mut guard: DeserializeGuard<K>) -> ((String, String), Result<Arc<K>, String>)
+fn keyed<K>(mut guard: DeserializeGuard<K>) -> (Key, Result<Arc<K>, String>)
 where
     K: Resource<DynamicType = ()>,
 {
     guard.meta_mut().managed_fields = None;
-    let key = (guard.namespace().unwrap_or_default(), guard.name_any());
+    let key = Arc::new((guard.namespace().unwrap_or_default(), guard.name_any()));
     (key, guard.0.map(Arc::new).map_err(|invalid| invalid.error))
 }
 

@@ -20,6 +20,7 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
+use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
@@ -174,7 +175,7 @@ pub(crate) async fn run(
     controller
         .watches(
             Api::<Machine>::all(client.clone()),
-            watcher::Config::default(),
+            small_pages(),
             move |machine| {
                 let changed = changes.notice(&machine);
                 referring(&by_machine, changed, |it| uses_machine(it, &machine))

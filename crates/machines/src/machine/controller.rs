@@ -18,6 +18,7 @@ use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
+use nico_runtime::paging::small_pages;
 use nico_runtime::shutdown::before_sync;
 use nico_runtime::unreadable::Unreadable;
 use nico_ssh::{Access, KNOWN_HOSTS_SECRET};
@@ -115,7 +116,7 @@ pub(crate) async fn run(
         metrics,
     });
 
-    let machines = watcher(Api::all(context.client.clone()), watcher::Config::default())
+    let machines = watcher(Api::all(context.client.clone()), small_pages())
         .default_backoff()
         .modify(slim)
         .reflect(writer)
