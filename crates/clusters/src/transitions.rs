@@ -103,7 +103,6 @@ pub fn of_action(action: &Action) -> Option<Event> {
 /// The events between two states of a status, each told once.
 pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
     let mut events = vec![];
-    let was_ready = ready_machines(before);
     let updated = |status: &KubernetesClusterStatus| {
         status
             .rollout
@@ -111,7 +110,7 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
             .map(|rollout| rollout.current.iter().cloned().collect::<BTreeSet<_>>())
             .unwrap_or_default()
     };
-    for machine in ready_machines(after).difference(&was_ready) {
+    for machine in ready_nodes(after).difference(&ready_nodes(before)) {
         events.push(normal("NodeReady", format!("Machine {machine} is ready")));
     }
     for machine in updated(before).difference(&updated(after)) {
@@ -249,6 +248,15 @@ pub fn rollout_end(
     })
 }
 
+/// Until the new cluster can be asked, a machine counts as ready by its configuration alone.
+fn ready_nodes(status: &KubernetesClusterStatus) -> BTreeSet<String> {
+    let nodes = condition::find(&status.conditions, kind::NODES_HEALTHY);
+    match nodes.and_then(|nodes| ClusterReason::parse(&nodes.reason)) {
+        Some(ClusterReason::WaitingForControlPlane) => BTreeSet::new(),
+        _ => ready_machines(status),
+    }
+}
+
 fn ready_machines(status: &KubernetesClusterStatus) -> BTreeSet<String> {
     [&status.control_plane, &status.data_plane]
         .into_iter()
@@ -336,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn each_transition_is_told_once() {
+    fn each_transition_is_told_once_and_no_node_is_ready_unseen() {
         let mut world = World::of_one_control_plane();
         let mut told = vec![];
         for _ in 0..6 {
@@ -349,6 +357,6 @@ mod tests {
             );
             world.apply_all();
         }
-        assert_eq!(told, ["NodeReady", "ControlPlaneReady"]);
+        assert_eq!(told, ["ControlPlaneReady"]);
     }
 }

@@ -168,6 +168,26 @@ async fn a_rollout_stops_where_going_on_would_do_harm_and_says_why() -> Result<(
     .await
 }
 
+/// Checks that there is one Event with this reason, which has these words and was not repeated.
+async fn is_told_once(lab: &Lab, reason: &str, words: &str) -> Result<()> {
+    let selector = format!("--field-selector=reason={reason}");
+    let get = [
+        "get",
+        "events",
+        &selector,
+        "-o=jsonpath={range .items[*]}<{.series.count}>{.message}{end}",
+    ];
+    let told = eventually(reason, async || {
+        Ok(Some(lab.kubectl(&get).await?).filter(|it| it.contains(words)))
+    })
+    .await?;
+    ensure!(
+        told.starts_with("<>") && told.matches("<>").count() == 1,
+        "{told}"
+    );
+    Ok(())
+}
+
 /// Two of three members are a quorum, and none of those may go.
 async fn a_lost_member_holds_up_the_control_planes(lab: &Lab, user: &Client) -> Result<()> {
     let host = lab.stack.sandbox().host("cp-03").context("no cp-03")?;
@@ -240,6 +260,9 @@ async fn a_bad_commit_stops_at_the_first_node(lab: &Lab) -> Result<()> {
     })
     .await?;
 
+    is_told_once(lab, "NodeRolledBack", tried[0]).await?;
+    is_told_once(lab, "NodeFailed", tried[0]).await?;
+
     repository.restore("k3s.nix")?;
     let commit = push(lab, "Start k3s as before").await?;
     follow(lab, &commit).await.map(drop)
@@ -281,6 +304,7 @@ async fn a_budget_that_holds_up_a_drain_is_named(lab: &Lab, user: &Client) -> Re
     let commit = push_version(lab, "1.33.2+k3s1").await?;
     let blocked = rolling(lab, "DrainBlocked").await?;
     ensure!(blocked.contains("precious"), "{blocked}");
+    is_told_once(lab, "DrainBlocked", "precious").await?;
 
     budgets.delete("precious", &DeleteParams::default()).await?;
     follow(lab, &commit).await.map(drop)

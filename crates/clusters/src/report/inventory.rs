@@ -53,6 +53,8 @@ pub struct Entry {
     pub cluster: Option<String>,
     /// Processor, memory and disks in one line.
     pub hardware: String,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
     /// How the state is shown.
     #[serde(skip)]
     pub tone: Tone,
@@ -85,6 +87,7 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
             pending: machine.is_pending(),
             cluster: machine.label(labels::CLUSTER).map(str::to_owned),
             hardware: hardware(machine),
+            labels: machine.labels().clone(),
             namespace,
             name,
             state,

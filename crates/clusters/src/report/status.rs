@@ -292,19 +292,19 @@ impl Parts<'_> {
             Role::ControlPlane => self.cluster.spec.control_plane.clone(),
             Role::Worker => self.cluster.spec.data_plane(),
         };
-        // Machines of the spec that are not claimed yet are wanted all the same.
-        let unclaimed = named
-            .named_machines()
-            .into_iter()
-            .flatten()
-            .filter(|name| !selected.contains(name));
+        // Machines that the status does not have yet are wanted all the same.
+        let mut coming = match named.named_machines() {
+            Some(names) => names.to_vec(),
+            None => self.just_claimed(role, selected, named.size()),
+        };
+        coming.retain(|name| !selected.contains(name));
         PlaneReport {
             ready: counts.ready,
             updated: counts.updated,
             total: counts.total,
             machines: selected
                 .iter()
-                .chain(unclaimed)
+                .chain(&coming)
                 .map(|name| {
                     let mut machine = self.machine(name, true);
                     let is_first = role == Role::ControlPlane && selected.first() == Some(name);
@@ -346,15 +346,7 @@ impl Parts<'_> {
 
     /// Machines with a claim or a configuration of the cluster that are not `shown` yet.
     fn leaving(&self, shown: &[String]) -> Vec<MachineReport> {
-        let namespace = self.cluster.namespace();
-        let label = naming::label_value(&self.cluster.name_any());
-        let claimed = self
-            .snapshot
-            .machines
-            .iter()
-            .filter(|machine| machine.metadata.namespace == namespace)
-            .filter(|machine| machine.label(labels::CLUSTER) == Some(&label))
-            .map(ResourceExt::name_any);
+        let claimed = self.claimed().map(ResourceExt::name_any);
         let configured = self
             .configurations()
             .map(|configuration| configuration.spec.machine_ref.name.clone());
@@ -362,15 +354,26 @@ impl Parts<'_> {
         names.sort();
         names.dedup();
         names.retain(|name| !shown.contains(name));
-        names
-            .iter()
-            .map(|name| self.machine(name, self.was_just_claimed(name)))
-            .collect()
+        names.iter().map(|name| self.machine(name, false)).collect()
     }
 
-    /// A claim is written before the status that tells of it.
-    fn was_just_claimed(&self, name: &str) -> bool {
-        self.status.observed_generation.is_none() && self.configuration_of(name).is_none()
+    fn claimed(&self) -> impl Iterator<Item = &Machine> {
+        let label = naming::label_value(&self.cluster.name_any());
+        self.snapshot
+            .machines
+            .iter()
+            .filter(|machine| machine.metadata.namespace == self.cluster.metadata.namespace)
+            .filter(move |machine| machine.label(labels::CLUSTER) == Some(&label))
+    }
+
+    /// Machines that fill the free places of a plane: a claim is written before the status that tells of it.
+    fn just_claimed(&self, role: Role, selected: &[String], size: usize) -> Vec<String> {
+        self.claimed()
+            .filter(|machine| machine.label(labels::ROLE) == Some(&role.to_string()))
+            .map(ResourceExt::name_any)
+            .filter(|name| !selected.contains(name))
+            .take(size.saturating_sub(selected.len()))
+            .collect()
     }
 
     fn machine(&self, name: &str, is_wanted: bool) -> MachineReport {

@@ -239,6 +239,26 @@ fn status_while_a_machine_is_off_and_another_leaves() {
 }
 
 #[test]
+fn a_worker_that_is_claimed_and_not_yet_in_the_status_does_not_leave() {
+    let mut snapshot = snapshot(&five());
+    let mut cluster = snapshot.clusters.iter().next().unwrap().clone();
+    cluster.spec.data_plane =
+        serde_json::from_str(r#"{"machineSelector": {}, "count": 2}"#).unwrap();
+    cluster
+        .status
+        .as_mut()
+        .unwrap()
+        .selected_data_plane_machines
+        .pop();
+    snapshot.clusters = Known::of([cluster]);
+    let report = &status::report(&snapshot, at(1000)).clusters[0];
+    assert_eq!(
+        (report.data_plane.machines.len(), report.leaving.len()),
+        (2, 0)
+    );
+}
+
+#[test]
 fn status_with_the_right_to_read_the_cluster_alone() {
     let forbidden = |what: &str| {
         format!(

@@ -1,6 +1,6 @@
 //! From a spec to a cluster that is Ready, and through a change.
 
-use k8s_openapi::api::core::v1::{Event, Secret};
+use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, ResourceExt};
@@ -69,36 +69,6 @@ async fn a_spec_becomes_a_cluster_that_is_ready_with_a_kubeconfig_that_works() {
         (Some(true), Some(true))
     );
     lab.layer.assert_no_rule_was_broken();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn each_transition_is_told_in_an_event_once() {
-    let lab = Lab::start(&["cp-01"]).await;
-    let _operator = lab.operator().await;
-    lab.create("solo", json!({"controlPlane": {"machines": ["cp-01"]}}))
-        .await;
-    lab.condition("solo", kind::READY, "True").await;
-    let events: Api<Event> = lab.api();
-    let expected = [
-        "MachineClaimed",
-        "ConfigurationCreated",
-        "NodeReady",
-        "ControlPlaneReady",
-        "KubeconfigCreated",
-        "ClusterReady",
-    ];
-    for reason in expected {
-        let count = eventually(&format!("an event {reason}"), async || {
-            let events = events.list(&ListParams::default()).await.unwrap();
-            let count = events
-                .iter()
-                .filter(|event| event.reason.as_deref() == Some(reason))
-                .count();
-            (count > 0).then_some(count)
-        })
-        .await;
-        assert_eq!(count, 1, "{reason}");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

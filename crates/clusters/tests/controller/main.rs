@@ -10,6 +10,7 @@
 mod crashes;
 mod creation;
 mod deletion;
+mod events;
 mod kubeconfig;
 mod lab;
 mod machine_layer;

@@ -7,10 +7,9 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::civil::Date;
 use k8s_openapi::jiff::{Timestamp, ToSpan, tz::TimeZone};
-use kube::api::{Api, ListParams, Patch, PatchParams, WatchEvent, WatchParams};
+use kube::api::{Api, Patch, PatchParams, WatchEvent, WatchParams};
 use kube::config::Kubeconfig;
 use kube::{Client, ResourceExt};
 use nico_api::kubernetes_cluster::conditions as kind;
@@ -18,7 +17,8 @@ use nico_api::labels;
 use nico_testbed::ControlPlane;
 use serde_json::json;
 
-use crate::lab::{Lab, Operator, eventually};
+use crate::events::notes;
+use crate::lab::{Lab, Operator, eventually, eventually_within};
 use crate::writes::Side;
 
 const SECRET: &str = "home-kubeconfig";
@@ -80,14 +80,9 @@ async fn is_published(lab: &Lab, kubeconfig: &str) {
 }
 
 async fn event(lab: &Lab, reason: &str) -> String {
-    eventually(&format!("event {reason}"), async || {
-        let events: Api<Event> = lab.api();
-        let events = events.list(&ListParams::default()).await.unwrap();
-        let mut events = events.items.into_iter();
-        let found = events.find(|event| event.reason.as_deref() == Some(reason))?;
-        found.note
-    })
-    .await
+    let mut notes = notes(lab, reason, 1).await;
+    assert_eq!(notes.len(), 1, "{notes:#?}");
+    notes.remove(0)
 }
 
 async fn damage(lab: &Lab, text: &str) {
@@ -217,4 +212,24 @@ async fn one_that_the_cluster_refuses_or_that_is_damaged_is_replaced_without_wai
         .await;
     }
     lab.condition("home", kind::READY, "True").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_that_is_refused_for_a_minute_while_no_machine_has_a_better_one_is_told_of() {
+    let (lab, _operator) = ready(|_| None).await;
+    let elsewhere = ControlPlane::start_embedded().await.unwrap();
+    let refused = elsewhere
+        .kubeconfig()
+        .replace(elsewhere.url(), lab.server(Side::NewCluster).url());
+    lab.kubeconfigs.replace(refused.clone());
+    // Each time, for a renewal that was under way may put the good one back.
+    eventually_within(Duration::from_secs(180), "the refusal counts", async || {
+        damage(&lab, &refused).await;
+        let conditions = lab.status("home").await.conditions;
+        conditions
+            .into_iter()
+            .find(|it| it.reason == "KubeconfigRefused")
+    })
+    .await;
+    event(&lab, "KubeconfigRefused").await;
 }

@@ -9,7 +9,7 @@ use crate::creation::{FIVE, home};
 use crate::lab::{COMMIT, Lab, Operator, eventually};
 
 /// A commit whose digits are all the same.
-fn commit(digit: char) -> String {
+pub(crate) fn commit(digit: char) -> String {
     digit.to_string().repeat(40)
 }
 
@@ -30,7 +30,7 @@ async fn ready() -> (Lab, Operator) {
     (lab, operator)
 }
 
-async fn change(lab: &Lab, spec: Value) {
+pub(crate) async fn change(lab: &Lab, spec: Value) {
     let clusters: Api<KubernetesCluster> = lab.api();
     let patch = Patch::Merge(json!({"spec": spec}));
     let parameters = PatchParams::default();
@@ -38,7 +38,7 @@ async fn change(lab: &Lab, spec: Value) {
 }
 
 /// Waits until every node runs `commit`; gives the machines in the order in which they got it.
-async fn rolled(lab: &Lab, commit: &str) -> Vec<String> {
+pub(crate) async fn rolled(lab: &Lab, commit: &str) -> Vec<String> {
     eventually(&format!("every node runs {commit}"), async || {
         let status = lab.status("home").await;
         let runs = status.revision?.commit == commit;
