@@ -1,5 +1,7 @@
 //! A machine that is not reached.
 
+use nico_api::reason::MachineReason as Reason;
+
 use crate::detect::{Context, Detector, Found};
 use crate::facts::meta::{Condition, condition, gist};
 use crate::facts::nico::Machine;
@@ -13,6 +15,14 @@ pub(super) static DETECTOR: Detector = Detector {
     fix: "see that the machine is on and reachable; if its host key changed on purpose, trust the new one (docs/guide/troubleshooting.md)",
     detect,
 };
+
+/// The credentials are at fault, not the machine or the network.
+const LOGIN: &[Reason] = &[
+    Reason::MissingCredentials,
+    Reason::InvalidCredentials,
+    Reason::CrossNamespaceSecret,
+    Reason::AuthenticationFailed,
+];
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     let machines = context.world.machines.iter();
@@ -50,6 +60,10 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         issue.since(why.last_transition_time);
         if is_changed {
             issue.fix("wait for the rollout; `nico status` shows where it is");
+        } else if why.has_reason(LOGIN) {
+            issue.fix(
+                "correct the Secret that the Machine names, or authorize its key on the machine",
+            );
         }
     }
 }
