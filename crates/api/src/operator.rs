@@ -11,6 +11,9 @@ use crate::labels::HELD;
 /// Name of the Lease that the leading operator holds.
 pub const LEASE: &str = "nico-operator";
 
+/// Annotation of that Lease: version and commit of its holder.
+pub const VERSION: &str = "nico.homystack.com/version";
+
 /// Several times the duration of the Lease: the clock of whoever asks is not that of the operator.
 const SILENCE: SignedDuration = SignedDuration::from_secs(60);
 

@@ -13,6 +13,7 @@ use nico_gitops::rules::substitution;
 use nico_gitops::{Repository, disk};
 
 use crate::check::{COULD_NOT_CHECK, config_of};
+use crate::format::{Manifests, json_list};
 use crate::output::Screen;
 use crate::tree::{Tree, canonical, way_to};
 
@@ -32,6 +33,15 @@ pub(crate) struct Arguments {
     /// The folder in which the cluster of the Kustomization begins, where several clusters have it.
     #[arg(long, value_name = "DIR", requires = "kustomization")]
     cluster: Option<String>,
+    /// How the objects are written.
+    #[arg(
+        long,
+        short,
+        visible_alias = "format",
+        value_name = "FORMAT",
+        default_value = "yaml"
+    )]
+    output: Manifests,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
@@ -83,7 +93,7 @@ fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> 
         kustomize::build_flux(&repository, &kustomization.object, &kustomization.variables);
     let refused = substitution::refused(&repository, graph, &settings, kustomization);
     built.findings.extend(refused);
-    print_objects(&repository, built)
+    print_objects(&repository, built, arguments.output)
 }
 
 fn print_folder(arguments: &Arguments) -> anyhow::Result<u8> {
@@ -96,11 +106,11 @@ fn print_folder(arguments: &Arguments) -> anyhow::Result<u8> {
     let repository = disk::load(&root)?;
     let built = kustomize::build(&repository, &folder)
         .with_context(|| format!("{} holds no kustomization", arguments.path.display()))?;
-    print_objects(&repository, built)
+    print_objects(&repository, built, arguments.output)
 }
 
 #[expect(clippy::print_stderr, reason = "standard output is for the objects")]
-fn print_objects(repository: &Repository, built: Build) -> anyhow::Result<u8> {
+fn print_objects(repository: &Repository, built: Build, format: Manifests) -> anyhow::Result<u8> {
     let mut findings = built.findings;
     let own = repository.findings.iter();
     findings.extend(
@@ -108,7 +118,10 @@ fn print_objects(repository: &Repository, built: Build) -> anyhow::Result<u8> {
             .cloned(),
     );
     if findings.is_empty() {
-        Screen::new().write(&kustomize::yaml(&built.objects))?;
+        Screen::new().write(&match format {
+            Manifests::Yaml => kustomize::yaml(&built.objects),
+            Manifests::Json => json_list(built.objects.iter().map(|it| it.node.to_json())),
+        })?;
         return Ok(0);
     }
     eprint!(

@@ -19,6 +19,7 @@ use nico_gitops::report::{self, Report};
 use nico_gitops::rules::Rule;
 use nico_gitops::{Repository, Severity, render, rules, schema};
 
+use crate::format::Output;
 use crate::output::Screen;
 use crate::tree::Tree;
 use output::{Format, GraphFormat};
@@ -42,7 +43,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
     /// How findings are written.
-    #[arg(long, visible_alias = "output", value_enum, default_value_t = Format::Text)]
+    #[arg(long, short = 'o', visible_alias = "output", value_enum, default_value_t = Format::Text)]
     format: Format,
     /// The least severity that makes the command fail.
     #[arg(long, value_enum, default_value_t = Threshold::Warning, value_name = "SEVERITY")]
@@ -87,16 +88,18 @@ enum Question {
     Explain {
         /// The rule's identifier, as in FLX023.
         rule: String,
+        #[command(flatten)]
+        output: Output,
     },
     /// List all rules.
-    Rules,
+    Rules(Output),
     /// Show the Kustomizations: which makes which, and which waits for which.
     Graph {
         /// The repository's root, or a folder in it.
         #[arg(default_value = ".")]
         path: PathBuf,
         /// How the graph is written.
-        #[arg(long, visible_alias = "output", value_enum, default_value_t = GraphFormat::Text)]
+        #[arg(long, short = 'o', visible_alias = "output", value_enum, default_value_t = GraphFormat::Text)]
         format: GraphFormat,
     },
 }
@@ -118,8 +121,8 @@ enum PresetName {
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let code = match &arguments.question {
-        Some(Question::Explain { rule }) => explain(rule),
-        Some(Question::Rules) => list_rules(),
+        Some(Question::Explain { rule, output }) => explain(rule, output),
+        Some(Question::Rules(output)) => list_rules(output),
         Some(Question::Graph { path, format }) => show_graph(path, *format),
         None => check(arguments),
     };
@@ -257,22 +260,26 @@ fn show_graph(path: &Path, format: GraphFormat) -> anyhow::Result<u8> {
     Ok(0)
 }
 
-fn explain(id: &str) -> anyhow::Result<u8> {
+fn explain(id: &str, output: &Output) -> anyhow::Result<u8> {
     let rule = rules::find(id)
         .with_context(|| format!("there is no rule {id}; `nico check rules` lists them"))?;
-    Screen::new().write(&format!(
-        "{} ({}): {}\n\nOtherwise {}.\nTo put it right: {}.\n\n{}",
-        rule.id, rule.severity, rule.title, rule.consequence, rule.fix, rule.page
-    ))?;
+    output.format.print_with(&rule, |screen| {
+        screen.write(&format!(
+            "{} ({}): {}\n\nOtherwise {}.\nTo put it right: {}.\n\n{}",
+            rule.id, rule.severity, rule.title, rule.consequence, rule.fix, rule.page
+        ))
+    })?;
     Ok(0)
 }
 
-fn list_rules() -> anyhow::Result<u8> {
+fn list_rules(output: &Output) -> anyhow::Result<u8> {
     let lines = rules::all().into_iter().map(|rule| {
         let (id, severity, title) = (rule.id, rule.severity.word(), rule.title);
         format!("{id:<8}{severity:<9}{title}\n")
     });
-    Screen::new().write(&lines.collect::<String>())?;
+    output.format.print_with(&rules::all(), |screen| {
+        screen.write(&lines.collect::<String>())
+    })?;
     Ok(0)
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use http::{HeaderValue, header};
 use kube::client::ClientBuilder;
 use kube::config::{KubeConfigOptions, Kubeconfig};
@@ -18,7 +18,7 @@ use crate::token_file::TokenFile;
 const USER_AGENT: HeaderValue =
     HeaderValue::from_static(concat!("nico/", env!("CARGO_PKG_VERSION")));
 
-#[derive(Args)]
+#[derive(Args, Clone, Default)]
 pub(crate) struct Connection {
     /// Kubeconfig; by default that of `KUBECONFIG`, else `~/.kube/config`, else that of the
     /// ServiceAccount.
@@ -29,15 +29,17 @@ pub(crate) struct Connection {
     context: Option<String>,
     /// Namespace to look in; by default that of the context, or all for what looks at all.
     #[arg(long, short, value_name = "NAME")]
-    namespace: Option<String>,
+    pub(crate) namespace: Option<String>,
 }
 
-/// How the answer is written.
-#[derive(Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
-    #[default]
-    Text,
-    Json,
+/// For commands that look at all namespaces unless one is named.
+#[derive(Args)]
+pub(crate) struct Everywhere {
+    /// Look at all namespaces, which is the default.
+    #[arg(long, short = 'A', conflicts_with = "namespace")]
+    all_namespaces: bool,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 /// The management cluster.
@@ -57,6 +59,14 @@ pub(crate) fn cluster_name(text: &str) -> Result<String, String> {
         )),
         None if text.is_empty() => Err("a cluster has a name".to_owned()),
         None => Ok(text.to_owned()),
+    }
+}
+
+impl Everywhere {
+    /// A client, and the namespace if one was named.
+    pub(crate) async fn open(&self) -> anyhow::Result<(Client, Option<String>)> {
+        let config = self.connection.config().await?;
+        Ok((client(config)?, self.connection.namespace.clone()))
     }
 }
 
@@ -81,12 +91,6 @@ impl Connection {
         } = self.open().await?;
         let fleet = Fleet::open(client, &namespace, "nico-cli").await;
         fleet.with_context(|| format!("cannot use the API at {url}"))
-    }
-
-    /// A client, and the namespace if one was named: for who looks at all of them otherwise.
-    pub(crate) async fn open_everywhere(&self) -> anyhow::Result<(Client, Option<String>)> {
-        let config = self.config().await?;
-        Ok((client(config)?, self.namespace.clone()))
     }
 
     async fn config(&self) -> anyhow::Result<Config> {

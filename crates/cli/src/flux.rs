@@ -17,8 +17,9 @@ use nico_terminal::tree::Line;
 
 use crate::check::COULD_NOT_CHECK;
 use crate::confirm::is_meant;
-use crate::connection::{Connection, Output};
+use crate::connection::{Connection, Everywhere};
 use crate::duration::duration;
+use crate::format::{Format, Output, yaml};
 use crate::health::Looking;
 use crate::output::Screen;
 use crate::watch::{self, Telling, Watched};
@@ -50,19 +51,12 @@ enum Command {
 #[derive(Args)]
 struct StatusArguments {
     #[command(flatten)]
-    connection: Connection,
+    connection: Everywhere,
     /// Leave out what is ready or suspended.
     #[arg(long)]
     not_ready: bool,
-    /// How the answer is written.
-    #[arg(
-        long,
-        visible_alias = "output",
-        value_name = "FORMAT",
-        value_enum,
-        default_value = "text"
-    )]
-    format: Output,
+    #[command(flatten)]
+    output: Output,
     #[command(flatten)]
     looking: Looking,
 }
@@ -80,20 +74,13 @@ struct WatchArguments {
 struct WhyArguments {
     /// Kind of the object, such as `kustomization`, `hr`, `deployment` or `pod`.
     kind: String,
-    /// The object, as `NAMESPACE/NAME`; a Node has a name alone.
+    /// The object, as `NAMESPACE/NAME` or with --namespace; a Node has a name alone.
     #[arg(value_name = "NS/NAME")]
     object: String,
     #[command(flatten)]
     connection: Connection,
-    /// How the answer is written.
-    #[arg(
-        long,
-        visible_alias = "output",
-        value_name = "FORMAT",
-        value_enum,
-        default_value = "text"
-    )]
-    format: Output,
+    #[command(flatten)]
+    output: Output,
     #[command(flatten)]
     looking: Looking,
 }
@@ -102,7 +89,7 @@ struct WhyArguments {
 struct ReconcileArguments {
     /// Kind of the object, such as `kustomization`, `hr` or `gitrepository`.
     kind: String,
-    /// The object, as `NAMESPACE/NAME`.
+    /// The object, as `NAMESPACE/NAME` or with --namespace.
     #[arg(value_name = "NS/NAME")]
     object: String,
     #[command(flatten)]
@@ -141,13 +128,12 @@ async fn answer(command: &Command) -> anyhow::Result<u8> {
 }
 
 async fn once(arguments: &StatusArguments) -> anyhow::Result<u8> {
-    let (client, namespace) = arguments.connection.open_everywhere().await?;
+    let (client, namespace) = arguments.connection.open().await?;
     let report = look(&client, namespace, arguments).await;
-    let screen = Screen::new();
-    match arguments.format {
-        Output::Text => screen.print(&report.text(screen.width()))?,
-        Output::Json => screen.say(&serde_json::to_string_pretty(&report)?)?,
-    }
+    arguments
+        .output
+        .format
+        .print(&report, |width| report.text(width))?;
     Ok(report.exit_code())
 }
 
@@ -159,15 +145,16 @@ struct Question<'a> {
 }
 
 async fn follow(arguments: &WatchArguments) -> anyhow::Result<u8> {
-    let (client, namespace) = arguments.status.connection.open_everywhere().await?;
+    let (client, namespace) = arguments.status.connection.open().await?;
     let question = Question {
         client,
         namespace,
         arguments: &arguments.status,
     };
-    let telling = match arguments.status.format {
-        Output::Text => Telling::ForPeople,
-        Output::Json => Telling::ForPrograms(|report| Ok(serde_json::to_string(report)?)),
+    let telling = match arguments.status.output.format {
+        Format::Text | Format::Wide => Telling::ForPeople,
+        Format::Yaml => Telling::ForPrograms(yaml),
+        Format::Json => Telling::ForPrograms(|report| Ok(serde_json::to_string(report)?)),
     };
     watch::follow(&question, arguments.interval, telling).await?;
     Ok(0)
@@ -219,9 +206,13 @@ async fn look(
 }
 
 async fn explain(arguments: &WhyArguments) -> anyhow::Result<u8> {
-    let object = object(&arguments.kind, &arguments.object)?;
+    let object = object(
+        &arguments.kind,
+        &arguments.object,
+        arguments.connection.namespace.as_deref(),
+    )?;
     let thresholds = arguments.looking.thresholds()?;
-    let (client, _) = arguments.connection.open_everywhere().await?;
+    let client = arguments.connection.open().await?.client;
     let scope = Scope {
         namespace: None,
         wanted: Wanted::Layers(vec![]),
@@ -243,17 +234,20 @@ async fn explain(arguments: &WhyArguments) -> anyhow::Result<u8> {
     for link in &mut chain.links {
         link.message = arguments.looking.rewrite()(&link.message);
     }
-    let screen = Screen::new();
-    match arguments.format {
-        Output::Text => screen.print(&chain.text(report.timestamp, screen.width()))?,
-        Output::Json => screen.say(&serde_json::to_string_pretty(&chain)?)?,
-    }
+    arguments
+        .output
+        .format
+        .print(&chain, |width| chain.text(report.timestamp, width))?;
     Ok(chain.exit_code())
 }
 
 async fn ask_for(arguments: &ReconcileArguments) -> anyhow::Result<u8> {
-    let object = object(&arguments.kind, &arguments.object)?;
-    let (client, _) = arguments.connection.open_everywhere().await?;
+    let object = object(
+        &arguments.kind,
+        &arguments.object,
+        arguments.connection.namespace.as_deref(),
+    )?;
+    let client = arguments.connection.open().await?.client;
     let steps = reconcile::plan(&client, &object, arguments.with_source).await?;
     let screen = Screen::new();
     for step in &steps {
@@ -289,7 +283,7 @@ async fn ask_for(arguments: &ReconcileArguments) -> anyhow::Result<u8> {
 }
 
 /// An object as a person names it.
-fn object(kind: &str, path: &str) -> anyhow::Result<ObjectRef> {
+fn object(kind: &str, path: &str, namespace: Option<&str>) -> anyhow::Result<ObjectRef> {
     const KINDS: &[(&str, &[&str])] = &[
         (
             "GitRepository",
@@ -330,8 +324,8 @@ fn object(kind: &str, path: &str) -> anyhow::Result<ObjectRef> {
             all.join(", ")
         );
     };
-    match (path.split_once('/'), *kind) {
-        (None, "Node") => Ok(ObjectRef::new(*kind, "", path)),
+    match (path.split_once('/').or(namespace.zip(Some(path))), *kind) {
+        (_, "Node") if !path.contains('/') => Ok(ObjectRef::new(*kind, "", path)),
         (Some((namespace, name)), _) if !namespace.is_empty() && !name.is_empty() => {
             Ok(ObjectRef::new(*kind, namespace, name))
         }
@@ -349,10 +343,13 @@ mod tests {
             ("ks", "flux-system/apps", "Kustomization flux-system/apps"),
             ("HelmRelease", "apps/web", "HelmRelease apps/web"),
             ("pods", "apps/web-0", "Pod apps/web-0"),
+            ("hr", "web", "HelmRelease lab/web"),
             ("node", "node-1", "Node node-1"),
         ] {
             assert_eq!(
-                object(kind, path).expect("it is understood").to_string(),
+                object(kind, path, Some("lab"))
+                    .expect("it is understood")
+                    .to_string(),
                 expected
             );
         }
@@ -361,7 +358,9 @@ mod tests {
             ("ks", "apps", "apps"),
             ("ks", "/apps", "/apps"),
         ] {
-            let error = object(kind, path).expect_err("it is refused").to_string();
+            let error = object(kind, path, None)
+                .expect_err("it is refused")
+                .to_string();
             assert!(error.contains(word), "{error}");
         }
     }

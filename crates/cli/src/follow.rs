@@ -12,7 +12,7 @@ use nico_runtime::shutdown::{self, SecondSignal};
 use nico_terminal::tree::Line;
 use serde::Serialize;
 
-use crate::connection::Output;
+use crate::format::{Format, yaml};
 use crate::output::Screen;
 use crate::pager::{Live, Wish};
 use crate::watch;
@@ -36,13 +36,13 @@ pub(crate) trait Followed: Serialize {
 pub(crate) async fn follow<R: Followed>(
     client: &Client,
     scope: &Scope,
-    output: Output,
+    format: Format,
     report: impl Fn(&Snapshot, Timestamp) -> R,
 ) -> anyhow::Result<ExitCode> {
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
     let mut snapshots = Snapshot::follow(client, scope).boxed();
     let screen = Screen::new();
-    let mut live = match output == Output::Text && screen.is_live() {
+    let mut live = match format.is_text() && screen.is_live() {
         true => Some(Live::open(screen.has_colors())?),
         false => None,
     };
@@ -73,11 +73,12 @@ pub(crate) async fn follow<R: Followed>(
         };
         let now = Timestamp::now();
         let report = report(snapshot, now);
-        match (&mut live, output) {
+        match (&mut live, format) {
             (Some(live), _) => live.show(report.lines(live.width()))?,
             _ if told.as_ref().is_some_and(|told| told.is_same(&report)) => {}
-            (None, Output::Json) => screen.say(&serde_json::to_string(&report)?)?,
-            (None, Output::Text) => {
+            (None, Format::Yaml) => screen.say(&yaml(&report)?)?,
+            (None, Format::Json) => screen.say(&serde_json::to_string(&report)?)?,
+            (None, Format::Text | Format::Wide) => {
                 for change in report.changes(told.as_ref()) {
                     screen.say(&format!("{} {change}", watch::clock(now)))?;
                 }

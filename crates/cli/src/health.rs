@@ -1,4 +1,4 @@
-//! `nico health`: is the cluster all right, and if not, what is the one thing to fix first?
+//! `nico health`: diagnoses a cluster, and names the root cause first.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -18,8 +18,9 @@ use nico_health::thresholds::Thresholds;
 use nico_terminal::tree::Line;
 
 use crate::check::COULD_NOT_CHECK;
-use crate::connection::Connection;
+use crate::connection::Everywhere;
 use crate::duration::duration;
+use crate::format;
 use crate::output::Screen;
 use crate::watch::{self, Telling, Watched};
 
@@ -35,7 +36,7 @@ const THRESHOLDS: &str = ".nico.yaml";
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    connection: Connection,
+    connection: Everywhere,
     /// Look at this layer only, and at what explains its issues; can be given more than once.
     #[arg(long, value_name = "LAYER", value_parser = layer)]
     layer: Vec<Layer>,
@@ -48,6 +49,7 @@ pub(crate) struct Arguments {
     /// How the answer is written.
     #[arg(
         long,
+        short = 'o',
         visible_alias = "output",
         value_enum,
         default_value = "text",
@@ -86,8 +88,12 @@ pub(crate) struct Looking {
 enum Format {
     /// For people.
     Text,
+    /// The same, not fitted to the terminal.
+    Wide,
     /// For programs: one object.
     Json,
+    /// The same object as YAML.
+    Yaml,
     /// For Prometheus: its text format.
     Prometheus,
 }
@@ -122,7 +128,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 
 async fn answer(arguments: &Arguments) -> anyhow::Result<u8> {
     let thresholds = arguments.looking.thresholds()?;
-    let (client, namespace) = arguments.connection.open_everywhere().await?;
+    let (client, namespace) = arguments.connection.open().await?;
     let question = Question {
         client,
         scope: Scope {
@@ -141,11 +147,13 @@ async fn answer(arguments: &Arguments) -> anyhow::Result<u8> {
         return Ok(0);
     }
     let report = question.ask().await;
-    let screen = Screen::new();
+    let print = |format: format::Format| format.print(&report, |width| text::of(&report, width));
     match arguments.format {
-        Format::Text => screen.print(&text::of(&report, screen.width()))?,
-        Format::Json => screen.say(&serde_json::to_string_pretty(&report)?)?,
-        Format::Prometheus => screen.say(prometheus::of(&report).trim_end())?,
+        Format::Text => print(format::Format::Text)?,
+        Format::Wide => print(format::Format::Wide)?,
+        Format::Json => print(format::Format::Json)?,
+        Format::Yaml => print(format::Format::Yaml)?,
+        Format::Prometheus => Screen::new().say(prometheus::of(&report).trim_end())?,
     }
     Ok(report.exit_code(arguments.fail_on.severity()))
 }
@@ -210,7 +218,8 @@ impl Format {
     /// How a report is told with --watch.
     fn telling(self) -> Telling<Report> {
         match self {
-            Self::Text => Telling::ForPeople,
+            Self::Text | Self::Wide => Telling::ForPeople,
+            Self::Yaml => Telling::ForPrograms(format::yaml),
             Self::Json => Telling::ForPrograms(|report| Ok(serde_json::to_string(report)?)),
             Self::Prometheus => {
                 Telling::ForPrograms(|report| Ok(prometheus::of(report).trim_end().to_owned()))

@@ -1,15 +1,37 @@
 //! Start and end of a program: arguments, and the report of an error.
 
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::Parser;
 use clap::error::{ContextKind, ContextValue};
+use clap::{Command, FromArgMatches};
 use nico_runtime::causes;
 
-/// The arguments of the process. When they cannot be understood, `refuse` ends it.
-pub(crate) fn parse<Arguments: Parser>(refuse: fn(&clap::Error) -> !) -> Arguments {
-    Arguments::try_parse().unwrap_or_else(|error| refuse(&name_the_variable::<Arguments>(error)))
+use crate::option_order::{all, commands_first};
+
+/// The name under which this program was started.
+pub(crate) fn program() -> String {
+    let path = std::env::args_os().next().unwrap_or_default();
+    Path::new(&path)
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
+}
+
+/// Parses a command line. Its order is changed only if it means nothing as it stands.
+pub(crate) fn parse<Arguments: FromArgMatches>(
+    command: &mut Command,
+    words: &[OsString],
+) -> Result<Arguments, clap::Error> {
+    let matches = match command.try_get_matches_from_mut(words) {
+        Err(error) if error.use_stderr() => {
+            command.try_get_matches_from_mut(commands_first(command, words))
+        }
+        understood => understood,
+    };
+    Arguments::from_arg_matches(&matches.map_err(|error| name_the_variable(command, error))?)
 }
 
 /// The exit code of a program, after the report of an error.
@@ -21,15 +43,14 @@ pub(crate) fn end(result: anyhow::Result<ExitCode>) -> ExitCode {
 }
 
 /// Says of a bad value from which environment variable it came.
-fn name_the_variable<Arguments: Parser>(mut error: clap::Error) -> clap::Error {
+fn name_the_variable(command: &mut Command, mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else {
         return error;
     };
-    let mut command = Arguments::command();
     command.build();
-    let variable = all(&command)
+    let variable = all(command)
         .into_iter()
-        .flat_map(clap::Command::get_arguments)
+        .flat_map(Command::get_arguments)
         .filter(|candidate| candidate.to_string() == *argument)
         .filter_map(clap::Arg::get_env)
         .find(|variable| std::env::var_os(variable).is_some());
@@ -46,20 +67,12 @@ fn name_the_variable<Arguments: Parser>(mut error: clap::Error) -> clap::Error {
     error
 }
 
-/// A command and all below it.
-fn all(command: &clap::Command) -> Vec<&clap::Command> {
-    let below = command.get_subcommands().flat_map(all);
-    std::iter::once(command).chain(below).collect()
-}
-
 /// What went wrong, and under it why, one cause a line.
 #[expect(clippy::print_stderr, reason = "the answer of a command-line program")]
 pub(crate) fn report(error: &anyhow::Error) {
-    let program = std::env::args_os().next().unwrap_or_default();
-    let program = Path::new(&program).file_name().unwrap_or_default();
     let causes = causes::of(error.as_ref());
     let (what, why) = causes.split_first().expect("an error says something");
-    eprintln!("{}: {what}", program.display());
+    eprintln!("{}: {what}", program());
     for cause in why {
         eprintln!("  because: {cause}");
     }

@@ -10,6 +10,7 @@ mod apply;
 mod backup;
 mod build;
 mod check;
+mod completion;
 mod confirm;
 mod connection;
 mod crds;
@@ -18,13 +19,16 @@ mod duration;
 mod faults;
 mod flux;
 mod follow;
+mod format;
 mod health;
+mod help;
 mod init;
 mod invocation;
 mod kubeconfig;
 mod machines;
 mod mesh;
 mod operator;
+mod option_order;
 mod output;
 mod pager;
 mod plan;
@@ -38,8 +42,10 @@ mod server;
 mod status;
 mod token_file;
 mod tree;
+mod version;
 mod watch;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -95,6 +101,9 @@ enum Command {
     /// `sortOptions` says otherwise. Prints nothing where the result would not be complete. Exit codes:
     /// 0 built, 2 not or not completely, 3 could not look.
     Build(build::Arguments),
+    Version(version::Arguments),
+    Completion(completion::Arguments),
+    Man(help::Man),
     /// Write the reference pages of the documentation.
     #[command(hide = true)]
     Reference(reference::Arguments),
@@ -111,7 +120,18 @@ struct Mesh {
 /// Runs `nico`.
 pub fn nico() -> ExitCode {
     let done = |()| ExitCode::SUCCESS;
-    let result = match invocation::parse::<Arguments>(refuse).command {
+    let (program, mut root) = (invocation::program(), command());
+    if let Some(answered) = completion::answer(&program, &root) {
+        return invocation::end(answered.map(done));
+    }
+    if program == "kubectl-nico" {
+        root = root.bin_name("kubectl nico");
+    }
+    let words = Vec::from_iter(std::env::args_os());
+    let arguments: Arguments =
+        invocation::parse(&mut root, &words).unwrap_or_else(|error| refuse(&error, &words));
+    drop(root);
+    let result = match arguments.command {
         #[cfg(feature = "server")]
         Command::Server(arguments) => block_on(server::run(*arguments)).map(done),
         Command::Machines(arguments) => block_on(machines::run(*arguments)),
@@ -136,9 +156,16 @@ pub fn nico() -> ExitCode {
         Command::Apiserver(arguments) => apiserver::run(*arguments).map(done),
         #[cfg(feature = "dev")]
         Command::Sandbox(arguments) => sandbox::run(arguments).map(done),
-        Command::Reference(arguments) => reference::run(arguments, &Arguments::command()).map(done),
+        Command::Version(arguments) => block_on(version::run(arguments)).map(done),
+        Command::Completion(arguments) => completion::run(&arguments).map(done),
+        Command::Man(arguments) => help::write_man_pages(&arguments, command()).map(done),
+        Command::Reference(arguments) => reference::run(arguments, &command()).map(done),
     };
     invocation::end(result)
+}
+
+fn command() -> clap::Command {
+    help::with_examples(Arguments::command(), "nico").max_term_width(120)
 }
 
 fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
@@ -147,57 +174,22 @@ fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Resu
 
 /// Runs `kaput-not`.
 pub fn kaput_not() -> ExitCode {
-    let mesh: Mesh = invocation::parse(clap::Error::exit);
+    let words = Vec::from_iter(std::env::args_os());
+    let mesh: Mesh =
+        invocation::parse(&mut Mesh::command(), &words).unwrap_or_else(|error| error.exit());
     let result = mesh::run(mesh.arguments).map(|()| ExitCode::SUCCESS);
     invocation::end(result)
 }
 
 /// Ends the process. The code is 2, as with most programs; but for commands that check something, 2
-/// means that errors were found, and nobody knows what a misspelt command was to do.
-fn refuse(error: &clap::Error) -> ! {
-    let may_be_check = std::env::args_os().nth(1).is_none_or(|name| {
-        let is_check = ["build", "check", "flux", "health"]
-            .iter()
-            .any(|one| name == *one);
-        is_check || Arguments::command().find_subcommand(&name).is_none()
-    });
-    if may_be_check && error.use_stderr() {
+/// means that errors were found.
+fn refuse(error: &clap::Error, words: &[OsString]) -> ! {
+    let words = option_order::commands_first(&command(), words);
+    let name = words.get(1).and_then(|name| name.to_str());
+    if matches!(name, Some("build" | "check" | "flux" | "health")) && error.use_stderr() {
         // Where not even this can be printed, the code still tells.
         let _ = error.print();
         std::process::exit(check::COULD_NOT_CHECK.into());
     }
     error.exit()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn output_and_format_are_the_same_option_in_all_commands() {
-        let mut commands = vec![Arguments::command()];
-        let mut found = vec![];
-        while let Some(command) = commands.pop() {
-            commands.extend(command.get_subcommands().cloned());
-            for argument in command.get_arguments() {
-                let names = argument.get_long_and_visible_aliases().unwrap_or_default();
-                let has = |name| names.contains(&name);
-                assert_eq!(
-                    has("output"),
-                    has("format"),
-                    "nico {}: {names:?}",
-                    command.get_name()
-                );
-                if has("output") {
-                    found.push(command.get_name().to_owned());
-                }
-            }
-        }
-        found.sort_unstable();
-        let expected = [
-            "accept", "check", "graph", "health", "machines", "plan", "status", "status", "watch",
-            "why",
-        ];
-        assert_eq!(found, expected);
-    }
 }

@@ -1,6 +1,7 @@
 //! `nico machines`: lists, adds, accepts and blinks machines.
 
 mod list;
+mod remote;
 
 use std::process::ExitCode;
 
@@ -16,7 +17,7 @@ use crate::connection::Connection;
 use crate::invocation::report;
 use crate::output::Screen;
 
-/// List machines with their state and its reason, add them, accept them.
+/// List machines with their state and its reason, add them, log in to them.
 ///
 /// The list ends with 0 when every machine that is shown is ready, with 3 when one is not, and with 1 when
 /// the machines cannot be read.
@@ -34,14 +35,11 @@ enum Command {
     Add(Add),
     Accept(Accept),
     /// Read the disks of a machine for ten seconds, so that their light shows which box it is.
-    Blink {
-        /// Name of the Machine.
-        machine: MachineName,
-        #[command(flatten)]
-        connection: Connection,
-    },
+    Blink(remote::Target),
     /// Print the public key with which NICO logs in to machines that were added.
     Key(Connection),
+    #[command(flatten)]
+    Remote(remote::Command),
 }
 
 /// Add computers over SSH, as Machines that wait to be accepted, and print these for Git.
@@ -95,10 +93,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         None => return list::run(&arguments.list).await,
         Some(Command::Add(arguments)) => return add(&arguments).await,
         Some(Command::Accept(arguments)) => accept(&arguments).await?,
-        Some(Command::Blink {
+        Some(Command::Remote(command)) => return remote::run(command).await,
+        Some(Command::Blink(remote::Target {
             machine,
             connection,
-        }) => {
+        })) => {
             let fleet = connection.fleet().await?;
             Screen::remark(&format!(
                 "Watch for the disk light of {machine} for ten seconds."

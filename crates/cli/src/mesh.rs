@@ -1,5 +1,6 @@
 //! `nico mesh`: pod CIDRs as egress rules of Netmaker.
 
+mod report;
 mod settings;
 mod table;
 
@@ -21,6 +22,7 @@ use tracing::info;
 
 use crate::confirm::is_meant;
 use crate::connection;
+use crate::format::Output;
 use crate::output::Screen;
 use settings::{Common, DryRun, Run};
 
@@ -38,12 +40,20 @@ enum Command {
     /// Keep the egress rules of this cluster.
     Run(Box<Run>),
     /// Show what would change, and change nothing.
-    Plan(Box<Common>),
+    Plan(Box<Look>),
     /// Show every egress rule of this cluster.
-    List(Box<Common>),
+    List(Box<Look>),
     /// Remove every egress rule of this cluster. Stop `nico mesh run` before, which would make
     /// them again.
     Cleanup(Box<Cleanup>),
+}
+
+#[derive(Args)]
+struct Look {
+    #[command(flatten)]
+    common: Common,
+    #[command(flatten)]
+    output: Output,
 }
 
 #[derive(Args)]
@@ -71,8 +81,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
     runtime.block_on(async {
         match arguments.command {
             Command::Run(arguments) => keep(*arguments).await,
-            Command::Plan(common) => plan(&common).await,
-            Command::List(common) => list(&common).await,
+            Command::Plan(arguments) => plan(&arguments).await,
+            Command::List(arguments) => list(&arguments).await,
             Command::Cleanup(arguments) => cleanup(&arguments).await,
         }
     })
@@ -140,16 +150,18 @@ async fn keep(arguments: Run) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn plan(common: &Common) -> anyhow::Result<()> {
+async fn plan(Look { common, output }: &Look) -> anyhow::Result<()> {
     let plan = look(common).await?;
-    table::print_plan(&Screen::new(), &plan)?;
-    Ok(())
+    output.format.print_with(&report::plan(&plan), |screen| {
+        table::print_plan(screen, &plan)
+    })
 }
 
-async fn list(common: &Common) -> anyhow::Result<()> {
+async fn list(Look { common, output }: &Look) -> anyhow::Result<()> {
     let plan = look(common).await?;
-    table::print_rules(&Screen::new(), &plan)?;
-    Ok(())
+    output.format.print_with(&report::rules(&plan), |screen| {
+        table::print_rules(screen, &plan)
+    })
 }
 
 async fn look(common: &Common) -> anyhow::Result<Plan> {

@@ -7,7 +7,7 @@ mod tools;
 use anyhow::Context as _;
 use kube::{Client, Config};
 use nico_api::labels::HELD;
-use nico_api::operator::LEASE;
+use nico_api::operator::{LEASE, VERSION};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::{Candidate, Timing};
@@ -18,7 +18,7 @@ use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
-use crate::connection;
+use crate::{connection, version};
 pub(crate) use settings::Arguments;
 
 /// The metrics of both layers.
@@ -44,6 +44,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let config = Config::infer().await.context(
         "cannot find a Kubernetes API: set KUBECONFIG, or run `nico server`, which has its own",
     )?;
+    info!(version = version::BUILD, api = %config.cluster_url, "connecting");
     let operator = Operator::start(arguments, connection::client(config)?, stop).await?;
     operator.lead(Timing::default()).await
 }
@@ -105,7 +106,8 @@ impl Operator {
         } = &self.context;
         let identity = self.arguments.process.identity();
         let candidate = Candidate::new(client.clone(), namespace, LEASE, &identity, timing)
-            .unless_annotated(HELD);
+            .unless_annotated(HELD)
+            .annotating(VERSION, version::BUILD);
         while let Some(leadership) = candidate.clone().lead(shutdown).await {
             let term = Context {
                 shutdown: shutdown.child_token(),

@@ -2,15 +2,19 @@
 
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 use k8s_openapi::jiff::Timestamp;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+use nico_api::KubernetesCluster;
 use nico_clusters::Settings;
 use nico_clusters::report::{plan_report, read, text};
+use nico_terminal::tree::Line;
 
 use crate::NOT_THERE_YET;
-use crate::connection::{Connection, Management, Output, cluster_name};
-use crate::output::Screen;
+use crate::connection::{Connection, Management, cluster_name};
+use crate::format::Output;
 
 /// Show what the operator would do next about a cluster, and why, without doing it.
 ///
@@ -21,17 +25,12 @@ use crate::output::Screen;
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
-    #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
-    cluster: String,
-    /// How the answer is written.
-    #[arg(
-        long,
-        short,
-        visible_alias = "format",
-        value_name = "FORMAT",
-        value_enum,
-        default_value = "text"
-    )]
+    #[arg(value_name = "CLUSTER", value_parser = cluster_name, required_unless_present = "all_namespaces")]
+    cluster: Option<String>,
+    /// All clusters of all namespaces; as JSON or YAML, a list of plans.
+    #[arg(long, short = 'A', conflicts_with_all = ["cluster", "namespace"])]
+    all_namespaces: bool,
+    #[command(flatten)]
     output: Output,
     /// Repository of clusters that name none, as the operator has it.
     #[arg(long, env = "NICO_DEFAULT_GIT_REPO", value_name = "URL")]
@@ -58,24 +57,39 @@ async fn show(arguments: Arguments) -> anyhow::Result<ExitCode> {
         allow_file_urls: arguments.allow_file_urls,
         ..Settings::default()
     };
-    let name = &arguments.cluster;
-    let now = Timestamp::now();
-    let observed = read::read(&client, &settings, &namespace, name, now)
-        .await
-        .with_context(|| {
-            format!("cannot see what the operator sees of {namespace}/{name} at {url}")
-        })?;
-    let Some(observed) = observed else {
-        bail!("there is no KubernetesCluster {namespace}/{name}");
+    let clusters = match arguments.cluster {
+        Some(name) => vec![(namespace, name)],
+        None => {
+            let all = Api::<KubernetesCluster>::all(client.clone())
+                .list_metadata(&ListParams::default())
+                .await;
+            let all = all.with_context(|| format!("cannot read the clusters at {url}"))?;
+            all.iter()
+                .map(|it| (it.namespace().unwrap_or_default(), it.name_any()))
+                .collect()
+        }
     };
-    let report = plan_report::of(&observed, &settings.intervals, now);
-    let screen = Screen::new();
-    match arguments.output {
-        Output::Json => screen.say(&serde_json::to_string_pretty(&report)?)?,
-        Output::Text => screen.print(&text::of_plan(&report, screen.width()))?,
+    let mut plans = Vec::new();
+    for (namespace, name) in &clusters {
+        let now = Timestamp::now();
+        let observed = read::read(&client, &settings, namespace, name, now)
+            .await
+            .with_context(|| {
+                format!("cannot see what the operator sees of {namespace}/{name} at {url}")
+            })?
+            .with_context(|| format!("there is no KubernetesCluster {namespace}/{name}"))?;
+        plans.push(plan_report::of(&observed, &settings.intervals, now));
     }
-    Ok(match report.is_settled() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::from(NOT_THERE_YET),
-    })
+    let lines =
+        |width| Vec::from_iter(plans.iter().map(|it| text::of_plan(it, width))).join(&Line(vec![]));
+    match plans.as_slice() {
+        [plan] if !arguments.all_namespaces => arguments.output.format.print(plan, lines)?,
+        all => arguments.output.format.print(&all, lines)?,
+    }
+    Ok(
+        match plans.iter().all(plan_report::PlanReport::is_settled) {
+            true => ExitCode::SUCCESS,
+            false => ExitCode::from(NOT_THERE_YET),
+        },
+    )
 }

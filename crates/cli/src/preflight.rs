@@ -13,6 +13,7 @@ use nico_terminal::tree::{Line, Span, Tone};
 
 use crate::NOT_THERE_YET;
 use crate::connection::{Connection, Management, cluster_name};
+use crate::format::Output;
 use crate::output::Screen;
 
 /// Check before the first try that a flake fits its cluster.
@@ -32,6 +33,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = cluster_name, conflicts_with = "filename")]
     cluster: Option<String>,
     #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -49,30 +52,35 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
             in_files(&arguments).context("cannot find the cluster: give --filename or --cluster")?
         }
     };
-    let (screen, mut code) = (Screen::new(), ExitCode::SUCCESS);
+    let (format, mut findings) = (arguments.output.format, Vec::new());
     let mut tell = |finding| {
-        let (tone, word, text) = match finding {
-            Finding::Passed(text) => (Tone::Good, "ok       ", text),
-            Finding::Warning(text) => (Tone::Busy, "warning  ", text),
-            Finding::Failed(text) => {
-                code = ExitCode::from(NOT_THERE_YET);
-                (Tone::Bad, "FAILED   ", text)
-            }
-        };
-        // Where nothing can be printed, the code still tells.
-        screen
-            .print(&[Line(vec![
-                Span::new(tone, word),
-                Span::new(Tone::Plain, text),
-            ])])
-            .ok();
+        if format.is_text() {
+            // Where nothing can be printed, the code still tells.
+            Screen::new().print(&[line(&finding)]).ok();
+        }
+        findings.push(finding);
     };
     for cluster in &clusters {
         let namespace = cluster.metadata.namespace.as_ref().unwrap_or(&namespace);
         let fleet = Fleet::open(client.clone(), namespace, "nico-cli").await?;
         preflight::check(&fleet, &arguments.folder, cluster, &mut tell).await?;
     }
-    Ok(code)
+    format.print_with(&findings, |_| Ok(()))?;
+    Ok(
+        match findings.iter().any(|it| matches!(it, Finding::Failed(_))) {
+            true => ExitCode::from(NOT_THERE_YET),
+            false => ExitCode::SUCCESS,
+        },
+    )
+}
+
+fn line(finding: &Finding) -> Line {
+    let (tone, word, text) = match finding {
+        Finding::Passed(text) => (Tone::Good, "ok       ", text),
+        Finding::Warning(text) => (Tone::Busy, "warning  ", text),
+        Finding::Failed(text) => (Tone::Bad, "FAILED   ", text),
+    };
+    Line(vec![Span::new(tone, word), Span::new(Tone::Plain, text)])
 }
 
 fn in_files(arguments: &Arguments) -> anyhow::Result<Vec<KubernetesCluster>> {

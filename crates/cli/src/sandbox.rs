@@ -24,7 +24,7 @@ enum Command {
     Up,
     /// Remove what a sandbox left that was killed.
     Clean,
-    /// Serve a stand-in for a Netmaker server, empty and in memory.
+    /// Serve a stand-in for a Netmaker server, in memory.
     Netmaker(Netmaker),
     /// Run a stand-in for k3s.
     #[command(hide = true, name = "k3s")]
@@ -46,6 +46,12 @@ struct Netmaker {
     /// Address and port to listen on; port 0 picks a free one.
     #[arg(long, value_name = "ADDR:PORT", default_value = "127.0.0.1:8081")]
     listen: SocketAddr,
+    /// An administrator to begin with.
+    #[arg(long, value_name = "NAME:PASSWORD")]
+    account: Option<String>,
+    /// A host to begin with, in the network `mesh`. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    host: Vec<String>,
 }
 
 #[derive(Args)]
@@ -72,7 +78,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             })
             .await?),
             Command::Clean => clean(),
-            Command::Netmaker(Netmaker { listen }) => netmaker(listen).await,
+            Command::Netmaker(arguments) => netmaker(&arguments).await,
             Command::K3s(K3s { release, arguments }) => k3s(&release, &arguments).await,
         }
     })
@@ -91,10 +97,22 @@ fn clean() -> anyhow::Result<()> {
 }
 
 #[expect(clippy::print_stdout, reason = "the answer of a command-line program")]
-async fn netmaker(listen: SocketAddr) -> anyhow::Result<()> {
+async fn netmaker(arguments: &Netmaker) -> anyhow::Result<()> {
     telemetry::start(telemetry::LogFormat::Text, "info")?;
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
-    let server = NetmakerServer::start(listen).await?;
+    let server = NetmakerServer::start(arguments.listen).await?;
+    if let Some(account) = &arguments.account {
+        let (name, password) = account
+            .split_once(':')
+            .context("--account takes NAME:PASSWORD")?;
+        server.add_account(name, password);
+    }
+    if !arguments.host.is_empty() {
+        server.add_network("mesh", "100.64.0.0/16");
+    }
+    for host in &arguments.host {
+        server.add_host(host, &["mesh"]);
+    }
     println!("serving a stand-in for Netmaker on {}", server.url());
     stop.cancelled().await;
     Ok(())

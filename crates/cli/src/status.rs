@@ -11,8 +11,9 @@ use nico_clusters::report::{changes, text};
 use nico_terminal::tree::Line;
 
 use crate::NOT_THERE_YET;
-use crate::connection::{Connection, Management, Output, cluster_name};
+use crate::connection::{Connection, Management, cluster_name};
 use crate::follow::{Followed, follow};
+use crate::format::{Format, Output};
 use crate::output::Screen;
 
 /// Show clusters with their machines and configurations, and what they wait for.
@@ -32,15 +33,7 @@ pub(crate) struct Arguments {
     /// `--output json` a report on one line after each change.
     #[arg(long, short)]
     watch: bool,
-    /// How the answer is written.
-    #[arg(
-        long,
-        short,
-        visible_alias = "format",
-        value_name = "FORMAT",
-        value_enum,
-        default_value = "text"
-    )]
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     connection: Connection,
@@ -54,13 +47,21 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             cluster: arguments.cluster.clone(),
         };
         match arguments.watch {
-            true => follow(&management.client, &scope, arguments.output, status::report).await,
-            false => once(&management, &scope, arguments.output).await,
+            true => {
+                follow(
+                    &management.client,
+                    &scope,
+                    arguments.output.format,
+                    status::report,
+                )
+                .await
+            }
+            false => once(&management, &scope, arguments.output.format).await,
         }
     })
 }
 
-async fn once(management: &Management, scope: &Scope, output: Output) -> anyhow::Result<ExitCode> {
+async fn once(management: &Management, scope: &Scope, format: Format) -> anyhow::Result<ExitCode> {
     let snapshot = Snapshot::read(&management.client, scope).await;
     if let Some(why) = snapshot.clusters.problem() {
         bail!("cannot read the clusters at {}: {why}", management.url);
@@ -73,18 +74,14 @@ async fn once(management: &Management, scope: &Scope, output: Output) -> anyhow:
         let namespace = scope.namespace.as_deref().unwrap_or_default();
         bail!("there is no KubernetesCluster {namespace}/{name}");
     }
-    let screen = Screen::new();
-    match output {
-        Output::Json => screen.say(&serde_json::to_string_pretty(&report)?)?,
-        Output::Text if report.clusters.is_empty() && report.unread.is_empty() => {
-            screen.say("There are no clusters.")?;
-            if snapshot.machines.iter().next().is_some() {
-                screen.say("`nico machines` shows the machines.")?;
-            }
-            screen.print(&text::of_status(&report, screen.width()))?;
+    if format.is_text() && report.clusters.is_empty() && report.unread.is_empty() {
+        let screen = Screen::new();
+        screen.say("There are no clusters.")?;
+        if snapshot.machines.iter().next().is_some() {
+            screen.say("`nico machines` shows the machines.")?;
         }
-        Output::Text => screen.print(&text::of_status(&report, screen.width()))?,
     }
+    format.print(&report, |width| text::of_status(&report, width))?;
     let is_ready = |report: &StatusReport| report.clusters.iter().all(|cluster| cluster.ready);
     Ok(match is_ready(&report) {
         true => ExitCode::SUCCESS,

@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 /// A rule: everything about it that does not depend on the repository.
-#[derive(Debug)]
+#[derive(Debug, Serialize)]
 pub struct Rule {
     /// Group and number, as in `FLX023`. Identifiers are never reused.
     pub id: &'static str,

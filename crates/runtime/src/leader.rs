@@ -48,6 +48,7 @@ pub struct Candidate {
     identity: String,
     timing: Timing,
     hold: Option<&'static str>,
+    annotation: Option<(String, String)>,
 }
 
 /// What is known of a Lease that somebody holds: its version, and since when by our clock.
@@ -121,6 +122,7 @@ impl Candidate {
             identity: identity.to_owned(),
             timing,
             hold: None,
+            annotation: None,
         }
     }
 
@@ -133,25 +135,40 @@ impl Candidate {
         }
     }
 
+    /// Writes this annotation into the Lease that it holds.
+    #[must_use]
+    pub fn annotating(self, name: &str, value: &str) -> Self {
+        Self {
+            annotation: Some((name.to_owned(), value.to_owned())),
+            ..self
+        }
+    }
+
     /// Waits until this process holds the Lease; `None` when `shutdown` comes first.
     pub async fn lead(self, shutdown: &CancellationToken) -> Option<Leadership> {
-        let mut sighting = None;
+        let (mut sighting, mut told) = (None, None);
         let asked = loop {
             let asked = Instant::now();
             let attempt = tokio::time::timeout(self.timing.lease, self.try_acquire(&mut sighting));
-            match shutdown.run_until_cancelled(attempt).await? {
+            let failure = match shutdown.run_until_cancelled(attempt).await? {
                 Ok(Ok(true)) => break asked,
-                Ok(Ok(false)) => {}
-                Ok(Err(error)) => warn!(
-                    error = chain(&error),
+                Ok(Ok(false)) => None,
+                Ok(Err(kube::Error::Api(status))) if status.code == 404 => Some(format!(
+                    "{}: create the namespace, or choose another one",
+                    status.message
+                )),
+                Ok(Err(error)) => Some(chain(&error)),
+                Err(_) => Some("the API does not answer".to_owned()),
+            };
+            if failure != told
+                && let Some(error) = &failure
+            {
+                warn!(
                     lease = self.name,
-                    "cannot acquire the lease"
-                ),
-                Err(_) => warn!(
-                    lease = self.name,
-                    "cannot acquire the lease: the API does not answer"
-                ),
+                    "cannot acquire the lease, and keep trying: {error}"
+                );
             }
+            told = failure;
             tokio::select! {
                 () = tokio::time::sleep(self.timing.retry) => {}
                 () = shutdown.cancelled() => return None,
@@ -176,6 +193,7 @@ impl Candidate {
             let lease = Lease {
                 metadata: ObjectMeta {
                     name: Some(self.name.clone()),
+                    annotations: self.annotation.clone().map(|it| [it].into()),
                     ..ObjectMeta::default()
                 },
                 spec: Some(self.held(None)),
@@ -280,11 +298,9 @@ impl Candidate {
     }
 
     /// Writes with the version that was read, so that of two writers one fails.
-    async fn write(&self, lease: Lease, spec: LeaseSpec) -> Result<bool, kube::Error> {
-        let lease = Lease {
-            spec: Some(spec),
-            ..lease
-        };
+    async fn write(&self, mut lease: Lease, spec: LeaseSpec) -> Result<bool, kube::Error> {
+        lease.spec = Some(spec);
+        lease.annotations_mut().extend(self.annotation.clone());
         accepted(
             self.leases
                 .replace(&self.name, &PostParams::default(), &lease)

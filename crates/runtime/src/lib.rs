@@ -10,6 +10,7 @@
 //! - [`leader`]: leader election by a Lease
 //! - [`metrics`]: descriptions of metrics for the documentation
 //! - [`other_leaders`]: leaders by a Lease of the same name in another namespace
+//! - [`paging`]: page size of the lists with which watches begin
 //! - [`process`]: process groups of child programs
 //! - [`proxy`]: HTTP proxies from environment variables
 //! - [`server`]: probes and metrics over HTTP

@@ -7,8 +7,11 @@
 //!
 //! Each test has a control plane of its own, so that tests need no namespaces of their own: one of
 //! real binaries takes two or three seconds.
+//!
+//! [`manual`] reads the code out of the documentation, for the tests that check and run it.
 
 mod files;
+pub mod manual;
 mod process;
 mod real;
 mod waiting;

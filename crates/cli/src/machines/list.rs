@@ -12,9 +12,9 @@ use nico_terminal::tree::Line;
 use serde::Serialize;
 
 use crate::NOT_THERE_YET;
-use crate::connection::{Connection, Output};
+use crate::connection::Connection;
 use crate::follow::{Followed, follow};
-use crate::output::Screen;
+use crate::format::{Format, Output};
 
 #[derive(Args)]
 pub(super) struct List {
@@ -33,14 +33,7 @@ pub(super) struct List {
     /// Go on until q or Ctrl-C, as `nico status` does.
     #[arg(long, short)]
     watch: bool,
-    /// How the answer is written.
-    #[arg(
-        long,
-        short,
-        visible_alias = "format",
-        value_name = "FORMAT",
-        default_value = "text"
-    )]
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     connection: Connection,
@@ -61,20 +54,22 @@ pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
         cluster: None,
     };
     if list.watch {
-        return follow(&management.client, &scope, list.output, |snapshot, now| {
-            list.table(snapshot, now)
-        })
+        return follow(
+            &management.client,
+            &scope,
+            list.output.format,
+            |snapshot, now| list.table(snapshot, now),
+        )
         .await;
     }
     let snapshot = Snapshot::read(&management.client, &scope).await;
     if let Some(why) = snapshot.machines.problem() {
         bail!("cannot read the machines at {}: {why}", management.url);
     }
-    let (table, screen) = (list.table(&snapshot, Timestamp::now()), Screen::new());
-    match list.output {
-        Output::Json => screen.say(&serde_json::to_string_pretty(&table)?)?,
-        Output::Text => screen.print(&table.lines(screen.width()))?,
-    }
+    let table = list.table(&snapshot, Timestamp::now());
+    list.output
+        .format
+        .print(&table, |width| table.lines(width))?;
     Ok(
         match table.inventory.machines.iter().all(|machine| machine.ready) {
             true => ExitCode::SUCCESS,
@@ -90,6 +85,15 @@ impl List {
         machines.retain(|it| !self.not_ready || !it.ready);
         machines.retain(|it| !self.pending || it.pending);
         machines.retain(|it| self.cluster.is_none() || self.cluster == it.cluster);
+        if self.output.format == Format::Wide {
+            for machine in machines.iter_mut().filter(|it| !it.labels.is_empty()) {
+                let labels = machine
+                    .labels
+                    .iter()
+                    .map(|(name, value)| format!("{name}={value}"));
+                machine.reasons.push(Vec::from_iter(labels).join(","));
+            }
+        }
         Table {
             inventory,
             with_namespaces: self.all_namespaces,

@@ -21,6 +21,12 @@ fn describe(command: &Command, path: &str, text: &mut String) {
         text,
         format_args!("\n## `{path}`\n\n{}\n", about.unwrap_or_default()),
     );
+    if let Some(examples) = command.get_after_help() {
+        text.push('\n');
+        for example in examples.to_string().lines().skip(1) {
+            push(text, format_args!("  {example}\n"));
+        }
+    }
     let arguments: Vec<&Arg> = command
         .get_arguments()
         .filter(|argument| !argument.is_hide_set())

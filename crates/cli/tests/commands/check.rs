@@ -54,10 +54,16 @@ fn the_exit_code_says_how_bad_it_is() {
 }
 
 #[test]
-fn a_command_that_is_none_is_no_answer() {
-    for arguments in [&["checks"][..], &["--foo"], &["check", "--foo"], &[]] {
+fn a_usage_error_is_2_unless_that_means_findings() {
+    for (arguments, expected) in [
+        (&["checks"][..], 2),
+        (&["--foo"], 2),
+        (&[], 2),
+        (&["check", "--foo"], 3),
+        (&["-o", "xml", "check"], 3),
+    ] {
         let output = Command::new(NICO).args(arguments).output();
-        assert_eq!(code(&output.expect("nico runs")), 3, "{arguments:?}");
+        assert_eq!(code(&output.expect("nico runs")), expected, "{arguments:?}");
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod adding;
 mod destination;
+mod reboot;
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels, operator};
 use nico_runtime::events::Events;
-use nico_ssh::{Access, ConnectError, Deadlines};
+use nico_ssh::{Access, ConnectError, Deadlines, Session};
 use nico_terminal::text::printable;
 
 use crate::edits::{self, LabelChanges};
@@ -138,6 +139,15 @@ impl Fleet {
         )
         .await;
         Ok(())
+    }
+
+    /// Logs in to a machine as the operator does.
+    ///
+    /// # Errors
+    /// When there is no such Machine, or it cannot be reached.
+    pub async fn session(&self, name: &str) -> Result<Session, Error> {
+        let machine = self.machines().get(name).await?;
+        Ok(self.access.connect(&machine, &Deadlines::default()).await?)
     }
 
     /// Trusts the host key that a machine shows now, provided that it has this fingerprint.

@@ -21,7 +21,8 @@ use crate::programs::{AUTHOR, git, nix};
 const OUTPUT: &str = include_str!("output.nix");
 
 /// The result of one check.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(tag = "result", content = "message", rename_all = "lowercase")]
 pub enum Finding {
     /// This is as it must be.
     Passed(String),

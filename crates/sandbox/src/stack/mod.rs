@@ -285,7 +285,8 @@ pub fn on_management_host(sandbox: &Sandbox) -> Result<Command, StackError> {
     Ok(command)
 }
 
-fn in_network(sandbox: &Sandbox) -> Command {
+/// A command whose further arguments run in the network of the sandbox.
+pub fn in_network(sandbox: &Sandbox) -> Command {
     let mut command = Command::new("ip");
     command.args(["netns", "exec", &state::namespace(sandbox.id(), None)]);
     command

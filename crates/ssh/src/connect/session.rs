@@ -1,5 +1,7 @@
 //! A session: commands with stdin, exit status, bounded output and a deadline.
 
+pub(crate) mod attach;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

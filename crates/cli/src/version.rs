@@ -1,0 +1,91 @@
+//! `nico version`: of this program, of the API server, and of the operator.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::Args;
+use jiff::Timestamp;
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::api::ListParams;
+use kube::{Api, ResourceExt};
+use nico_api::operator;
+use serde::Serialize;
+
+use crate::connection::{Connection, Management};
+use crate::format::Output;
+
+/// Version and commit, as Semantic Versioning writes build metadata.
+pub(crate) const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("NICO_COMMIT"));
+
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Print version and commit of this program and of the operator, and the version of the API server.
+///
+/// Ends with 1 when the API server cannot be asked.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// Ask no server.
+    #[arg(long)]
+    client: bool,
+    #[command(flatten)]
+    output: Output,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Serialize)]
+struct Versions {
+    client: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    server: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operator: Option<String>,
+}
+
+pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let mut versions = Versions {
+        client: BUILD,
+        server: None,
+        operator: None,
+    };
+    let asked = match arguments.client {
+        true => Ok(Ok(())),
+        false => tokio::time::timeout(PATIENCE, ask(&arguments.connection, &mut versions)).await,
+    };
+    arguments.output.format.print_with(&versions, |screen| {
+        screen.say(&format!("Client:   {BUILD}"))?;
+        if let Some(server) = &versions.server {
+            let operator = versions.operator.as_deref().unwrap_or("none was found");
+            screen.say(&format!(
+                "Server:   Kubernetes {server}\nOperator: {operator}"
+            ))?;
+        }
+        Ok(())
+    })?;
+    asked.context("the API server does not answer")?
+}
+
+async fn ask(connection: &Connection, versions: &mut Versions) -> anyhow::Result<()> {
+    let Management { client, url, .. } = connection.open().await?;
+    let server = client
+        .apiserver_version()
+        .await
+        .with_context(|| format!("cannot ask {url}"))?;
+    versions.server = Some(server.git_version);
+    let by_name = ListParams::default().fields(&format!("metadata.name={}", operator::LEASE));
+    let leases = Api::<Lease>::all(client)
+        .list(&by_name)
+        .await
+        .context("cannot read the Lease of the operator")?;
+    let leading = leases
+        .iter()
+        .find(|lease| operator::absence([*lease], Timestamp::now()).is_none());
+    versions.operator = leading.map(|lease| {
+        lease
+            .annotations()
+            .get(operator::VERSION)
+            .map_or("unknown", String::as_str)
+            .to_owned()
+    });
+    Ok(())
+}

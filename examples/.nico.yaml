@@ -1,0 +1,2 @@
+# The same machines once more, in the form of the Python implementation.
+ignore: [reference/**]
