@@ -20,8 +20,7 @@ extraVolumeMounts: []
 fullnameOverride: ""
 
 image:
-  # Nobody publishes one yet: docs/guide/mesh.md says how it is made.
-  repository: ""
+  repository: ghcr.io/homystack/kaput-not
   # By default the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent

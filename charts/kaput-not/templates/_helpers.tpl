@@ -72,6 +72,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- fail "set one of netmaker.ca.pem and netmaker.ca.existingConfigMap" }}
 {{- end }}
 {{- if not .Values.image.repository }}
-{{- fail "set image.repository to your image of kaput-not: docs/guide/mesh.md says how it is made" }}
+{{- fail "set image.repository to an image of kaput-not" }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,51 @@
+groups:
+  - name: nico
+    rules:
+      - alert: NicoOperatorDown
+        expr: absent(nico_operator_info)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "No NICO operator is scraped. Clusters keep running, and nothing changes them."
+      - alert: NicoClusterFailed
+        expr: max by (namespace) (nico_clusters_by_phase{phase="Failed"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A cluster waits for a person. See `nico status -n {{ $labels.namespace }}`."
+      - alert: NicoControlPlaneNotReady
+        expr: >-
+          max by (namespace, cluster) (nico_cluster_control_plane_nodes{status="total"})
+          - max by (namespace, cluster) (nico_cluster_control_plane_nodes{status="ready"}) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} of the control planes of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
+      - alert: NicoWorkersNotReady
+        expr: >-
+          max by (namespace, cluster) (nico_cluster_worker_nodes{status="total"})
+          - max by (namespace, cluster) (nico_cluster_worker_nodes{status="ready"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} of the workers of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
+      - alert: NicoRolloutStalled
+        expr: >-
+          max by (namespace, cluster) (nico_rollout_nodes{state="changing"}) > 0
+          unless max by (namespace, cluster) (changes(nico_rollout_nodes{state="updated"}[30m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "A rollout makes no progress. See `nico plan -n {{ $labels.namespace }} {{ $labels.cluster }}`."
+      - alert: NicoMachinesUnreachable
+        expr: max by (namespace) (nio_machines_total - nio_machines_discoverable) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Machines do not answer. See `nico machines --not-ready -n {{ $labels.namespace }}`."
+      - alert: NicoKubeconfigExpiring
+        expr: max by (namespace, cluster) (nico_kubeconfig_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The kubeconfig of {{ $labels.namespace }}/{{ $labels.cluster }} expires within 14 days."

@@ -1,0 +1,21 @@
+{{- range $name, $volume := .Values.volumes }}
+{{- if $volume.persistent }}
+{{- if gt (int $.Values.replicaCount) 1 }}
+{{- fail (printf "volumes.%s.persistent needs replicaCount=1: replicas cannot share it" $name) }}
+{{- end }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: nico-{{ $name }}
+  namespace: {{ $.Release.Namespace | quote }}
+spec:
+  accessModes: [ReadWriteOnce]
+  {{- with $volume.storageClass }}
+  storageClassName: {{ . | quote }}
+  {{- end }}
+  resources:
+    requests:
+      storage: {{ $volume.size }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,94 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "nico.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  # Two Pods must not use one store.
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      {{ include "nico.selector" . }}
+  template:
+    metadata:
+      labels:
+        {{ include "nico.selector" . }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      serviceAccountName: nico-operator
+      # The volume `token` takes its place, which builds cannot read.
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      {{- pick .Values "terminationGracePeriodSeconds" "imagePullSecrets" "nodeSelector" "tolerations" "affinity" | toYaml | nindent 6 }}
+      containers:
+        - name: operator
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # An emptyDir is open to all users, and so to builds.
+          command: [sh, -ec, "chmod 755 /nix; chmod 700 /var/lib/nico; chmod 1777 /tmp; exec tini -- nico operator"]
+          env:
+            - name: NICO_IDENTITY
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: NIX_CONFIG
+              value: |
+                {{- range $name, $value := .Values.nixConfig }}
+                {{ $name }} = {{ include "nico.text" $value }}
+                {{- end }}
+            {{- range $name, $value := .Values.env }}
+            {{- if has $name (list "NICO_IDENTITY" "NICO_NAMESPACE" "NIX_CONFIG" "NIO_BASE_CONFIG_PATH" "METRICS_PORT" "HEALTH_CHECK_PORT") }}
+            {{- fail (printf "env.%s is set by the chart" $name) }}
+            {{- end }}
+            - name: {{ $name }}
+              value: {{ include "nico.text" $value | quote }}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: 8080}
+            - {name: probes, containerPort: 8081}
+          readinessProbe:
+            httpGet: {path: /readyz, port: probes}
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /livez, port: probes}
+            timeoutSeconds: 5
+            failureThreshold: 12
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          # Root, with what Nix needs to run builds as other users.
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            seccompProfile: {type: RuntimeDefault}
+            capabilities:
+              drop: [ALL]
+              add: [CHOWN, DAC_OVERRIDE, FOWNER, KILL, SETGID, SETUID]
+          volumeMounts:
+            - {name: store, mountPath: /nix}
+            - {name: mirrors, mountPath: /var/lib/nico}
+            - {name: tmp, mountPath: /tmp}
+            - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        {{- range $name, $volume := .Values.volumes }}
+        - name: {{ $name }}
+          {{- if $volume.persistent }}
+          persistentVolumeClaim: {claimName: nico-{{ $name -}} }
+          {{- else }}
+          emptyDir: {}
+          {{- end }}
+        {{- end }}
+        - name: tmp
+          emptyDir: {}
+        - name: token
+          projected:
+            defaultMode: 256 # 0400
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+              - downwardAPI:
+                  items:
+                    - path: namespace
+                      fieldRef: {fieldPath: metadata.namespace}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}

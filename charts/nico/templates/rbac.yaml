@@ -1,0 +1,80 @@
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nico-operator
+  namespace: {{ .Release.Namespace | quote }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: nico-operator
+rules:
+  - apiGroups: [nio.homystack.com]
+    resources: [machines]
+    verbs: [get, list, watch, patch]
+  # A patch that makes the object needs both rights.
+  - apiGroups: [nio.homystack.com]
+    resources: [nixosconfigurations]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [nico.homystack.com]
+    resources: [kubernetesclusters]
+    verbs: [get, list, watch, patch]
+  - apiGroups: [nio.homystack.com]
+    resources: [machines/status, nixosconfigurations/status]
+    verbs: [patch]
+  - apiGroups: [nico.homystack.com]
+    resources: [kubernetesclusters/status]
+    verbs: [patch]
+  # Owner references that block the deletion of the owner need this.
+  - apiGroups: [nico.homystack.com]
+    resources: [kubernetesclusters/finalizers]
+    verbs: [update]
+  # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs and pinned
+  # host keys are written.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
+  # Tells whether another operator leads in another namespace.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: nico-operator
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: nico-operator
+subjects:
+  - kind: ServiceAccount
+    name: nico-operator
+    namespace: {{ .Release.Namespace | quote }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: nico-operator
+  namespace: {{ .Release.Namespace | quote }}
+rules:
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, create, update]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: nico-operator
+  namespace: {{ .Release.Namespace | quote }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: nico-operator
+subjects:
+  - kind: ServiceAccount
+    name: nico-operator
+    namespace: {{ .Release.Namespace | quote }}
