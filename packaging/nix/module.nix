@@ -1,4 +1,4 @@
-# A NixOS module that runs `nico server`, as nico-server.service does elsewhere.
+# A NixOS module that runs `nico server`, as deploy/nico-server.service does elsewhere.
 {
   config,
   lib,

@@ -1,0 +1,27 @@
+{
+  description = "Bare-metal Kubernetes from Git";
+
+  inputs.nixpkgs.url = "github:NixOS/nixpkgs/nixos-26.05";
+
+  outputs =
+    { self, nixpkgs }:
+    {
+      packages = builtins.mapAttrs (_: pkgs: {
+        default = pkgs.callPackage ./packaging/nix/package.nix { flake = self; };
+      }) { inherit (nixpkgs.legacyPackages) x86_64-linux aarch64-linux; };
+
+      apps = builtins.mapAttrs (_: packages: {
+        default = {
+          type = "app";
+          program = "${packages.default}/bin/nico";
+        };
+      }) self.packages;
+
+      nixosModules.default =
+        { lib, pkgs, ... }:
+        {
+          imports = [ ./packaging/nix/module.nix ];
+          services.nico-server.package = lib.mkDefault self.packages.${pkgs.stdenv.hostPlatform.system}.default;
+        };
+    };
+}

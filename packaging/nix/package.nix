@@ -1,0 +1,37 @@
+{
+  flake,
+  git,
+  git-lfs,
+  lib,
+  makeBinaryWrapper,
+  nixos-anywhere,
+  openssh,
+  rustPlatform,
+}:
+let
+  manifest = (builtins.fromTOML (builtins.readFile ../../Cargo.toml)).workspace.package;
+in
+rustPlatform.buildRustPackage {
+  pname = "nico";
+  inherit (manifest) version;
+  src = flake;
+  cargoLock.lockFile = ../../Cargo.lock;
+  cargoBuildFlags = [ "--package=nico-cli" ];
+  env.NICO_COMMIT = flake.shortRev or "unknown";
+  # The tests need root and network namespaces.
+  doCheck = false;
+
+  nativeBuildInputs = [ makeBinaryWrapper ];
+  # `nix` is the user's own, which fits the daemon.
+  postInstall = ''
+    sh packaging/install-extras $out
+    wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${nixos-anywhere}/bin:${openssh}/bin
+  '';
+
+  meta = {
+    description = "Bare-metal Kubernetes from Git";
+    homepage = manifest.repository;
+    license = lib.licenses.asl20;
+    mainProgram = "nico";
+  };
+}
