@@ -6,16 +6,20 @@
 //! otherwise it is the one of the same build.
 
 mod api;
+mod helm;
 mod lab;
 pub mod needles;
 mod old_kubectl;
 mod one_host;
+mod process;
 mod rights;
 mod waiting;
 
 pub use api::{ApiServer, Client, with_each_kubectl};
+pub use helm::Helm;
 pub use lab::{Lab, nico_binary, say, skipped, skipped_without};
 pub use old_kubectl::old_kubectl;
 pub use one_host::OneHost;
+pub use process::{Process, output};
 pub use rights::{asked_for, rights_of};
 pub use waiting::{condition, eventually, reason};

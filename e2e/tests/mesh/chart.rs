@@ -1,9 +1,9 @@
 //! The chart of the mesh: it names what the binary knows, gives the rights that are used and no
-//! others, and, where there is a `helm`, it is linted, rendered and installed.
+//! others, and `helm` lints, renders and installs it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{Node, ServiceAccount};
 use kube::Api;
 use kube::api::PostParams;
 use kube::config::Kubeconfig;
-use nico_e2e::{ApiServer, asked_for, eventually, nico_binary, rights_of};
+use nico_e2e::{ApiServer, Helm, asked_for, eventually, nico_binary, rights_of};
 use nico_sandbox::kubectl::Kubectl;
 use nico_sandbox::netmaker::NetmakerServer;
 use serde_json::{Value, json};
@@ -42,6 +42,7 @@ fn kaput_not() -> Result<PathBuf> {
 fn variables() -> Result<Vec<(String, Option<String>)>> {
     let help = Command::new(kaput_not()?)
         .args(["run", "--help"])
+        .env("COLUMNS", "1000")
         .output()?;
     let help = String::from_utf8(help.stdout)?;
     let mut variables = Vec::new();
@@ -307,124 +308,70 @@ fn user() -> String {
     format!("system:serviceaccount:{NAMESPACE}:{ACCOUNT}")
 }
 
-/// What a value set needs besides its own to be a whole one.
-const NEEDED: [&str; 3] = [
-    "--set=netmaker.apiUrl=https://api.netmaker.example.org",
-    "--set=netmaker.password=a-good-password",
-    "--set=image.repository=registry.example/kaput-not",
-];
+const RELEASE: &str = "kaput-not charts/kaput-not --namespace mesh";
 
-/// `helm` on the path; says so and gives none where there is none. Debian has no package of it, so
-/// that nothing here requires it: what needs no `helm` is tested above.
-fn helm() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let found = std::env::split_paths(&path)
-        .map(|folder| folder.join("helm"))
-        .find(|program| program.is_file());
-    if found.is_none() {
-        nico_sandbox::tools::skip_unpackaged("there is no helm on the PATH");
-    }
-    found
-}
-
-fn run_helm(helm: &Path, command: &[&str], values: &[&str]) -> Result<Output> {
-    let run = Command::new(helm)
-        .args(command)
-        .arg(CHART)
-        .args(["--namespace", NAMESPACE])
-        .args(values)
-        .output();
-    run.with_context(|| format!("cannot start {}", helm.display()))
-}
-
-/// What is rendered, or why it is not.
-fn rendered(helm: &Path, values: &[&str]) -> Result<Result<String, String>> {
-    let output = run_helm(
-        helm,
-        &["template", "kaput-not", "--kube-version=1.32.0"],
-        values,
-    )?;
-    Ok(if output.status.success() {
-        Ok(String::from_utf8(output.stdout)?)
-    } else {
-        Err(String::from_utf8(output.stderr)?)
-    })
-}
+/// The values without a default.
+const NEEDED: &str =
+    "--set netmaker.apiUrl=https://api.netmaker.example.org,netmaker.password=a-good-password";
 
 #[test]
 fn helm_refuses_what_cannot_work() -> Result<()> {
-    let Some(helm) = helm() else {
+    if Helm::is_missing() {
         return Ok(());
-    };
-    for (values, why) in [
-        (&["--set=netmaker.password=x"][..], "netmaker.apiUrl"),
-        (&NEEDED[..1], "netmaker.password"),
-        (&NEEDED[..2], "image.repository"),
+    }
+    let home = tempfile::tempdir()?;
+    let helm = Helm::new(&home.path().join("kubeconfig"));
+    for (needed, value, why) in [
+        ("", "netmaker.password=x", "netmaker.apiUrl"),
+        (
+            "",
+            "netmaker.apiUrl=https://api.netmaker.example.org",
+            "netmaker.password",
+        ),
+        (NEEDED, "image.repository=", "image.repository"),
         // D23: two processes that write, and no election between them.
-        (&["--set=leaderElection.enabled=false"], "replicaCount=1"),
-        (&["--set=clusterName=a b"], "clusterName"),
-        (&["--set=replicas=3"], "replicas"),
-        (&["--set=mesh.maxDeletes=all"], "maxDeletes"),
+        (NEEDED, "leaderElection.enabled=false", "replicaCount=1"),
+        (NEEDED, "clusterName=a b", "clusterName"),
+        (NEEDED, "replicas=3", "replicas"),
+        (NEEDED, "mesh.maxDeletes=all", "maxDeletes"),
     ] {
-        let mut all = values.to_vec();
-        if !["netmaker.apiUrl", "netmaker.password", "image.repository"].contains(&why) {
-            all.extend(NEEDED);
-        }
-        let refusal = rendered(&helm, &all)?
+        let refusal = helm
+            .template(&format!("{RELEASE} {needed} --set '{value}'"))
             .err()
-            .with_context(|| format!("{values:?} is rendered"))?;
-        ensure!(refusal.contains(why), "{values:?}: {refusal}");
+            .context(value)?
+            .to_string();
+        ensure!(refusal.replacen(value, "", 1).contains(why), "{refusal}");
     }
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_helm_renders_is_taken_by_an_api_server() -> Result<()> {
-    let Some(helm) = helm() else {
+async fn helm_installs_it_and_the_notes_name_the_program_of_the_image() -> Result<()> {
+    if Helm::is_missing() {
         return Ok(());
-    };
-    let lint = run_helm(&helm, &["lint", "--strict"], &NEEDED)?;
-    ensure!(
-        lint.status.success(),
-        "{}",
-        String::from_utf8_lossy(&lint.stdout)
-    );
+    }
     let server = ApiServer::start().await?;
-    let kubectl = Kubectl::new(server.kubeconfig(), server.directory());
-    kubectl.run(&["create", "namespace", NAMESPACE]).await?;
-    let more: [&[&str]; 5] = [
-        &[],
-        &["--set=leaderElection.enabled=false", "--set=replicaCount=1"],
-        &[
-            "--set=netmaker.existingSecret=mine",
-            "--set=netmaker.ca.existingConfigMap=ca",
-            "--set=clusterName=prod",
-            "--set=mesh.networks={a,b}",
-            "--set=mesh.cidrs={10.42.0.0/16}",
-            "--set=mesh.nodeSelector=mesh=yes",
-        ],
-        &[
-            "--set=netmaker.token=secret",
-            "--set=netmaker.ca.pem=PEM",
-            "--set=networkPolicy.enabled=true",
-            "--set=extraArgs={--cluster-name=x}",
-            "--set=podLabels.a=b",
-            "--set=log.level=debug",
-        ],
-        &[
-            "--set=serviceAccount.create=false",
-            "--set=podDisruptionBudget.enabled=false",
-        ],
-    ];
-    for values in more {
-        let mut all = NEEDED.to_vec();
-        all.extend(values);
-        let rendered = rendered(&helm, &all)?.map_err(anyhow::Error::msg)?;
-        ensure!(!rendered.contains("<no value>"), "{values:?}: {rendered}");
-        kubectl
-            .run_with_input(&["apply", "-f", "-"], &rendered)
-            .await
-            .with_context(|| format!("with {values:?}"))?;
+    let helm = Helm::new(server.kubeconfig());
+    helm.run(&format!("lint --strict charts/kaput-not {NEEDED}"))?;
+    let notes = helm.run(&format!("install {RELEASE} --create-namespace {NEEDED}"))?;
+    let in_the_pod = Vec::from_iter(
+        notes
+            .lines()
+            .filter_map(|line| Some(line.split_once(" -- ")?.1)),
+    );
+    ensure!(
+        in_the_pod == ["kaput-not plan", "kaput-not list"],
+        "{notes}"
+    );
+    for values in [
+        "leaderElection.enabled=false,replicaCount=1",
+        "netmaker.existingSecret=mine,netmaker.ca.existingConfigMap=ca,clusterName=prod,\
+         mesh.networks={a,b},mesh.cidrs={10.42.0.0/16},mesh.nodeSelector=mesh=yes",
+        "netmaker.token=secret,netmaker.ca.pem=PEM,networkPolicy.enabled=true,\
+         extraArgs={--cluster-name=x},podLabels.a=b,log.level=debug",
+        "serviceAccount.create=false,podDisruptionBudget.enabled=false",
+    ] {
+        helm.run(&format!("upgrade {RELEASE} {NEEDED} --set '{values}'"))?;
     }
     Ok(())
 }

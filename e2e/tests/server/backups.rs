@@ -6,10 +6,10 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::{skipped, skipped_without};
+use nico_e2e::{output, skipped, skipped_without};
 use serde_json::json;
 
-use crate::laptop::{Laptop, machine, output};
+use crate::laptop::{Laptop, machine};
 
 /// System calls that change a file, or follow a change. `?` is for those that not all architectures have.
 const WRITES: &str =

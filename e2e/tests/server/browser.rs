@@ -9,12 +9,10 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use nico_e2e::eventually;
+use nico_e2e::{Process, eventually, output};
 use nico_sandbox::{Sandbox, state};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::laptop::{Process, output};
 
 pub(crate) const PROGRAMS: &[(&str, &str)] =
     &[("chromedriver", "chromium-driver"), ("curl", "curl")];

@@ -7,12 +7,13 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::KubernetesCluster;
-use nico_e2e::{condition, eventually, skipped, skipped_without};
+use nico_e2e::{condition, eventually, output, skipped, skipped_without};
 use nico_sandbox::FIVE_HOSTS;
+use nico_testbed::manual::{self, Code};
 use serde_json::json;
 
 use crate::browser::{self, Browser, ENTER};
-use crate::laptop::{Laptop, output};
+use crate::laptop::Laptop;
 
 /// What `nixos-generate-config` leaves on a machine.
 const NIXOS: &str = r#"mkdir /etc/nixos && cd /etc/nixos
@@ -42,21 +43,44 @@ fn shell(laptop: &Laptop, script: &str) -> Result<String> {
     )
 }
 
-/// Adds all hosts, which know only the person's key.
-pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
+/// What the person's `~/.ssh` would say.
+const OWN_SSH: &str = "--ssh-option IdentityFile=key --ssh-option UserKnownHostsFile=known";
+
+/// Gives all hosts NixOS, and the person their keys.
+fn prepare_hosts(laptop: &Laptop) -> Result<()> {
     let sandbox = laptop.sandbox()?;
     fs::write(laptop.path("key"), sandbox.private_key()?)?;
     fs::set_permissions(laptop.path("key"), fs::Permissions::from_mode(0o600))?;
+    let mut known = String::new();
     for host in sandbox.hosts() {
         ensure!(host.run(NIXOS)?.status.success());
-        fs::write(
-            laptop.path("known"),
-            format!("{} {}\n", host.address(), host.public_key()),
-        )?;
-        let add = format!(
-            "machines add {} --ssh-option IdentityFile=key --ssh-option UserKnownHostsFile=known",
-            host.address()
-        );
+        known += &format!("{} {}\n", host.address(), host.public_key());
+    }
+    Ok(fs::write(laptop.path("known"), known)?)
+}
+
+/// The repository for `nico init`, with options for the stand-ins of its inputs.
+fn repositories(laptop: &Laptop) -> String {
+    let home = format!("file://{}", laptop.path("").display());
+    format!("{home}origin --nixpkgs git+{home}inputs?ref=main --disko git+{home}inputs?ref=main")
+}
+
+/// The blocks of the manual that have this mark, with this sandbox's addresses, keys and repositories.
+fn printed(laptop: &Laptop, mark: &str) -> Result<String> {
+    let lines = Vec::from_iter(manual::marked(mark).iter().flat_map(Code::typed));
+    let [a, b, c, _] = laptop.sandbox()?.hosts()[0].address().octets();
+    Ok(lines
+        .join("\n")
+        .replace("10.0.0.", &format!("{a}.{b}.{c}."))
+        .replace("machines add", &format!("machines add {OWN_SSH}"))
+        .replace("https://git.example/clusters.git", &repositories(laptop)))
+}
+
+/// Adds all hosts, which know only the person's key.
+pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
+    prepare_hosts(laptop)?;
+    for host in laptop.sandbox()?.hosts() {
+        let add = format!("machines add {} {OWN_SSH}", host.address());
         laptop.expect(&add, 0, &format!("name: {}", host.name()))?;
     }
     Ok(())
@@ -67,10 +91,7 @@ async fn init(laptop: &Laptop) -> Result<String> {
         .until("machines --not-ready", 0, "No machines")
         .await?;
     shell(laptop, REPOSITORIES)?;
-    let home = format!("file://{}", laptop.path("").display());
-    let init = format!(
-        "init clusters --repository {home}origin --nixpkgs git+{home}inputs?ref=main --disko git+{home}inputs?ref=main"
-    );
+    let init = format!("init clusters --repository {}", repositories(laptop));
     laptop.expect(&init, 0, "first commit")?;
     Ok(init)
 }
@@ -112,8 +133,18 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
         return Ok(());
     }
     let laptop = Laptop::with_hosts(FIVE_HOSTS)?;
-    let (server, link) = laptop.serve().await?;
-    add_machines(&laptop)?;
+    prepare_hosts(&laptop)?;
+    shell(&laptop, REPOSITORIES)?;
+    let run = |mark| output(&mut laptop.shell(&printed(&laptop, mark)?)?);
+    let start = |mark, more: &str| {
+        let line = format!("{} {more}", printed(&laptop, mark)?);
+        laptop.spawn(line.strip_prefix("nico ").context(mark)?)
+    };
+    // The sandbox has no default route that would tell the address.
+    let address = laptop.sandbox()?.network().management();
+    let server = start("server", &format!("--advertise-name {address}"))?;
+    let link = server.says("/ui/login/").await?;
+    run("add")?;
     laptop.expect("init clusters", 1, "is not accepted yet")?;
 
     // Without script, and by the keyboard alone.
@@ -129,24 +160,20 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
             .await?;
     }
 
-    init(&laptop).await?;
-    laptop.expect(
-        "preflight clusters",
-        0,
-        "w-02: #minimal-w-02 evaluates, and lets NICO in",
-    )?;
-    shell(&laptop, "git -C clusters push -q -u origin main")?;
-    laptop.nico("apply clusters/manifests")?;
-    rolled_out(&laptop).await?;
-    laptop.expect("status", 0, "3/3 ready")?;
-    laptop.nico("kubeconfig home")?;
-    ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
+    laptop
+        .until("machines --not-ready", 0, "No machines")
+        .await?;
+    let said = run("create")?;
     ensure!(
-        shell(&laptop, "kubectl --context home get nodes")?
-            .matches(" Ready")
-            .count()
-            == 5
+        said.contains("w-02: #minimal-w-02 evaluates, and lets NICO in"),
+        "{said}"
     );
+    let watch = start("watch", "")?;
+    rolled_out(&laptop).await?;
+    watch.says("Ready").await?;
+    laptop.expect("status", 0, "3/3 ready")?;
+    ensure!(run("nodes")?.matches(" Ready").count() == 5);
+    ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
 
     for (path, words) in [
         ("log", "claimed Machine w-02"),
@@ -166,6 +193,8 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
         !clusters.get("home").await?.spec.paused,
         "the page changed what Git owns"
     );
+    run("on a cluster")?;
+    run("delete")?;
     server.stop().await
 }
 

@@ -1,12 +1,12 @@
 //! A computer on which a person runs `nico server` and other commands.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use kube::Client;
-use nico_e2e::{eventually, nico_binary};
+use nico_e2e::{Process, eventually, nico_binary, output};
 use nico_sandbox::{Sandbox, stack};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -19,12 +19,6 @@ pub(crate) struct Laptop {
     sandbox: Option<Sandbox>,
     pub(crate) environment: Vec<(&'static str, String)>,
     folder: TempDir,
-}
-
-/// A process that is killed when it is dropped.
-pub(crate) struct Process {
-    child: Child,
-    log: PathBuf,
 }
 
 impl Laptop {
@@ -63,6 +57,28 @@ impl Laptop {
 
     /// `nico` with arguments that are apart by spaces, started by the programs in `before`.
     pub(crate) fn command(&self, before: &str, arguments: &str) -> Result<Command> {
+        let mut command = self.at_home(before)?;
+        command.arg(format!("PATH={}", self.path("bin").display()));
+        command
+            .arg(nico_binary()?)
+            .args(arguments.split_whitespace());
+        Ok(command)
+    }
+
+    /// A script for bash, with `nico` and all programs of this machine.
+    pub(crate) fn shell(&self, script: &str) -> Result<Command> {
+        let mut command = self.at_home("")?;
+        command.arg(format!(
+            "PATH={}:{}",
+            nico_binary()?.with_file_name("").display(),
+            std::env::var("PATH")?
+        ));
+        command.args(["bash", "-ec", script]);
+        Ok(command)
+    }
+
+    /// `env` in its home, with its variables.
+    fn at_home(&self, before: &str) -> Result<Command> {
         let mut command = match &self.sandbox {
             Some(sandbox) => stack::on_management_host(sandbox)?,
             None => Command::new("env"),
@@ -71,9 +87,6 @@ impl Laptop {
             .args(before.split_whitespace())
             .args(["env", "-C"])
             .arg(self.path(""))
-            .arg(format!("PATH={}", self.path("bin").display()))
-            .arg(nico_binary()?)
-            .args(arguments.split_whitespace())
             .env("HOME", self.path(""))
             .env("KUBECONFIG", self.path("data/admin.kubeconfig"))
             .envs([
@@ -81,6 +94,7 @@ impl Laptop {
                 ("METRICS_PORT", "0"),
                 ("HEALTH_CHECK_PORT", "0"),
                 ("COLUMNS", "300"),
+                ("NIO_ALLOW_FILE_URLS", "true"),
             ])
             .envs(self.environment.clone());
         Ok(command)
@@ -130,7 +144,7 @@ impl Laptop {
             .as_ref()
             .map(|it| format!("{}:6443", it.network().management()));
         let address = address.as_deref().unwrap_or("127.0.0.1:0");
-        let server = self.spawn(&format!("server --listen {address} --allow-file-urls true"))?;
+        let server = self.spawn(&format!("server --listen {address}"))?;
         let link = server.says("/ui/login/").await?;
         Ok((server, link))
     }
@@ -138,72 +152,6 @@ impl Laptop {
     pub(crate) async fn client(&self) -> Result<Client> {
         Ok(stack::client(&self.path("data/admin.kubeconfig")).await?)
     }
-}
-
-impl Process {
-    pub(crate) fn start(mut command: Command, log: PathBuf) -> Result<Self> {
-        let file = File::create(&log)?;
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(file.try_clone()?)
-            .stderr(file)
-            .spawn()?;
-        Ok(Self { child, log })
-    }
-
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(&self.log).unwrap_or_default()
-    }
-
-    /// Waits for a line with these words, and gives it.
-    pub(crate) async fn says(&self, words: &str) -> Result<String> {
-        let line = async || {
-            Ok(self
-                .log()
-                .lines()
-                .find(|line| line.contains(words))
-                .map(|line| line.trim().to_owned()))
-        };
-        eventually(words, line).await.with_context(|| self.log())
-    }
-
-    pub(crate) fn signal(&self, name: &str) -> Result<()> {
-        output(Command::new("kill").args(["-s", name, &self.child.id().to_string()])).map(drop)
-    }
-
-    /// Sends SIGTERM, and checks that it ends in order.
-    pub(crate) async fn stop(mut self) -> Result<()> {
-        self.signal("TERM")?;
-        let ended = eventually("the end", async || Ok(self.child.try_wait()?)).await;
-        ensure!(
-            ended.as_ref().is_ok_and(ExitStatus::success),
-            "{ended:?}\n{}",
-            self.log()
-        );
-        Ok(())
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.child.kill().ok();
-        self.child.wait().ok();
-    }
-}
-
-/// The output of a program that succeeds.
-pub(crate) fn output(command: &mut Command) -> Result<String> {
-    let ended = command.output()?;
-    let (said, errors) = (
-        String::from_utf8(ended.stdout)?,
-        String::from_utf8(ended.stderr)?,
-    );
-    ensure!(
-        ended.status.success(),
-        "{:?}: {said}{errors}",
-        command.get_args().last()
-    );
-    Ok(said)
 }
 
 /// A Machine without credentials, to which nobody connects.

@@ -2,7 +2,9 @@
 
 mod backups;
 mod browser;
+mod command_line;
 mod first_cluster;
 mod laptop;
+mod manual;
 mod page;
 mod process;

@@ -8,11 +8,11 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use nico_api::{Machine, labels};
-use nico_e2e::{say, skipped_without};
+use nico_e2e::{output, say, skipped_without};
 use serde_json::{Value, json};
 
 use crate::browser::{self, Browser, CURL, ENTER, TAB};
-use crate::laptop::{Laptop, machine, output};
+use crate::laptop::{Laptop, machine};
 
 const HOSTILE: &str = "<script>alert(\"1\")</script>'\u{202e}box";
 

@@ -1,4 +1,4 @@
-# A stand-in for the part of nixpkgs' `lib` that the example uses, with the same names. Stricter
+# A stand-in for the part of nixpkgs' `lib` that our flakes use, with the same names. Stricter
 # than the real one in nothing but what it does not have.
 let
   inherit (builtins)
@@ -190,6 +190,7 @@ let
     };
 
   lib = {
+    licenses.asl20.spdxId = "Apache-2.0";
     inherit
       evalModules
       evalOptions

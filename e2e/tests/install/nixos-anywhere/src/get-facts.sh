@@ -1,0 +1,3 @@
+#!/bin/sh
+# The real nixos-anywhere runs this on a machine; the stand-in does not.
+exit 1

@@ -1,0 +1,1 @@
+../../../../../crates/machines/tests/controllers/support/nixos-anywhere.sh
