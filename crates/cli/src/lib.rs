@@ -175,8 +175,9 @@ fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Resu
 /// Runs `kaput-not`.
 pub fn kaput_not() -> ExitCode {
     let words = Vec::from_iter(std::env::args_os());
-    let mesh: Mesh =
-        invocation::parse(&mut Mesh::command(), &words).unwrap_or_else(|error| error.exit());
+    let mut root = help::with_examples(Mesh::command(), "kaput-not");
+    let mesh: Mesh = invocation::parse(&mut root, &words).unwrap_or_else(|error| error.exit());
+    drop(root);
     let result = mesh::run(mesh.arguments).map(|()| ExitCode::SUCCESS);
     invocation::end(result)
 }

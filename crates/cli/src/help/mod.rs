@@ -38,10 +38,17 @@ pub(crate) fn with_examples(command: Command, path: &str) -> Command {
     }
 }
 
-fn examples(path: &str) -> Vec<&'static str> {
-    let head = format!("[{path}]");
-    let section = EXAMPLES.lines().skip_while(|line| *line != head).skip(1);
-    section.take_while(|line| !line.is_empty()).collect()
+/// `kaput-not` has those of `nico mesh`.
+fn examples(path: &str) -> Vec<String> {
+    let name = path.replace("kaput-not", "nico mesh");
+    let section = EXAMPLES
+        .lines()
+        .skip_while(|line| *line != format!("[{name}]"))
+        .skip(1);
+    section
+        .take_while(|line| !line.is_empty())
+        .map(|line| line.replacen(&name, path, 1))
+        .collect()
 }
 
 pub(crate) fn write_man_pages(Man { folder }: &Man, root: Command) -> anyhow::Result<()> {
