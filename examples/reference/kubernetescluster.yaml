@@ -9,6 +9,7 @@ spec:
   credentialsRef:
     name: git-creds
   controlPlane:
+    # nico-ignore: NIC001 an alternative to ../kubernetescluster.yaml
     machines: ["cp-01", "cp-02", "cp-03"]
     machineSelector:
       matchLabels:
@@ -16,6 +17,7 @@ spec:
     count: 3
   dataPlane:
     machines: []
+    # nico-ignore: NIC002 the examples have only two workers
     machineSelector:
       matchLabels:
         role: "worker"

@@ -61,7 +61,7 @@ impl Session {
                     Input::Resize((columns, rows)) => {
                         outgoing
                             .window_change(columns.into(), rows.into(), 0, 0)
-                            .await?
+                            .await?;
                     }
                 }
             }

@@ -1,2 +1,0 @@
-# The same machines once more, in the form of the Python implementation.
-ignore: [reference/**]
