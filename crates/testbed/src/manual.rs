@@ -68,10 +68,10 @@ pub fn parse(page: &str, markdown: &str) -> Vec<Code> {
                 block.mark = mark.map(|mark| mark.trim_end_matches(" -->").to_owned());
             }
             Event::Start(Tag::CodeBlock(CodeBlockKind::Indented)) => {
-                block.language = Some(String::new())
+                block.language = Some(String::new());
             }
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(name))) => {
-                block.language = Some(name.into_string())
+                block.language = Some(name.into_string());
             }
             Event::Text(text) if block.language.is_some() => block.text.push_str(&text),
             Event::End(TagEnd::CodeBlock) => found.push(std::mem::replace(&mut block, empty())),

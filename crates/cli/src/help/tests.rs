@@ -14,7 +14,12 @@ fn commands() -> Vec<(String, Command)> {
     root.build();
     let visible = all(&root).into_iter().filter(|it| !it.is_hide_set());
     visible
-        .map(|it| (it.get_bin_name().unwrap().to_owned(), it.clone()))
+        .map(|it| {
+            (
+                it.get_bin_name().expect("it is built").to_owned(),
+                it.clone(),
+            )
+        })
         .collect()
 }
 
