@@ -78,7 +78,7 @@ async fn an_unchanged_cluster_is_not_written_to() {
     lab.create("solo", json!({"controlPlane": {"machines": ["cp-01"]}}))
         .await;
     lab.condition("solo", kind::READY, "True").await;
-    drop(operator);
+    operator.stop().await;
     let clusters: Api<KubernetesCluster> = lab.api();
     let before = clusters.get("solo").await.unwrap().resource_version();
     let (_operator, writes) = lab.operator_that_stops(CrashPoint::NEVER).await;

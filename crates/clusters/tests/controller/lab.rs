@@ -56,10 +56,17 @@ pub(crate) struct Lab {
 /// An operator that runs. Dropping it is like killing the process.
 pub(crate) struct Operator {
     task: JoinHandle<()>,
+    shutdown: CancellationToken,
     registry: Registry,
 }
 
 impl Operator {
+    /// Ends it in order. A write of one that is killed can still arrive afterwards.
+    pub(crate) async fn stop(mut self) {
+        self.shutdown.cancel();
+        (&mut self.task).await.unwrap();
+    }
+
     /// What it would answer a request for its metrics.
     pub(crate) fn metrics(&self) -> String {
         let mut text = String::new();
@@ -172,10 +179,11 @@ impl Lab {
     }
 
     fn operator_with(&self, client: Client) -> Operator {
+        let shutdown = CancellationToken::new();
         let context = Context {
             events: Events::new(client.clone(), "nico-operator"),
             client,
-            shutdown: CancellationToken::new(),
+            shutdown: shutdown.clone(),
             namespace: "default".to_owned(),
         };
         let settings = Settings {
@@ -194,7 +202,11 @@ impl Lab {
                 .await
                 .unwrap();
         });
-        Operator { task, registry }
+        Operator {
+            task,
+            shutdown,
+            registry,
+        }
     }
 
     pub(crate) fn api<K>(&self) -> Api<K>

@@ -213,7 +213,7 @@ async fn defect_07_the_phase_control_plane_ready_can_be_stored() {
 async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     let operator = ready(&lab, "home", with_workers(1)).await;
-    drop(operator);
+    operator.stop().await;
     let clusters: Api<KubernetesCluster> = lab.api();
     let version = clusters.get("home").await.unwrap().resource_version();
     let _operator = lab.operator().await;
@@ -265,7 +265,7 @@ async fn defect_09_a_kubeconfig_leads_to_the_machine_and_not_to_the_loopback() {
 async fn defect_10_a_deletion_needs_no_status() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     let operator = ready(&lab, "home", with_workers(1)).await;
-    drop(operator);
+    operator.stop().await;
     let clusters: Api<KubernetesCluster> = lab.api();
     let forget = Patch::Merge(json!({"status": null}));
     let parameters = PatchParams::default();
@@ -288,7 +288,7 @@ async fn defect_10_a_deletion_needs_no_status() {
 async fn defect_11_a_condition_that_stays_keeps_its_time_and_those_of_others_stay() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     let operator = ready(&lab, "home", with_workers(1)).await;
-    drop(operator);
+    operator.stop().await;
     let clusters: Api<KubernetesCluster> = lab.api();
     let mut conditions = lab.status("home").await.conditions;
     let long_ago = "2001-01-01T00:00:00Z";

@@ -57,7 +57,7 @@ async fn a_plan_says_what_the_controller_does_next_and_writes_nothing() {
 
     let operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
-    drop(operator);
+    operator.stop().await;
     // The operator writes to the new cluster as the same user.
     let by_the_operator = writes.seen(Side::NewCluster);
     let settled = plan(&client).await;

@@ -90,7 +90,7 @@ async fn a_cluster_that_was_restored_while_it_formed_goes_on_forming() {
     lab.create("home", home()).await;
     lab.condition("home", kind::KUBECONFIG_AVAILABLE, "True")
         .await;
-    drop(operator);
+    operator.stop().await;
     let restored = restore(&lab, Owners::Without);
     lab.layer.rest_during(restored).await;
     lab.layer.succeed("cp-02");
@@ -111,7 +111,7 @@ async fn is_restored(owners: Owners) {
         all.into_iter().map(|it| it.spec).collect::<Vec<_>>()
     };
     let before = specs().await;
-    drop(operator);
+    operator.stop().await;
     lab.layer.rest_during(restore(&lab, owners)).await;
     // A machine that was not there, with the label of the workers and a name before theirs.
     lab.add_machine("w-00").await;
