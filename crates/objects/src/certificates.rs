@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::pem::Pem;
@@ -12,7 +10,7 @@ use x509_parser::prelude::FromDer as _;
 use crate::Cause;
 
 use super::names;
-use super::values::{items, items_mut, put, set_default, text};
+use super::values::{decoded, items, items_mut, put, set_default, text};
 
 /// The signer that only older versions of the API know.
 const LEGACY_SIGNER: &str = "kubernetes.io/legacy-unknown";
@@ -114,7 +112,7 @@ pub fn validate(request: &Value) -> Vec<Cause> {
 /// Reads the base64 of a PEM block, as far as it can be read without the key that signed it.
 fn parse_request(encoded: &str) -> Result<(), String> {
     let not_a_request = || "PEM block type must be CERTIFICATE REQUEST".to_owned();
-    let pem = STANDARD.decode(encoded).map_err(|_| not_a_request())?;
+    let pem = decoded(encoded).map_err(|_| not_a_request())?;
     let (_, pem) = x509_parser::pem::parse_x509_pem(&pem).map_err(|_| not_a_request())?;
     if pem.label != "CERTIFICATE REQUEST" {
         return Err(not_a_request());
@@ -268,7 +266,7 @@ pub fn validate_update(request: &Value, old: &Value, subresource: Option<&str>) 
 
 /// What is issued is the base64 of PEM blocks, or nothing.
 fn check_certificates(encoded: &str) -> Result<(), String> {
-    let blocks = STANDARD.decode(encoded).unwrap_or_default();
+    let blocks = decoded(encoded).unwrap_or_default();
     let mut count = 0;
     for block in Pem::iter_from_buffer(&blocks).map_while(Result::ok) {
         if block.label != "CERTIFICATE" {
@@ -291,6 +289,8 @@ fn check_certificates(encoded: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
 
     fn encoded_request() -> String {
         let key = rcgen::KeyPair::generate().unwrap();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::Cause;
 
-use super::values::{fields, items, remove, set_default, text};
+use super::values::{decoded, fields, items, remove, set_default, text};
 use super::{finalizers, names};
 
 /// The most that a ConfigMap or a Secret holds, in bytes.
@@ -193,7 +193,7 @@ pub fn validate_secret(secret: &Value) -> Vec<Cause> {
 
 /// Whether a text in base 64 stands for a JSON object, or for null, which Go reads as an empty one.
 fn holds_object(value: &Value) -> bool {
-    let bytes = BASE64_STANDARD.decode(text(value)).unwrap_or_default();
+    let bytes = decoded(text(value)).unwrap_or_default();
     serde_json::from_slice::<Value>(&bytes).is_ok_and(|json| json.is_object() || json.is_null())
 }
 

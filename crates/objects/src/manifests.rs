@@ -9,6 +9,7 @@ use crate::{Cause, claims, values::text, workloads};
 /// aside. Nothing is said about other kinds, nor about versions that no API server has any more.
 pub fn problems(group: &str, kind: &str, mut object: Value) -> Vec<Cause> {
     remove_nulls(&mut object);
+    quote_quantities(&mut object);
     let api_version = text(&object["apiVersion"]).to_owned();
     let version = api_version.rsplit('/').next().unwrap_or_default();
     if !is_known(group, version) {
@@ -35,6 +36,46 @@ fn is_known(group: &str, version: &str) -> bool {
         "autoscaling" => ["v1", "v2"].contains(&version),
         _ => version == "v1",
     }
+}
+
+/// A quantity may be written as a number; an API server has made a text of it before it validates.
+fn quote_quantities(value: &mut Value) {
+    const MAPS: [&str; 13] = [
+        "allocatable",
+        "capacity",
+        "default",
+        "defaultRequest",
+        "hard",
+        "limits",
+        "max",
+        "maxLimitRequestRatio",
+        "min",
+        "overhead",
+        "podFixed",
+        "requests",
+        "target",
+    ];
+    let quote = |amount: &mut Value| {
+        if amount.is_number() {
+            *amount = amount.to_string().into();
+        }
+    };
+    for (key, value) in value.as_object_mut().into_iter().flatten() {
+        if matches!(key.as_str(), "divisor" | "sizeLimit" | "tolerance") {
+            quote(value);
+        } else if MAPS.contains(&key.as_str()) {
+            let amounts = value.as_object_mut().into_iter().flatten();
+            amounts
+                .filter(|(name, _)| *name != "averageUtilization")
+                .for_each(|(_, amount)| quote(amount));
+        }
+        quote_quantities(value);
+    }
+    value
+        .as_array_mut()
+        .into_iter()
+        .flatten()
+        .for_each(quote_quantities);
 }
 
 /// A field that is null is not there.

@@ -16,10 +16,15 @@ pub fn defaults(kind: &str, object: &mut Value) {
         return;
     }
     set_default(object, "roleRef", json!({}));
-    set_default(&mut object["roleRef"], "apiGroup", GROUP.into());
+    let set_group = |reference: &mut Value| {
+        if reference.is_object() && text(&reference["apiGroup"]).is_empty() {
+            reference["apiGroup"] = GROUP.into();
+        }
+    };
+    set_group(&mut object["roleRef"]);
     for subject in items_mut(object.get_mut("subjects")) {
         if matches!(text(&subject["kind"]), "User" | "Group") {
-            set_default(subject, "apiGroup", GROUP.into());
+            set_group(subject);
         }
     }
 }

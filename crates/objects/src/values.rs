@@ -1,5 +1,7 @@
 //! Access to parts of JSON values that may be missing.
 
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value};
 
 /// Sets a field that is not there.
@@ -42,4 +44,9 @@ pub fn items_mut(value: Option<&mut Value>) -> impl Iterator<Item = &mut Value> 
 /// A text; empty if it is something else.
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// Decodes base64 as Go does, which skips line breaks.
+pub fn decoded(text: &str) -> Result<Vec<u8>, base64::DecodeError> {
+    BASE64_STANDARD.decode(text.replace(['\r', '\n'], ""))
 }

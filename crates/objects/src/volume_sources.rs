@@ -81,7 +81,9 @@ pub fn driver_name(name: &Value, field: &str) -> Vec<Cause> {
 
 /// What sources do not have though they need it, by the names of both.
 pub fn missing(volume: &Value, needed: &[(&str, &[&str])], path: &str) -> Vec<Cause> {
-    let is_missing = |value: &Value| text(value).is_empty() && items(value).next().is_none();
+    let is_missing = |value: &Value| {
+        text(value).is_empty() && items(value).next().is_none() && !value.is_object()
+    };
     let mut causes = Vec::new();
     for (source, fields) in needed {
         let given = &volume[*source];

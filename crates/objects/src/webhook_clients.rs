@@ -1,14 +1,12 @@
 //! Validation of webhook client configurations: a URL, or a Service of the cluster.
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use x509_parser::pem::Pem;
 
 use crate::Cause;
 
 use super::names;
-use super::values::text;
+use super::values::{decoded, text};
 
 const FORM: &str = "; desired format: https://host[/path]";
 
@@ -31,7 +29,7 @@ pub fn authority_problem(bundle: &Value) -> Option<&'static str> {
     if encoded.is_empty() {
         return None;
     }
-    let bundle = BASE64_STANDARD.decode(encoded).unwrap_or_default();
+    let bundle = decoded(encoded).unwrap_or_default();
     let mut blocks = Pem::iter_from_buffer(&bundle).flatten();
     let is_certificate = |block: Pem| block.label == "CERTIFICATE" && block.parse_x509().is_ok();
     (!blocks.any(is_certificate)).then_some("no certificate that can be read in PEM")
@@ -139,6 +137,8 @@ fn validate_service(service: &Value, field: &str) -> Vec<Cause> {
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine;
+    use base64::prelude::BASE64_STANDARD;
     use serde_json::json;
 
     use super::*;
