@@ -1,61 +1,32 @@
-//! Turns the Rust bindings of Flux's custom resources into JSON schemas.
-//!
-//! The bindings have no schemas of their own (`schema = "disabled"`), so their source is read: each
-//! struct becomes an object, its fields the properties. In the folder of this tool:
-//!
-//!     cargo run > ../../crates/gitops/src/schema/flux.json
+//! Reads the source of Rust bindings, which have no schemas of their own (`schema = "disabled"`): each struct
+//! becomes an object, its fields the properties.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
 use anyhow::{Context, bail};
 use serde_json::{Map, Value, json};
 use syn::{Attribute, Fields, GenericArgument, Item, PathArguments, Type};
 
-/// The groups, and the crates with their bindings.
-const CRATES: [(&str, &str); 3] = [
-    ("helm.toolkit.fluxcd.io", "kcr_helm_toolkit_fluxcd_io"),
-    ("kustomize.toolkit.fluxcd.io", "kcr_kustomize_toolkit_fluxcd_io"),
-    ("source.toolkit.fluxcd.io", "kcr_source_toolkit_fluxcd_io"),
-];
-
-fn main() -> anyhow::Result<()> {
-    let folders = folders()?;
+/// The schema of each `spec` in the sources of a crate, by `version/Kind`.
+pub fn read(sources: &Path) -> anyhow::Result<BTreeMap<String, Value>> {
     let mut kinds = BTreeMap::new();
-    for (group, name) in CRATES {
-        let folder = folders.get(name).with_context(|| format!("cargo knows no {name}"))?;
-        for version in fs::read_dir(folder)? {
-            let version = version?;
-            if version.file_type()?.is_dir() {
-                let name = version.file_name().to_string_lossy().into_owned();
-                read_version(&version.path(), group, &name, &mut kinds)?;
-            }
+    for version in fs::read_dir(sources)? {
+        let version = version?;
+        if version.file_type()?.is_dir() {
+            read_version(
+                &version.path(),
+                &version.file_name().to_string_lossy(),
+                &mut kinds,
+            )?;
         }
     }
-    println!("{}", serde_json::to_string_pretty(&kinds)?);
-    Ok(())
-}
-
-/// Where cargo has put the sources of the bindings.
-fn folders() -> anyhow::Result<BTreeMap<String, PathBuf>> {
-    let output = Command::new("cargo").args(["metadata", "--format-version=1"]).output()?;
-    let metadata: Value = serde_json::from_slice(&output.stdout).context("cargo metadata")?;
-    let packages = metadata["packages"].as_array().context("cargo metadata has no packages")?;
-    let mut folders = BTreeMap::new();
-    for package in packages {
-        let (name, manifest) = (package["name"].as_str(), package["manifest_path"].as_str());
-        let (name, manifest) = name.zip(manifest).context("a package without a name")?;
-        let folder = Path::new(manifest).with_file_name("src");
-        folders.insert(name.to_owned(), folder);
-    }
-    Ok(folders)
+    Ok(kinds)
 }
 
 fn read_version(
     folder: &Path,
-    group: &str,
     version: &str,
     kinds: &mut BTreeMap<String, Value>,
 ) -> anyhow::Result<()> {
@@ -67,10 +38,12 @@ fn read_version(
         let syntax = syn::parse_file(&fs::read_to_string(&path)?)?;
         let types: BTreeMap<String, &Item> = syntax.items.iter().filter_map(named).collect();
         for item in &syntax.items {
-            let Item::Struct(definition) = item else { continue };
+            let Item::Struct(definition) = item else {
+                continue;
+            };
             if let Some(kind) = kind_of(&definition.attrs) {
                 let spec = schema_of(&definition.ident.to_string(), &types)?;
-                kinds.insert(format!("{group}/{version}/{kind}"), spec);
+                kinds.insert(format!("{version}/{kind}"), spec);
             }
         }
     }
@@ -93,7 +66,10 @@ fn kind_of(attributes: &[Attribute]) -> Option<String> {
 /// The text of `key = "text"` in an attribute.
 fn value_in(attributes: &[Attribute], name: &str, key: &str) -> Option<String> {
     let mut found = None;
-    for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident(name)) {
+    for attribute in attributes
+        .iter()
+        .filter(|attribute| attribute.path().is_ident(name))
+    {
         // Other forms of nested attributes end the reading of this one.
         let _ = attribute.parse_nested_meta(|meta| {
             let is_meant = meta.path.is_ident(key);
@@ -118,7 +94,11 @@ fn schema_of(name: &str, types: &BTreeMap<String, &Item>) -> anyhow::Result<Valu
             let mut properties = Map::new();
             let mut required = Vec::new();
             for field in &fields.named {
-                let ident = field.ident.as_ref().context("a field without a name")?.to_string();
+                let ident = field
+                    .ident
+                    .as_ref()
+                    .context("a field without a name")?
+                    .to_string();
                 let ident = ident.trim_start_matches("r#").to_owned();
                 let key = value_in(&field.attrs, "serde", "rename").unwrap_or(ident);
                 let (inner, is_optional) = optional(&field.ty);
@@ -160,7 +140,9 @@ fn type_schema(ty: &Type, types: &BTreeMap<String, &Item>) -> anyhow::Result<Val
         "i32" | "i64" | "u32" | "u64" => json!({"type": "integer"}),
         "f32" | "f64" => json!({"type": "number"}),
         "IntOrString" => json!({"x-kubernetes-int-or-string": true}),
-        "Value" | "Condition" => json!({"x-kubernetes-preserve-unknown-fields": true}),
+        "Value" | "Condition" | "ObjectReference" => {
+            json!({"x-kubernetes-preserve-unknown-fields": true})
+        }
         "Vec" => json!({"type": "array", "items": type_schema(arguments[0], types)?}),
         "BTreeMap" | "HashMap" => {
             json!({"type": "object", "additionalProperties": type_schema(arguments[1], types)?})
