@@ -12,7 +12,7 @@ use nico_gitops::report::{self, Report};
 use nico_gitops::rules::substitution;
 use nico_gitops::{Repository, disk};
 
-use crate::check::{COULD_NOT_CHECK, config_of};
+use crate::check::{config_of, exit_code};
 use crate::format::{Manifests, json_list};
 use crate::output::Screen;
 use crate::tree::{Tree, canonical, way_to};
@@ -49,13 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Some(name) => print_kustomization(arguments, name),
         None => print_folder(arguments),
     };
-    match code {
-        Ok(code) => ExitCode::from(code),
-        Err(error) => {
-            crate::invocation::report(&error);
-            ExitCode::from(COULD_NOT_CHECK)
-        }
-    }
+    exit_code(code)
 }
 
 fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> {

@@ -12,13 +12,16 @@ use clap::{Args, Subcommand, ValueEnum};
 use jiff::civil::Date;
 use jiff::{ToSpan, Zoned};
 use nico_gitops::baseline::Baseline;
+use nico_gitops::check::Check;
 use nico_gitops::config::{self, Config, matching_rules, minor_version};
+use nico_gitops::git::Git;
 use nico_gitops::graph::Clusters;
 use nico_gitops::presets::{self, Intervals, Preset};
 use nico_gitops::report::{self, Report};
 use nico_gitops::rules::Rule;
-use nico_gitops::{Repository, Severity, render, rules, schema};
+use nico_gitops::{Repository, Severity, disk, rules};
 
+use crate::charts::{self, Charts};
 use crate::format::Output;
 use crate::output::Screen;
 use crate::tree::Tree;
@@ -52,9 +55,11 @@ pub(crate) struct Arguments {
     /// repository.
     #[arg(long, value_name = "DIR")]
     schemas: Option<PathBuf>,
-    /// Render the charts that are in the repository, with the `helm` on the path, and check what they make.
-    #[arg(long)]
-    helm: bool,
+    #[command(flatten)]
+    charts: Charts,
+    /// Report only what was added since the working tree left this branch or commit.
+    #[arg(long, value_name = "REF", conflicts_with = "write_baseline")]
+    since: Option<String>,
     /// Look for these rules alone, as in `FLX*,HR001`.
     #[arg(long, value_name = "GLOB", value_delimiter = ',')]
     rules: Vec<String>,
@@ -126,6 +131,11 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Some(Question::Graph { path, format }) => show_graph(path, *format),
         None => check(arguments),
     };
+    exit_code(code)
+}
+
+/// The exit code of a command that may be unable to check.
+pub(crate) fn exit_code(code: anyhow::Result<u8>) -> ExitCode {
     match code {
         Ok(code) => ExitCode::from(code),
         Err(error) => {
@@ -155,28 +165,17 @@ fn check(arguments: &Arguments) -> anyhow::Result<u8> {
     let baseline = arguments.baseline.as_deref().map(read_baseline);
     let baseline = baseline.transpose()?;
 
-    let clusters = Clusters::of(&repository);
-    if let Some(schemas) = &arguments.schemas {
-        let settings = &mut config.settings;
-        settings.schemas = schema::directory::read(schemas, &clusters, settings.kubernetes)?;
-    }
-    let mut findings = rules::check_for(&rules, &repository, &clusters, &config.settings);
-    findings.extend(preset.map_or(Vec::new(), |preset| preset.findings(&repository, &clusters)));
-    let (rendering, rendered) = render::check(
-        &root,
-        &repository,
-        &clusters,
-        &config.settings,
-        arguments.helm,
-    )?;
-    findings.extend(rules::only(&rules, rendered));
-    let findings = config.apply(findings, &repository.sources);
-    let mut report = Report::new(&repository, findings)
-        .of_folder(&folder, arguments.format.prefix(&arguments.path))
-        .with_clusters(&clusters)
-        .with_schemas(&clusters, &config.settings)
-        .with_rendering(rendering)
-        .with_rules(rules);
+    let helm = arguments.charts.helm(&config.settings)?;
+    let check = Check {
+        config,
+        rules,
+        preset,
+        schemas: arguments.schemas.as_deref(),
+        helm: helm.as_ref(),
+    };
+    let (report, clusters) = check.run(&root, &repository)?;
+    let mut report = report.of_folder(&folder, arguments.format.prefix(&arguments.path));
+    charts::report_failed_pulls(check.helm);
 
     if let Some(file) = &arguments.write_baseline {
         write_baseline(arguments, file, baseline.unwrap_or_default(), &report)?;
@@ -184,6 +183,14 @@ fn check(arguments: &Arguments) -> anyhow::Result<u8> {
     }
     if let Some(baseline) = baseline {
         report.apply(baseline, Zoned::now().date());
+    }
+    if let Some(base) = &arguments.since {
+        let git = Git::around(&root)?;
+        let checkout = git.checkout(&git.merge_base(base, "HEAD")?)?;
+        let earlier = disk::load(&checkout.root)?;
+        // With all rules named, habits hide no earlier finding.
+        let rules = Some(report.rules.clone());
+        report.since(&Check { rules, ..check }.run(&checkout.root, &earlier)?.0);
     }
     let fail_on = arguments.fail_on.severity();
     let mut text = arguments.format.write(&report, fail_on);
@@ -195,12 +202,15 @@ fn check(arguments: &Arguments) -> anyhow::Result<u8> {
     Ok(report::exit_code(report.worst(), fail_on))
 }
 
-fn asked_for(patterns: &[String], preset: Option<Preset>) -> anyhow::Result<Vec<&'static Rule>> {
+fn asked_for(
+    patterns: &[String],
+    preset: Option<Preset>,
+) -> anyhow::Result<Option<Vec<&'static Rule>>> {
     if let Some(preset) = preset {
-        return Ok(preset.rules()?);
+        return Ok(Some(preset.rules()?));
     }
     if patterns.is_empty() {
-        return Ok(rules::all());
+        return Ok(None);
     }
     let mut rules = Vec::new();
     for pattern in patterns {
@@ -208,7 +218,7 @@ fn asked_for(patterns: &[String], preset: Option<Preset>) -> anyhow::Result<Vec<
     }
     rules.sort_by_key(|rule| rule.id);
     rules.dedup_by_key(|rule| rule.id);
-    Ok(rules)
+    Ok(Some(rules))
 }
 
 /// The configuration at the root of a repository. Its file is a YAML file as others, and was read with them.

@@ -9,11 +9,13 @@ mod apply;
 #[cfg(feature = "server")]
 mod backup;
 mod build;
+mod charts;
 mod check;
 mod completion;
 mod confirm;
 mod connection;
 mod crds;
+mod diff;
 mod duration;
 #[cfg(feature = "dev")]
 mod faults;
@@ -91,7 +93,7 @@ enum Command {
     /// Run NICO with hosts made of Linux namespaces, on this machine alone.
     #[cfg(feature = "dev")]
     Sandbox(sandbox::Arguments),
-    /// Check a GitOps repository before it is merged. Nothing is fetched, no cluster is asked.
+    /// Check a GitOps repository before it is merged. No cluster is asked.
     ///
     /// Exit codes: 0 nothing at or above the threshold, 1 warnings, 2 errors, 3 could not check.
     Check(Box<check::Arguments>),
@@ -101,6 +103,10 @@ enum Command {
     /// `sortOptions` says otherwise. Prints nothing where the result would not be complete. Exit codes:
     /// 0 built, 2 not or not completely, 3 could not look.
     Build(build::Arguments),
+    /// Show the objects that differ between two commits of a GitOps repository, after the build.
+    ///
+    /// Secrets are redacted. Exit codes: 0 compared, 2 the change breaks a build, 3 could not compare.
+    Diff(diff::Arguments),
     Version(version::Arguments),
     Completion(completion::Arguments),
     Man(help::Man),
@@ -151,6 +157,7 @@ pub fn nico() -> ExitCode {
         Command::Flux(arguments) => return flux::run(&arguments),
         Command::Check(arguments) => return check::run(&arguments),
         Command::Build(arguments) => return build::run(&arguments),
+        Command::Diff(arguments) => return diff::run(&arguments),
         Command::Crds(arguments) => crds::run(arguments).map(done),
         #[cfg(feature = "dev")]
         Command::Apiserver(arguments) => apiserver::run(*arguments).map(done),
@@ -187,7 +194,7 @@ pub fn kaput_not() -> ExitCode {
 fn refuse(error: &clap::Error, words: &[OsString]) -> ! {
     let words = option_order::commands_first(&command(), words);
     let name = words.get(1).and_then(|name| name.to_str());
-    if matches!(name, Some("build" | "check" | "flux" | "health")) && error.use_stderr() {
+    if matches!(name, Some("build" | "check" | "diff" | "flux" | "health")) && error.use_stderr() {
         // Where not even this can be printed, the code still tells.
         let _ = error.print();
         std::process::exit(check::COULD_NOT_CHECK.into());

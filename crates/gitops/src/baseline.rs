@@ -145,7 +145,10 @@ impl Baseline {
                 rule: entry.rule.to_ascii_uppercase(),
                 file: entry.file.clone(),
                 object: entry.object.clone(),
-                message: entry.message.clone(),
+                // Earlier releases worded FLX022 so.
+                message: entry
+                    .message
+                    .replace("when Flux builds this", "at every build"),
             };
             known.entry(identity).or_default().push(entry);
         }

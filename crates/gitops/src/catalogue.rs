@@ -59,7 +59,7 @@ pub static LOD001: Rule = Rule {
     id: "LOD001",
     title: "a file can be read: UTF-8, of a sane size, inside the repository",
     severity: Severity::Error,
-    consequence: "Flux cannot read the file either, or reads something else than what was written",
+    consequence: "kustomize cannot read the file either, or reads something else than what was written",
     fix: "save the file as UTF-8",
     page: include_str!("rules/pages/LOD001.md"),
 };
@@ -79,7 +79,7 @@ pub static FLX023: Rule = Rule {
     id: "FLX023",
     title: "a file is YAML, and says each thing once",
     severity: Severity::Error,
-    consequence: "the build of every Kustomization with this file fails, and nothing of it is applied",
+    consequence: "every build with this file fails, and nothing of it is applied",
     fix: "correct the YAML",
     page: include_str!("rules/pages/FLX023.md"),
 };
@@ -89,7 +89,7 @@ pub static BLD001: Rule = Rule {
     id: "BLD001",
     title: "a kustomization builds",
     severity: Severity::Error,
-    consequence: "the build fails, and nothing of the Kustomization is applied",
+    consequence: "the build fails, and nothing of it is applied",
     fix: "correct the kustomization",
     page: include_str!("rules/pages/BLD001.md"),
 };
@@ -98,8 +98,8 @@ pub static BLD001: Rule = Rule {
 pub static BLD002: Rule = Rule {
     id: "BLD002",
     title: "a kustomization uses features that this program follows",
-    severity: Severity::Warning,
-    consequence: "what Flux applies differs from what was checked here",
+    severity: Severity::Info,
+    consequence: "what is applied differs from what was checked here",
     fix: "check this part with another tool, and silence the finding",
     page: include_str!("rules/pages/BLD002.md"),
 };
@@ -119,7 +119,7 @@ pub static FLX021: Rule = Rule {
     id: "FLX021",
     title: "what a kustomization names is in the repository, and what lies beside it is named",
     severity: Severity::Error,
-    consequence: "the build fails, and nothing of the Kustomization is applied",
+    consequence: "the build fails, and nothing of it is applied",
     fix: "correct the path, or add the file",
     page: include_str!("rules/pages/FLX021.md"),
 };

@@ -166,6 +166,11 @@ impl Config {
         Ok(config)
     }
 
+    /// True if a rule is given a severity.
+    pub fn names(&self, rule: &Rule) -> bool {
+        self.severities.contains_key(rule.id)
+    }
+
     /// Sets the severities of the findings, and drops those of rules that are off and those in ignored files.
     pub fn apply(&self, findings: Vec<Finding>, sources: &Sources) -> Vec<Finding> {
         let is_ignored = |finding: &Finding| {

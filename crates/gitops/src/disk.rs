@@ -45,7 +45,9 @@ impl Reader {
     /// The same for a search for Flux Kustomizations: files that cannot have any are loaded as empty files.
     pub fn load_kustomizations(&self, root: &Path) -> Result<Repository, Error> {
         self.load_texts(root, |name, text| {
-            KUSTOMIZATION_FILES.contains(&name) || text.contains("Kustomization")
+            KUSTOMIZATION_FILES.contains(&name)
+                || text.contains("Kustomization")
+                || text.contains("sync:")
         })
     }
 
@@ -66,8 +68,19 @@ impl Reader {
             }
             RawFile { path, content }
         };
-        let paths = yaml_files(&root)?.into_iter();
-        let mut repository = Repository::from_files(paths.map(raw_file));
+        let Listing {
+            yaml,
+            links,
+            archives,
+        } = walk(&root)?;
+        let mut repository =
+            Repository::from_files(yaml.iter().map(|path| raw_file(portable(path))));
+        repository.archives = archives;
+        for link in links {
+            let target = target_of(&root, &link).ok();
+            let target = target.and_then(|target| Some(portable(target.strip_prefix(&root).ok()?)));
+            repository.links.insert(portable(&link), target);
+        }
         for path in kustomize::unread_files(&repository) {
             if root.join(&path).is_file() {
                 repository.add(raw_file(path));
@@ -93,24 +106,37 @@ impl Reader {
     }
 }
 
-/// The paths of the YAML files below `root`, in their order.
-fn yaml_files(root: &Path) -> Result<Vec<String>, Error> {
-    let mut files = Vec::new();
+/// The paths below a root that a repository knows of.
+#[derive(Default)]
+struct Listing {
+    yaml: Vec<PathBuf>,
+    links: Vec<PathBuf>,
+    archives: Vec<String>,
+}
+
+fn walk(root: &Path) -> Result<Listing, Error> {
+    let mut listing = Listing::default();
     let mut folders = vec![PathBuf::new()];
     while let Some(folder) = folders.pop() {
         for entry in list(root, &folder)? {
             let path = folder.join(&entry.name);
-            if entry.is_folder {
+            if entry.kind.is_symlink() {
+                listing.links.push(path.clone());
+            }
+            if entry.kind.is_dir() {
                 if is_walked(&entry.name, &root.join(&folder)) {
                     folders.push(path);
                 }
             } else if is_yaml(&entry.name) {
-                files.push(path);
+                listing.yaml.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "tgz") {
+                listing.archives.push(portable(&path));
             }
         }
     }
-    files.sort();
-    Ok(files.iter().map(|path| portable(path)).collect())
+    listing.yaml.sort();
+    listing.archives.sort();
+    Ok(listing)
 }
 
 /// Access to the files inside of `root`.
@@ -136,7 +162,7 @@ impl OtherFiles for Folder {
             // An unreadable folder counts as empty.
             for entry in list(&self.root, &folder).unwrap_or_default() {
                 let path = folder.join(&entry.name);
-                if entry.is_folder {
+                if entry.kind.is_dir() {
                     folders.push(path);
                 } else {
                     files.push(portable(&path));
@@ -150,7 +176,7 @@ impl OtherFiles for Folder {
 
 struct DirectoryEntry {
     name: String,
-    is_folder: bool,
+    kind: fs::FileType,
 }
 
 fn list(root: &Path, folder: &Path) -> Result<Vec<DirectoryEntry>, Error> {
@@ -162,7 +188,7 @@ fn list(root: &Path, folder: &Path) -> Result<Vec<DirectoryEntry>, Error> {
             Ok(DirectoryEntry {
                 // A name that is not UTF-8 cannot be named in a kustomization.
                 name: entry.file_name().to_string_lossy().into_owned(),
-                is_folder: entry.file_type()?.is_dir(),
+                kind: entry.file_type()?,
             })
         })
         .collect::<io::Result<_>>()

@@ -27,6 +27,11 @@ pub(crate) fn compile(text: &str) -> Option<Regex> {
     pattern
 }
 
+/// Compiles an expression of this program.
+pub(crate) fn regex(text: &str) -> Regex {
+    Regex::new(text).expect("a valid expression")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -100,6 +100,34 @@ impl Node {
         }
     }
 
+    /// The items of the list in a field; empty if there is none.
+    pub fn items_of(&self, key: &str) -> &[Node] {
+        self.get(key).map_or(&[], Node::items)
+    }
+
+    /// The values of the fields, or the items.
+    pub fn children(&self) -> impl Iterator<Item = &Node> {
+        self.fields()
+            .iter()
+            .map(|field| &field.node)
+            .chain(self.items())
+    }
+
+    /// Changes the values of the fields, or the items.
+    pub fn for_each_child(&mut self, change: &mut dyn FnMut(&mut Node)) {
+        match &mut self.value {
+            Value::Sequence(items) => items.iter_mut().for_each(change),
+            Value::Mapping(fields) => fields.iter_mut().for_each(|field| change(&mut field.node)),
+            _ => {}
+        }
+    }
+
+    /// True if a field is `true`.
+    pub fn is_set(&self, key: &str) -> bool {
+        self.get(key)
+            .is_some_and(|node| node.value == Value::Bool(true))
+    }
+
     /// The text of a string.
     pub fn text(&self) -> Option<&str> {
         match &self.value {
@@ -222,6 +250,12 @@ impl Node {
             Value::Mapping(fields) => fields.iter().find_map(|field| field.node.not_in_json()),
             _ => None,
         }
+    }
+
+    /// True if the value of a string is unknown: encrypted, or with variables.
+    pub fn is_unknown(&self) -> bool {
+        let text = self.text().unwrap_or_default();
+        text.contains("${") || text.starts_with("ENC[")
     }
 
     /// True for null.

@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use nico_bench::process;
-use nico_gitops::graph::Clusters;
-use nico_gitops::report::{self, Report};
-use nico_gitops::{Settings, disk, rules};
+use nico_gitops::check::Check;
+use nico_gitops::{disk, report};
 use serde::{Deserialize, Serialize};
 
 /// What a check took.
@@ -26,11 +25,7 @@ impl Measurement {
     pub(crate) fn take(tree: &Path) -> Result<Self> {
         let started = Instant::now();
         let repository = disk::load(tree)?;
-        let clusters = Clusters::of(&repository);
-        let findings = rules::check(&repository, &clusters);
-        let report = Report::new(&repository, findings)
-            .with_clusters(&clusters)
-            .with_schemas(&clusters, &Settings::default());
+        let (report, clusters) = Check::default().run(tree, &repository)?;
         let text = report::text(&report, false);
         let time = started.elapsed();
         ensure!(!text.is_empty(), "the report is empty");

@@ -20,6 +20,8 @@ pub(super) enum Format {
     Junit,
     /// For GitHub workflows: annotations.
     Github,
+    /// For a comment on a pull request.
+    Markdown,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -40,6 +42,7 @@ impl Format {
             Self::Sarif => report::sarif(report, env!("CARGO_PKG_VERSION")),
             Self::Junit => report::junit(report, fail_on),
             Self::Github => report::github(report),
+            Self::Markdown => report::markdown(report),
         }
     }
 
@@ -48,7 +51,7 @@ impl Format {
     pub(super) fn prefix(self, root: &Path) -> String {
         let way = match self {
             Self::Text => root.to_owned(),
-            Self::Sarif | Self::Github => way_in_git(root).unwrap_or_default(),
+            Self::Sarif | Self::Github | Self::Markdown => way_in_git(root).unwrap_or_default(),
             Self::Json | Self::Junit => PathBuf::new(),
         };
         let is_way = |part: &Component<'_>| *part != Component::CurDir;

@@ -119,6 +119,7 @@ fn reading_commands_have_the_options_of_kubectl() {
                 "check explain",
                 "check graph",
                 "build",
+                "diff",
                 "version",
             ],
         ),

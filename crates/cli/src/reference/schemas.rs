@@ -2,6 +2,7 @@
 
 use nico_clusters::report::plan_report::PlanReport;
 use nico_clusters::report::status::StatusReport;
+use nico_gitops::diff::Diff;
 use nico_gitops::report::Output;
 
 /// Each with the name of its file.
@@ -10,6 +11,7 @@ pub(super) fn pages() -> anyhow::Result<Vec<(&'static str, String)>> {
         ("status.schema.json", schemars::schema_for!(StatusReport)),
         ("plan.schema.json", schemars::schema_for!(PlanReport)),
         ("check.schema.json", schemars::schema_for!(Output<'_>)),
+        ("diff.schema.json", schemars::schema_for!(Diff)),
     ]
     .into_iter()
     .map(|(file, schema)| {

@@ -249,9 +249,12 @@ fn the_action_describes_each_input_that_it_uses() {
             "{name} is not used"
         );
     }
-    let used = text.matches("inputs.").count();
-    // `nico` decides whether it is built, and then which one runs.
-    assert_eq!(used, inputs.len() + 1);
+    for rest in text.split("inputs.").skip(1) {
+        assert!(
+            inputs.contains_key(rest.split(' ').next().unwrap()),
+            "{rest}"
+        );
+    }
 }
 
 #[test]

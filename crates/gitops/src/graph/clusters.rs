@@ -8,23 +8,29 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
 
 use crate::finding::Finding;
+use crate::kustomize::Object;
 use crate::load::Repository;
 use crate::source::FileId;
 
 use super::Graph;
-use super::discover::{Part, Survey, folders_above};
+use super::discover::{Part, Survey};
+use super::dormant::CommentedOut;
+use super::paths::folders_above;
 
 /// The clusters of a repository, and what they share. There is at least one, which may be empty.
 #[derive(Debug, Default)]
 pub struct Clusters {
     graphs: Vec<Graph>,
     territories: Territories,
-    /// Findings of building each folder on its own.
+    /// Findings of building each folder that Flux does not build.
     pub findings: Vec<Finding>,
     /// Files that are part of any build, including that of a folder on its own.
     pub taken_in: BTreeSet<FileId>,
     /// Files that a Flux Kustomization applies.
     pub applied: BTreeSet<FileId>,
+    /// Folders with a kustomization that no other one includes.
+    pub(crate) tops: Vec<String>,
+    pub(crate) commented_out: CommentedOut,
 }
 
 impl Deref for Clusters {
@@ -62,7 +68,9 @@ impl Clusters {
             }
             survey.discover_shared(&mut clusters.graphs, &parts, &shared);
             clusters.add_rest(&survey, &parts, &shared);
-            clusters.findings = survey.findings();
+            clusters.findings = survey.findings(&clusters.applied);
+            clusters.tops = survey.tops();
+            clusters.commented_out = survey.commented_out.clone();
             return clusters;
         }
     }
@@ -82,6 +90,13 @@ impl Clusters {
                 .unregistered
                 .retain(|left| !self.applied.contains(&left.object.node.at.file));
         }
+    }
+
+    /// Adds the objects of a rendered chart to the cluster with this number.
+    pub(crate) fn add_rendered(&mut self, cluster: usize, objects: &[Object]) {
+        let graph = &mut self.graphs[cluster];
+        graph.rest.extend_from_slice(objects);
+        graph.kinds.take();
     }
 
     /// The number of the cluster that owns a file; none if it belongs to all.
@@ -139,15 +154,6 @@ impl Territories {
 /// A folder and its ancestors, without the root.
 fn folders_from(folder: &str) -> impl Iterator<Item = &str> {
     std::iter::once(folder).chain(folders_above(folder))
-}
-
-/// True if a file is below a folder. Files at the root are only below the root.
-pub(super) fn is_in(path: &str, folder: &str) -> bool {
-    if folder == "." {
-        return !path.contains('/');
-    }
-    let rest = path.strip_prefix(folder);
-    rest.is_some_and(|rest| rest.starts_with('/'))
 }
 
 #[cfg(test)]

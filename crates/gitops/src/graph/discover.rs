@@ -3,22 +3,23 @@
 //! Roots are the Kustomizations that no other one applies: those in files outside of every kustomization, those
 //! that apply their own file (as `flux bootstrap` creates them), and those of a kustomization that stands alone. A
 //! Kustomization in a file below the path of another one must be applied by that one; otherwise it is never
-//! applied.
+//! applied. The [`sync`] of a FluxInstance is a root too.
 
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::slice;
 
 use crate::catalogue::{BLD002, FLX021, FLX022};
-use crate::finding::Finding;
+use crate::finding::{Finding, Severity};
 use crate::kustomize::{self, Build, Builds, Object, Variables};
 use crate::load::{Document, Repository};
 use crate::source::FileId;
 use crate::yaml::Node;
 
-use super::clusters::is_in;
+use super::dormant::{CommentedOut, is_archived};
 use super::origins::Origins;
+use super::paths::{folder_of, folders_above, is_in, leads_to_files};
 use super::{
-    Graph, KUSTOMIZE_GROUP, Key, Kustomization, SourceName, Unregistered, key_of, source_name,
+    Graph, KUSTOMIZE_GROUP, Key, Kustomization, SourceName, Unregistered, key_of, source_name, sync,
 };
 
 /// A folder with a kustomization, built on its own.
@@ -27,6 +28,8 @@ struct Folder {
     files: BTreeSet<FileId>,
     findings: Vec<Finding>,
     kustomizations: Vec<Object>,
+    /// Objects with a FluxInstance.
+    instances: Vec<Node>,
     is_component: bool,
 }
 
@@ -53,6 +56,11 @@ pub(super) struct Survey<'a> {
     tops: Vec<usize>,
     /// Files that are part of the build of any folder on its own.
     pub(super) taken_in: BTreeSet<FileId>,
+    pub(super) commented_out: CommentedOut,
+    /// The Kustomizations of FluxInstances.
+    syncs: Vec<Root>,
+    /// True if any Flux Kustomization is outside of archives: those inside are no roots then.
+    has_live: bool,
 }
 
 /// A part of the repository that is searched for one cluster.
@@ -60,6 +68,7 @@ pub(super) struct Survey<'a> {
 pub(super) struct Part<'a> {
     documents: Vec<&'a Document>,
     tops: Vec<&'a Folder>,
+    syncs: Vec<Root>,
     /// Documents that can define variables, by name.
     variables: HashMap<&'a str, Vec<&'a Node>>,
 }
@@ -106,19 +115,81 @@ impl<'a> Survey<'a> {
         let tops = tops.filter(|(_, folder)| is_top(folder));
         let tops = tops.map(|(index, _)| index).collect();
         let taken_in = folders.iter().flat_map(|folder| &folder.files);
-        Self {
+        let mut live = repository
+            .documents
+            .iter()
+            .filter(|document| !is_archived(repository.path(document.file)));
+        let mut survey = Self {
             repository,
+            commented_out: CommentedOut::of(repository),
+            syncs: Vec::new(),
+            has_live: live.any(|document| is_kustomization(&document.root)),
             taken_in: taken_in.copied().collect(),
             builds,
             origins: Origins::of(repository),
             folders,
             tops,
-        }
+        };
+        survey.syncs = survey.find_syncs();
+        survey
     }
 
-    /// Findings of building each folder on its own.
-    pub(super) fn findings(&self) -> Vec<Finding> {
-        let folders = self.folders.iter().filter(|folder| !folder.is_component);
+    /// One root for each folder of this repository that a FluxInstance syncs. Overlays may change its path.
+    fn find_syncs(&self) -> Vec<Root> {
+        let repository = self.repository;
+        let built = self
+            .tops
+            .iter()
+            .flat_map(|top| &self.folders[*top].instances);
+        let loose = repository
+            .documents
+            .iter()
+            .filter(|document| !self.taken_in.contains(&document.file));
+        let mut syncs: Vec<Root> = Vec::new();
+        for document in built.chain(loose.map(|document| &document.root)) {
+            let Some(object) = sync::patched(&self.builds, document) else {
+                continue;
+            };
+            let home = folder_of(&object).unwrap_or(".").to_owned();
+            let is_whole = matches!(
+                object.spec(&["path"]).and_then(Node::text),
+                Some("." | "./")
+            );
+            let is_here = leads_to_files(repository, &object)
+                || is_whole && source(&object).kind == "GitRepository";
+            // A values file may be unused, and a folder of nothing but Kustomizations is followed anyway.
+            let prefix = format!("{home}/");
+            let mut below = repository
+                .sources
+                .below(&prefix)
+                .flat_map(|(_, file)| repository.documents_of(file));
+            let is_needed = document.get("kind").is_some()
+                || below.any(|document| !is_kustomization(&document.root));
+            if is_here && is_needed && syncs.iter().all(|known| known.home != home) {
+                syncs.push(Root {
+                    home,
+                    object,
+                    is_bootstrapped: true,
+                });
+            }
+        }
+        syncs
+    }
+
+    /// The folders with a kustomization that no other one includes.
+    pub(super) fn tops(&self) -> Vec<String> {
+        self.tops
+            .iter()
+            .map(|top| self.folders[*top].path.clone())
+            .collect()
+    }
+
+    /// Findings of building each folder on its own. Not of those that Flux builds: it may add components.
+    pub(super) fn findings(&self, applied: &BTreeSet<FileId>) -> Vec<Finding> {
+        let folders = self.folders.iter().filter(|folder| {
+            let own = kustomize::kustomization_file(self.repository, &folder.path);
+            !folder.is_component && own.is_some_and(|own| !applied.contains(&own))
+        });
         let findings = folders.flat_map(|folder| &folder.findings);
         findings.cloned().collect()
     }
@@ -133,7 +204,7 @@ impl<'a> Survey<'a> {
         let mut parts: Vec<Part<'_>> = (0..clusters).map(|_| Part::default()).collect();
         let mut shared = Part::default();
         for document in &self.repository.documents {
-            let number = owner(self.path_of(document.file));
+            let number = owner(self.repository.path(document.file));
             let part = number.map_or(&mut shared, |number| &mut parts[number]);
             part.add(document);
         }
@@ -142,11 +213,18 @@ impl<'a> Survey<'a> {
             let part = number.map_or(&mut shared, |number| &mut parts[number]);
             part.tops.push(folder);
         }
+        for sync in &self.syncs {
+            let number = owner(&format!("{}/", sync.home));
+            let part = number.map_or(&mut shared, |number| &mut parts[number]);
+            part.syncs.push(sync.clone());
+        }
         (parts, shared)
     }
 
-    fn path_of(&self, file: FileId) -> &'a str {
-        &self.repository.sources.get(file).path
+    /// True for a Kustomization that is kept, and begins no cluster.
+    fn is_dormant(&self, root: &Root) -> bool {
+        let path = self.repository.path(root.object.node.at.file);
+        self.has_live && is_archived(path) || !root.is_bootstrapped && self.commented_out.has(path)
     }
 
     /// Follows all Kustomizations of a part of the repository, from the roots on. `shared` may define variables for
@@ -239,6 +317,14 @@ impl<'a> Survey<'a> {
             let missing = [FLX021.id, FLX022.id, BLD002.id];
             let mut findings = built.findings.iter().chain(&unknown);
             let is_complete = !findings.any(|finding| missing.contains(&finding.rule.id));
+            let has_failed = built
+                .findings
+                .iter()
+                .any(|finding| finding.severity == Severity::Error)
+                || built
+                    .files
+                    .iter()
+                    .any(|file| self.repository.is_broken(*file));
             graph.findings.extend(built.findings);
             graph.findings.extend(unknown);
             graph.applied.extend(built.files);
@@ -250,6 +336,7 @@ impl<'a> Survey<'a> {
                 variables,
                 is_here,
                 is_complete,
+                has_failed,
             };
             for (position, object) in kustomization.objects.iter().enumerate() {
                 let place = (key.clone(), position);
@@ -272,12 +359,13 @@ impl<'a> Survey<'a> {
                 continue;
             }
             // The innermost folder counts.
-            let mut folders = folders_above(self.path_of(file));
+            let mut folders = folders_above(self.repository.path(file));
             match folders.find_map(|folder| owners.get(folder).cloned()) {
                 Some((cluster, below)) => clusters[cluster].unregistered.push(Unregistered {
                     object: root.object,
                     below,
                 }),
+                None if self.is_dormant(&root) => {}
                 None => roots.push(root),
             }
         }
@@ -315,11 +403,13 @@ impl<'a> Survey<'a> {
             .filter_map(|document| Object::new(document.root.clone()))
             .filter(|object| object.is(KUSTOMIZE_GROUP, "Kustomization"))
             .collect();
-        let folders: HashSet<&str> = all.iter().filter_map(folder_of).collect();
+        let synced = part.syncs.iter().map(|sync| &sync.object);
+        let folders: HashSet<&str> = all.iter().chain(synced).filter_map(folder_of).collect();
+        let is_all_synced = part.syncs.iter().any(|sync| sync.home == ".");
         let mut roots = Vec::new();
         let mut below = Vec::new();
         for object in &all {
-            let path = self.path_of(object.node.at.file);
+            let path = self.repository.path(object.node.at.file);
             if let Some(home) = folder_of(object).filter(|home| is_in(path, home)) {
                 roots.push(Root {
                     home: home.to_owned(),
@@ -328,7 +418,8 @@ impl<'a> Survey<'a> {
                 });
             } else if !self.taken_in.contains(&object.node.at.file) {
                 let folder = path.rsplit_once('/').map_or(".", |(folder, _)| folder);
-                let is_anothers = folders_above(path).any(|folder| folders.contains(folder));
+                let is_anothers =
+                    is_all_synced || folders_above(path).any(|folder| folders.contains(folder));
                 let list = if is_anothers { &mut below } else { &mut roots };
                 list.push(Root {
                     home: folder.to_owned(),
@@ -337,8 +428,16 @@ impl<'a> Survey<'a> {
                 });
             }
         }
+        roots.extend_from_slice(&part.syncs);
+        roots.retain(|root| !self.is_dormant(root));
         (roots, below)
     }
+}
+
+fn is_kustomization(document: &Node) -> bool {
+    document
+        .text_of("apiVersion")
+        .is_some_and(|version| version.starts_with(KUSTOMIZE_GROUP))
 }
 
 /// The Kustomizations of kustomizations that nothing includes.
@@ -385,17 +484,17 @@ fn owners(clusters: &[Graph]) -> HashMap<String, (usize, Key)> {
     owners
 }
 
-/// The ancestor folders of a file, innermost first, without the root.
-pub(super) fn folders_above(path: &str) -> impl Iterator<Item = &str> {
-    path.rmatch_indices('/').map(|(end, _)| &path[..end])
-}
-
 fn build_folders(builds: &Builds<'_>, repository: &Repository) -> Vec<Folder> {
     let folders = kustomize::folders(repository).into_iter();
     folders
         .filter_map(|path| {
             let build = builds.folder(&path)?;
             let is_component = kustomize::is_component(repository, &path);
+            let nodes = build.objects.iter().map(|object| &object.node);
+            let instances = nodes
+                .filter(|node| sync::instance(node).is_some())
+                .cloned()
+                .collect();
             let mut kustomizations = build.objects;
             kustomizations.retain(|object| object.is(KUSTOMIZE_GROUP, "Kustomization"));
             Some(Folder {
@@ -403,6 +502,7 @@ fn build_folders(builds: &Builds<'_>, repository: &Repository) -> Vec<Folder> {
                 files: build.files,
                 findings: build.findings,
                 kustomizations,
+                instances,
                 is_component,
             })
         })
@@ -413,11 +513,4 @@ fn build_folders(builds: &Builds<'_>, repository: &Repository) -> Vec<Folder> {
 pub(super) fn source(object: &Object) -> SourceName {
     let reference = object.node.path(&["spec", "sourceRef"]);
     source_name(object, reference.unwrap_or(&object.node))
-}
-
-/// The `path` of a Kustomization; none if it is the root of the repository, which contains everything.
-pub(super) fn folder_of(kustomization: &Object) -> Option<&str> {
-    let path = kustomization.node.path(&["spec", "path"])?.text()?;
-    let path = path.trim_start_matches("./").trim_matches('/');
-    (!path.is_empty() && path != ".").then_some(path)
 }

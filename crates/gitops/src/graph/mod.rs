@@ -7,12 +7,17 @@
 mod artifacts;
 mod clusters;
 mod discover;
+mod dormant;
 mod order;
 mod origins;
+mod paths;
+mod sync;
 
 pub use clusters::Clusters;
+pub(crate) use dormant::is_archived;
 pub use order::Ahead;
 pub use origins::flux_paths;
+pub(crate) use paths::folders_above;
 
 pub use crate::api_groups::{HELM_GROUP, KUSTOMIZE_GROUP, SOURCE_GROUP};
 
@@ -34,7 +39,7 @@ pub struct Graph {
     pub kustomizations: BTreeMap<Key, Kustomization>,
     /// Findings of building them.
     pub findings: Vec<Finding>,
-    /// Objects that no Kustomization applies: those of loose files and of other kustomizations.
+    /// Objects that no Kustomization applies: those of loose files, other kustomizations and rendered charts.
     pub rest: Vec<Object>,
     /// Kustomizations in files below the path of another one that does not include them.
     pub unregistered: Vec<Unregistered>,
@@ -111,6 +116,8 @@ pub struct Kustomization {
     pub is_here: bool,
     /// True if `objects` are complete: nothing was missing, remote or unsupported.
     pub is_complete: bool,
+    /// True if its build fails, so that Flux changes nothing.
+    pub has_failed: bool,
 }
 
 /// A Kustomization that is never applied.
@@ -264,6 +271,11 @@ impl Kustomization {
     /// Its `dependsOn`: namespace and name, and the node of each entry.
     pub fn dependencies(&self) -> impl Iterator<Item = (Key, &Node)> {
         dependencies(&self.object)
+    }
+
+    /// True if the Flux Operator makes it, and it stands in no file.
+    pub fn is_made_of_sync(&self) -> bool {
+        sync::is_made_of_sync(&self.object)
     }
 
     /// True if `wait` is set.

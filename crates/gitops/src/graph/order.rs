@@ -29,6 +29,16 @@ impl Graph {
         self.ahead(key.clone(), true).ready.contains(other)
     }
 
+    /// True if `wait: true` would be a deadlock: the Kustomization applies one that waits for it.
+    pub fn cannot_wait(&self, kustomization: &Kustomization) -> bool {
+        let own = kustomization.key();
+        let objects = kustomization.objects.iter();
+        let mut made = objects
+            .filter(|object| object.is(KUSTOMIZE_GROUP, "Kustomization"))
+            .map(key_of);
+        made.any(|made| made != own && self.is_ready_after(&made, &own))
+    }
+
     /// The Kustomizations ahead of one when it begins, or when it is ready.
     fn ahead(&self, key: Key, is_ready: bool) -> Ahead {
         let mut ahead = Ahead::default();
@@ -56,7 +66,7 @@ impl Graph {
     }
 
     /// The Kustomization that applies another one.
-    fn maker_of(&self, (namespace, name): &Key) -> Option<&Key> {
+    pub fn maker_of(&self, (namespace, name): &Key) -> Option<&Key> {
         let id = Id {
             group: KUSTOMIZE_GROUP.to_owned(),
             kind: "Kustomization".to_owned(),

@@ -7,9 +7,9 @@ use crate::load::Repository;
 use crate::yaml::{Node, Value};
 
 use super::artifacts::{self, Copied};
-use super::clusters::is_in;
-use super::discover::{folder_of, source};
-use super::{KUSTOMIZE_GROUP, SOURCE_GROUP, SourceName};
+use super::discover::source;
+use super::paths::{folder_of, is_in, leads_to_files};
+use super::{KUSTOMIZE_GROUP, SOURCE_GROUP, SourceName, sync};
 
 /// Kind and name of a source. The namespace is left out, for it may be wrong by mistake.
 type Name = (String, String);
@@ -39,6 +39,10 @@ impl Origins {
         let mut likely = HashSet::new();
         let mut places = Vec::new();
         for document in &repository.documents {
+            let synced = sync::kustomization(&document.root);
+            origins
+                .own
+                .extend(synced.map(|object| name_of(&source(&object))));
             let Some(object) = Object::new(document.root.clone()) else {
                 continue;
             };
@@ -54,8 +58,6 @@ impl Origins {
                 if artifacts::path_pattern(&object).is_some() {
                     origins.generators.push(object);
                 }
-            } else if object.is("fluxcd.controlplane.io", "FluxInstance") {
-                origins.own.extend(synced(&object));
             } else if object.is(KUSTOMIZE_GROUP, "Kustomization") {
                 let path = &repository.sources.get(document.file).path;
                 let applies_itself = folder_of(&object).is_some_and(|home| is_in(path, home));
@@ -131,19 +133,12 @@ impl Origins {
 /// The paths of all Flux Kustomizations in a repository, without those that are its root.
 pub fn flux_paths(repository: &Repository) -> BTreeSet<String> {
     let documents = repository.documents.iter();
-    let objects = documents.filter_map(|document| Object::new(document.root.clone()));
+    let objects = documents.filter_map(|document| {
+        sync::kustomization(&document.root).or_else(|| Object::new(document.root.clone()))
+    });
     let kustomizations = objects.filter(|object| object.is(KUSTOMIZE_GROUP, "Kustomization"));
     let paths = kustomizations.filter_map(|object| kustomize::join(".", folder_of(&object)?));
     paths.collect()
-}
-
-/// True if the path of a Kustomization is a folder with files. The root always is, and proves nothing.
-fn leads_to_files(repository: &Repository, kustomization: &Object) -> bool {
-    let path = folder_of(kustomization).and_then(|path| kustomize::join(".", path));
-    path.is_some_and(|path| {
-        let folder = format!("{path}/");
-        repository.sources.below(&folder).next().is_some()
-    })
 }
 
 /// Identity of a GitRepository's content: host and path of its URL, whatever the protocol, and its `ref`.
@@ -160,13 +155,6 @@ fn place(source: &Object) -> Option<(String, String)> {
             reference.unwrap_or_default().to_string(),
         )
     })
-}
-
-/// The source that a `FluxInstance` creates for the repository.
-fn synced(instance: &Object) -> Option<Name> {
-    let sync = instance.spec(&["sync"])?;
-    let name = sync.text_of("name").unwrap_or(instance.namespace());
-    Some((sync.text_of("kind")?.to_owned(), name.to_owned()))
 }
 
 fn name_of(source: &SourceName) -> Name {

@@ -4,18 +4,18 @@ use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
-use crate::catalogue::{BLD001, BLD002, FLX021, LOD002};
+use crate::catalogue::{BLD001, FLX021, LOD002};
 use crate::finding::Finding;
 use crate::load::Repository;
 use crate::source::{FileId, Location};
 use crate::yaml::{Node, Value};
 
+use super::configurations::Configurations;
 use super::identity::Identity;
 use super::limits::{self, Spent};
 use super::object::Object;
-use super::reference_fields::{KindPattern, Reference};
 use super::source_ignore::Ignored;
-use super::{Build, field_paths, kustomization, remote, yaml_1_1};
+use super::{Build, kustomization, remote};
 
 /// Builds the kustomization in `folder`, a path from the repository's root. None if the folder has none. Never
 /// fails: parts that do not build are missing from the objects, and have a finding.
@@ -36,7 +36,7 @@ pub struct Builds<'a> {
 #[derive(Debug, Default)]
 struct Accumulated {
     objects: Vec<Object>,
-    references: Vec<Reference>,
+    configurations: Configurations,
     findings: Vec<Finding>,
     files: BTreeSet<FileId>,
     taken_in: usize,
@@ -59,8 +59,8 @@ impl<'a> Builds<'a> {
         let mut builder = Builder::new(self);
         let file = builder.kustomization_in(folder)?;
         let objects = builder.take_in(file, folder);
-        let root = self.repository.documents_of(file).first();
-        Some(builder.finish(objects, root.map(|document| &document.root)))
+        let root = super::kustomization_of(self.repository, folder);
+        Some(builder.finish(objects, root.as_ref()))
     }
 
     /// Builds `root` as if it were the kustomization file of `folder`.
@@ -91,7 +91,7 @@ pub(super) struct Builder<'a> {
     open: Vec<String>,
     /// Number of kustomizations that were included so far.
     taken_in: usize,
-    pub(super) references: Vec<Reference>,
+    pub(super) configurations: Configurations,
     /// True if something could not be included, which may explain a missing object.
     pub(super) is_incomplete: bool,
     pub(super) findings: Vec<Finding>,
@@ -106,7 +106,7 @@ impl<'a> Builder<'a> {
             builds,
             open: Vec::new(),
             taken_in: 0,
-            references: Vec::new(),
+            configurations: Configurations::default(),
             is_incomplete: false,
             findings: Vec::new(),
             reported: HashSet::new(),
@@ -115,7 +115,7 @@ impl<'a> Builder<'a> {
     }
 
     /// The objects of the kustomization in `file`, built now or earlier.
-    fn take_in(&mut self, file: FileId, folder: &str) -> Vec<Object> {
+    pub(super) fn take_in(&mut self, file: FileId, folder: &str) -> Vec<Object> {
         let known = self.builds.known.borrow().get(&file).cloned();
         let done = known.unwrap_or_else(|| {
             let mut inner = Self::new(self.builds);
@@ -124,7 +124,7 @@ impl<'a> Builder<'a> {
             inner.accumulate(file, folder, &mut objects);
             let done = Rc::new(Accumulated {
                 objects,
-                references: inner.references,
+                configurations: inner.configurations,
                 findings: inner.findings,
                 files: inner.files,
                 taken_in: inner.taken_in,
@@ -134,7 +134,7 @@ impl<'a> Builder<'a> {
             known.insert(file, Rc::clone(&done));
             done
         });
-        self.references.extend(done.references.iter().cloned());
+        self.configurations.extend(&done.configurations);
         for finding in &done.findings {
             self.report(finding.clone());
         }
@@ -233,7 +233,7 @@ impl<'a> Builder<'a> {
             return self.too_much(Location::start_of(file), message);
         }
         if self.count(1, file, false) {
-            self.accumulate_root(&yaml_1_1::read(root.clone()), folder, objects);
+            self.accumulate_root(&kustomization::read(root), folder, objects);
         }
     }
 
@@ -247,6 +247,8 @@ impl<'a> Builder<'a> {
         self.run_generators(root, folder, objects);
         self.take_in_components(root, folder, objects);
         self.run_transformers(root, folder, objects);
+        self.run_builtin_transformers(root, folder, objects);
+        self.bind_vars(root, objects);
         self.count_unsupported(root, folder);
         self.open.pop();
     }
@@ -366,6 +368,7 @@ impl<'a> Builder<'a> {
             ));
             return None;
         };
+        let target = super::links::followed(self.repository, target);
         if let Some(file) = self.repository.sources.find(&target) {
             self.files.insert(file);
             return Some(Found::File(file));
@@ -375,10 +378,11 @@ impl<'a> Builder<'a> {
         }
         let finding = if self.repository.exists(&target) {
             Finding::new(
-                &BLD002,
+                &FLX021,
                 at,
                 format!("{path} is neither YAML nor a folder with a kustomization"),
             )
+            .fix("name its files, or add a kustomization to it")
         } else {
             Finding::new(&FLX021, at, format!("{path} does not exist"))
         };
@@ -406,7 +410,9 @@ impl<'a> Builder<'a> {
                 self.report(finding.fix("write it in quotes, where a text is meant"));
                 continue;
             }
-            match Object::new(document.clone()) {
+            let mut node = document.clone();
+            self.repository.folded.rewrite(&mut node);
+            match Object::new(node) {
                 Some(object) => objects.push(object),
                 None => self.report(
                     Finding::new(
@@ -423,7 +429,7 @@ impl<'a> Builder<'a> {
 
     /// Marks the files of unsupported fields as included.
     fn count_unsupported(&mut self, root: &Node, folder: &str) {
-        let lists = ["generators", "transformers", "validators"].into_iter();
+        let lists = ["generators", "validators"].into_iter();
         for entry in lists.flat_map(|list| entries(root, list)) {
             let Some(target) = entry.text().and_then(|path| join(folder, path)) else {
                 continue;
@@ -432,32 +438,6 @@ impl<'a> Builder<'a> {
                 self.files.insert(file);
             } else if let Some(file) = self.kustomization_in(&target) {
                 self.take_in(file, &target);
-            }
-        }
-    }
-
-    /// Reads `nameReference` of the transformer configurations; the rest is unsupported.
-    fn read_configurations(&mut self, root: &Node, folder: &str) {
-        for entry in entries(root, "configurations") {
-            let found = entry
-                .text()
-                .and_then(|path| self.resolve(path, folder, entry.at));
-            let Some(Found::File(file)) = found else {
-                continue;
-            };
-            for document in self.documents_of(file) {
-                for field in document.fields() {
-                    if &*field.key == "nameReference" {
-                        self.references
-                            .extend(field.node.items().iter().flat_map(custom_references));
-                    } else {
-                        let message = format!(
-                            "the transformer configuration `{}` is not supported here",
-                            field.key
-                        );
-                        self.report(Finding::new(&BLD002, field.key_at, message));
-                    }
-                }
             }
         }
     }
@@ -471,24 +451,6 @@ pub(super) enum Found {
 
 pub(super) fn entries<'a>(node: &'a Node, key: &str) -> impl Iterator<Item = &'a Node> + use<'a> {
     node.get(key).map_or(&[][..], Node::items).iter()
-}
-
-fn custom_references(entry: &Node) -> Vec<Reference> {
-    let kind = |node: &Node| {
-        let text = |key| node.text_of(key).unwrap_or_default().to_owned();
-        KindPattern {
-            group: text("group"),
-            version: text("version"),
-            kind: text("kind"),
-        }
-    };
-    entries(entry, "fieldSpecs")
-        .map(|spec| Reference {
-            to: kind(entry),
-            from: kind(spec),
-            path: field_paths::split(spec.text_of("path").unwrap_or_default()),
-        })
-        .collect()
 }
 
 /// Joins `path` to `folder`; none if it leaves the repository.

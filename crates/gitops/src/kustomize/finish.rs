@@ -1,4 +1,4 @@
-//! Final steps of a build: name hashes, name references, `sortOptions`, and conversion to JSON.
+//! Final steps of a build: name hashes, name references, `vars`, `sortOptions`, and conversion to JSON.
 
 use crate::catalogue::BLD001;
 use crate::finding::Finding;
@@ -19,11 +19,12 @@ impl Builder<'_> {
             self.too_much_in_all(at);
         }
         add_hashes(&mut objects);
-        let unclear = references::follow(&mut objects, &self.references);
+        let unclear = references::follow(&mut objects, &self.configurations.references());
         for Unclear { from, what } in unclear {
             let finding = Finding::new(&BLD001, objects[from].node.at, what);
             self.report(finding.fix("give the objects different names"));
         }
+        self.expand_vars(&mut objects);
         objects.retain(|object| !is_local(object));
         self.check_unique(&mut objects, None);
         if let Some(options) = root.and_then(|root| root.get("sortOptions"))

@@ -10,7 +10,10 @@ use crate::yaml::{Field, Node, Shared, Value};
 
 use super::accumulate::join;
 use super::object::{Object, text_at};
-use super::{Build, Builds, KUSTOMIZATION_FILES, Variables, kustomization_file, yaml_1_1};
+use super::{
+    Build, Builds, KUSTOMIZATION_FILES, Variables, kustomization, kustomization_file,
+    kustomization_of, links,
+};
 
 /// Builds a Flux Kustomization from its path in this repository: see [`Builds::flux`].
 pub fn build_flux(repository: &Repository, object: &Object, variables: &Variables) -> Build {
@@ -36,18 +39,37 @@ fn flux(builds: &Builds<'_>, object: &Object, variables: &Variables) -> Build {
     let at = written.map_or(spec.at, |path| path.at);
     let path = written.and_then(Node::text).unwrap_or(".");
     let folder = join(".", path.trim_start_matches('/'));
-    let built = folder.and_then(|folder| {
-        if changes_kustomization(spec) || kustomization_file(builds.repository, &folder).is_none() {
-            let root = changed(builds, object, &folder, at)?;
-            return Some(builds.folder_as(&root, &folder));
-        }
-        builds.folder(&folder)
+    let repository = builds.repository;
+    let built = folder.as_ref().and_then(|folder| {
+        let root = changed(builds, object, folder, at)?;
+        let mut build = if kustomization_of(repository, folder).as_ref() == Some(&root) {
+            builds.folder(folder)?
+        } else {
+            builds.folder_as(&root, folder)
+        };
+        build
+            .findings
+            .extend(links::needed(repository, &root, folder, &build.files));
+        Some(build)
     });
     let Some(mut build) = built else {
-        let message = format!("there is nothing in {path} that could be applied");
-        let finding = Finding::new(&FLX014, at, message).about(object);
+        let link = folder.and_then(|folder| links::left_out(repository, &folder, at));
+        let finding = link.unwrap_or_else(|| {
+            if path.contains("${") {
+                return Finding::new(
+                    &BLD002,
+                    at,
+                    "the path has a variable whose value is not in this repository",
+                );
+            }
+            Finding::new(
+                &FLX014,
+                at,
+                format!("there is nothing in {path} that could be applied"),
+            )
+        });
         return Build {
-            findings: vec![finding],
+            findings: vec![finding.about(object)],
             ..Build::default()
         };
     };
@@ -79,16 +101,26 @@ const TEXTS: [(&str, &str); 3] = [
     ("nameSuffix", "nameSuffix"),
 ];
 
-fn changes_kustomization(spec: &Node) -> bool {
-    let has_items = |field: &&str| spec.get(field).is_some_and(|list| !list.items().is_empty());
-    let has_text = |(field, _): &(&str, &str)| spec.get(field).is_some();
-    TEXTS.iter().any(has_text) || LISTS.iter().any(has_items)
-}
-
 /// The kustomization of a folder, with the changes of the Flux Kustomization.
 fn changed(builds: &Builds<'_>, object: &Object, folder: &str, at: Location) -> Option<Node> {
     let mut root = kustomization(builds, object, folder, at)?;
-    let spec = object.node.get("spec")?;
+    let mut spec = object.node.get("spec")?.clone();
+    if spec.is_set("ignoreMissingComponents")
+        && let Some(Value::Sequence(components)) =
+            spec.get_mut("components").map(|list| &mut list.value)
+    {
+        let is_there =
+            |path| join(folder, path).is_some_and(|path| builds.repository.exists(&path));
+        let existing = components
+            .iter()
+            .filter(|entry| entry.text().is_some_and(is_there));
+        *components = existing.cloned().collect::<Vec<_>>().into();
+    }
+    // Flux builds what kustomize refuses as empty (fluxcd/pkg#718, #757).
+    if matches!(root.value, Value::Mapping(_)) && kustomization::is_empty(&root) {
+        let value = Value::Sequence(Shared::default());
+        root.set(&["resources"], Node { at, value });
+    }
     for field in LISTS {
         extend(&mut root, field, spec.get(field));
     }
@@ -103,19 +135,24 @@ fn changed(builds: &Builds<'_>, object: &Object, folder: &str, at: Location) -> 
 /// The kustomization of a folder, or the one that Flux generates.
 fn kustomization(builds: &Builds<'_>, object: &Object, folder: &str, at: Location) -> Option<Node> {
     let repository = builds.repository;
-    let own = kustomization_file(repository, folder);
-    if let Some(file) = own {
-        return repository
-            .documents_of(file)
-            .first()
-            .map(|document| yaml_1_1::read(document.root.clone()));
+    if let Some(own) = kustomization_of(repository, folder) {
+        return Some(own);
+    }
+    if let Some(file) = kustomization_file(repository, folder) {
+        let value = Value::Mapping(Shared::default());
+        return Some(Node {
+            at: Location::start_of(file),
+            value,
+        });
     }
     let paths = everything_below(builds, object, folder);
     let items = paths
         .into_iter()
         .map(|path| text_at(path, at))
         .collect::<Vec<_>>();
-    if items.is_empty() {
+    let is_folder =
+        || repository.link_on(folder).is_none() && !repository.files_below(folder).is_empty();
+    if items.is_empty() && !is_folder() {
         return None;
     }
     let mut root = Node {

@@ -6,11 +6,12 @@ use crate::pattern;
 use crate::source::Location;
 use crate::yaml::{Node, Value};
 
+use super::configurations;
 use super::field_paths::{at_path, split};
 use super::object::{Object, text_at};
 
-/// Applies an entry of `images` to an object. The error names an invalid image or pattern.
-pub(super) fn set_image(object: &mut Object, entry: &Node) -> Result<(), String> {
+/// Applies an entry of `images` to an object, also at `fields`. The error names an invalid image or pattern.
+pub(super) fn set_image(object: &mut Object, entry: &Node, fields: &[&Node]) -> Result<(), String> {
     if object.kind() == "CustomResourceDefinition" {
         return Ok(());
     }
@@ -18,20 +19,27 @@ pub(super) fn set_image(object: &mut Object, entry: &Node) -> Result<(), String>
     if has_containers(&object.node) {
         visit(&mut object.node, &image)?;
     }
+    let mut outcome = Ok(());
+    let mut set = |node: &mut Node| {
+        if outcome.is_ok() {
+            outcome = image.set(node);
+        }
+    };
     // kustomize then visits the usual paths again, which adds a `tagSuffix` twice.
     for pod_spec in ["spec", "spec/template/spec"] {
         for place in PLACES {
-            let path = split(&format!("{pod_spec}/{place}"));
-            let mut outcome = Ok(());
-            at_path(&mut object.node, &path, None, &mut |node| {
-                if outcome.is_ok() {
-                    outcome = image.set(node);
-                }
-            });
-            outcome?;
+            at_path(
+                &mut object.node,
+                &split(&format!("{pod_spec}/{place}")),
+                None,
+                &mut set,
+            );
         }
     }
-    Ok(())
+    for (path, _) in configurations::paths(fields, object) {
+        at_path(&mut object.node, &split(path), None, &mut set);
+    }
+    outcome
 }
 
 const LISTS: [&str; 2] = ["containers", "initContainers"];

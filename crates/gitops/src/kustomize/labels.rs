@@ -6,7 +6,7 @@ use crate::yaml::{Field, Node, Value};
 use super::field_paths::{at_places, split};
 use super::limits::check_path;
 use super::object::{Object, text_at};
-use super::{linked_labels, pointer};
+use super::{configurations, linked_labels, pointer};
 
 /// The places for labels besides `metadata.labels`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ pub(super) fn set_labels(object: &mut Object, pairs: &Node, reach: Reach, fields
     if reach.selectors {
         paths.extend(selectors(object));
     }
-    paths.extend(fields.iter().filter_map(|field| path_of(field, object)));
+    paths.extend(configurations::paths(fields, object));
     add(object, &paths, pairs);
 }
 
@@ -33,19 +33,8 @@ pub(super) fn check_field(field: &Node) -> Result<(), String> {
     check_path(&split(field.text_of("path").unwrap_or_default()))
 }
 
-/// The path of an entry of `fields`, and its `create`; none if the entry is for another kind.
-fn path_of<'a>(field: &'a Node, object: &Object) -> Option<(&'a str, bool)> {
-    let fits = |key, value: &str| field.text_of(key).is_none_or(|wanted| wanted == value);
-    let is_meant = fits("kind", object.kind())
-        && fits("group", object.group())
-        && fits("version", object.version());
-    let create = field.get("create").and_then(Node::scalar_text) == Some("true");
-    let path = field.text_of("path").filter(|_| is_meant)?;
-    Some((path, create))
-}
-
-/// Sets the annotations `pairs`, also in Pod templates.
-pub(super) fn set_annotations(object: &mut Object, pairs: &Node) {
+/// Sets the annotations `pairs`, also in Pod templates and at `fields`.
+pub(super) fn set_annotations(object: &mut Object, pairs: &Node, fields: &[&Node]) {
     let templates: &[&str] = match (object.kind(), object.group()) {
         ("CronJob", "batch") => &[
             "spec/jobTemplate/metadata/annotations",
@@ -56,7 +45,10 @@ pub(super) fn set_annotations(object: &mut Object, pairs: &Node) {
         _ => &[],
     };
     let paths = ["metadata/annotations"].iter().chain(templates);
-    let paths: Vec<_> = paths.map(|path| (*path, true)).collect();
+    let paths: Vec<_> = paths
+        .map(|path| (*path, true))
+        .chain(configurations::paths(fields, object))
+        .collect();
     add(object, &paths, pairs);
 }
 
@@ -121,7 +113,7 @@ fn selectors(object: &Object) -> Vec<(&'static str, bool)> {
 }
 
 /// Sets the pairs at each path. The flag of a path creates it if it is missing.
-fn add(object: &mut Object, paths: &[(&str, bool)], pairs: &Node) {
+pub(super) fn add(object: &mut Object, paths: &[(&str, bool)], pairs: &Node) {
     let pairs_at = pairs.at;
     let pairs = pairs.fields().iter();
     let new_places = pairs

@@ -6,6 +6,8 @@
 //! location, also those from patches.
 
 mod accumulate;
+mod builtin_transformers;
+mod configurations;
 mod envsubst;
 mod field_paths;
 mod finish;
@@ -22,6 +24,7 @@ mod kustomization;
 mod labels;
 mod limits;
 mod linked_labels;
+mod links;
 mod name_affixes;
 mod namespace;
 mod object;
@@ -39,6 +42,7 @@ mod source_ignore;
 mod strategic;
 mod substitute;
 mod transform;
+mod vars;
 mod yaml_1_1;
 
 use std::collections::BTreeSet;
@@ -46,12 +50,14 @@ use std::collections::BTreeSet;
 use crate::finding::Finding;
 use crate::load::Repository;
 use crate::source::FileId;
+use crate::yaml::Node;
 
 pub(crate) use accumulate::join;
 pub use accumulate::{Builds, build};
 pub use flux::build_flux;
 pub(crate) use generate::sources as generator_sources;
 pub(crate) use namespace::{is_built_in, is_namespaced};
+pub(crate) use object::text_at;
 pub use object::{Id, Object};
 pub(crate) use referenced_files::unread_files;
 pub(crate) use resource_set::expand as expand_resource_sets;
@@ -76,16 +82,27 @@ pub fn yaml(objects: &[Object]) -> String {
     let documents = objects.iter().map(|object| {
         let json = object.node.to_json();
         let text = serde_saphyr::to_string(&json).expect("JSON becomes YAML");
-        format!("---\n{}\n", text.trim_end_matches('\n'))
+        format!("---\n{}\n", text.strip_suffix('\n').unwrap_or(&text))
     });
     documents.collect()
 }
 
 /// True for `kind: Component`. A component changes nothing on its own, and is checked with its users.
 pub fn is_component(repository: &Repository, folder: &str) -> bool {
-    let file = kustomization_file(repository, folder);
-    let document = file.and_then(|file| repository.documents_of(file).first());
-    document.is_some_and(|document| kustomization::is_component(&document.root))
+    kustomization_of(repository, folder).is_some_and(|root| kustomization::is_component(&root))
+}
+
+/// The kustomization of a folder, as kustomize reads it.
+pub(crate) fn kustomization_of(repository: &Repository, folder: &str) -> Option<Node> {
+    let file = kustomization_file(repository, folder)?;
+    Some(kustomization::read(
+        &repository.documents_of(file).first()?.root,
+    ))
+}
+
+/// The folder of a file, and its name. `.` is the root.
+pub(crate) fn split_path(path: &str) -> (&str, &str) {
+    path.rsplit_once('/').unwrap_or((".", path))
 }
 
 /// The kustomization file of a folder.
@@ -110,7 +127,7 @@ pub fn folders(repository: &Repository) -> Vec<String> {
     let files = repository.sources.iter();
     let mut folders: Vec<String> = files
         .filter_map(|(_, file)| {
-            let (folder, name) = file.path.rsplit_once('/').unwrap_or((".", &file.path));
+            let (folder, name) = split_path(&file.path);
             KUSTOMIZATION_FILES
                 .contains(&name)
                 .then(|| folder.to_owned())
@@ -182,8 +199,8 @@ mod tests {
                 "FLX022 app/kustomization.yaml:3 https://x.example/main/install.yaml is fetched",
             ),
             (
-                "resources: [a.yaml]\nvars: []",
-                "BLD002 app/kustomization.yaml:2 `vars`",
+                "resources: [a.yaml]\nhelmCharts: []",
+                "BLD002 app/kustomization.yaml:2 `helmCharts`",
             ),
             (
                 "resources: [a.yaml]\nressources: []",

@@ -24,6 +24,8 @@ pub struct Object {
     pub(super) is_generated: bool,
     /// True if a `ResourceSet` created it.
     pub(super) is_of_set: bool,
+    /// The entries of `vars` that read a field of it.
+    pub(super) vars: Vec<Node>,
     /// Values that kustomize keeps in one shared node.
     pub(super) linked_values: Shared<LinkedValue>,
 }
@@ -74,6 +76,7 @@ impl Object {
             wants_hash: false,
             is_generated: false,
             is_of_set: false,
+            vars: Vec::new(),
             linked_values: Shared::default(),
         })
     }
@@ -236,7 +239,7 @@ impl Object {
 }
 
 /// A string node with location `at`.
-pub(super) fn text_at(text: impl Into<Box<str>>, at: Location) -> Node {
+pub(crate) fn text_at(text: impl Into<Box<str>>, at: Location) -> Node {
     Node {
         at,
         value: Value::Text(text.into()),

@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use crate::yaml::Node;
+
 use super::field_paths::split;
 use super::identity::Identity;
 
@@ -14,6 +16,16 @@ pub(super) struct KindPattern {
 }
 
 impl KindPattern {
+    /// Reads the fields `group`, `version` and `kind`.
+    pub(super) fn of(node: &Node) -> Self {
+        let text = |key| node.text_of(key).unwrap_or_default().to_owned();
+        Self {
+            group: text("group"),
+            version: text("version"),
+            kind: text("kind"),
+        }
+    }
+
     pub(super) fn fits(&self, identity: &Identity) -> bool {
         let fits = |wanted: &str, text: &str| wanted.is_empty() || wanted == text;
         fits(&self.kind, &identity.kind)

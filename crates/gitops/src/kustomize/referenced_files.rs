@@ -1,21 +1,19 @@
 //! Files that kustomizations reference without a YAML extension: objects and patches may be JSON.
 
 use crate::load::Repository;
+use crate::source::Location;
 use crate::yaml::Node;
 
 use super::accumulate::{entries, join};
-use super::{folders, kustomization_file};
+use super::{folders, kustomization_of};
 
 /// The paths of files that kustomizations read as YAML, and that are not loaded yet. Some may be folders, or not
 /// exist.
 pub(crate) fn unread_files(repository: &Repository) -> Vec<String> {
     let mut paths = Vec::new();
     for folder in folders(repository) {
-        let file = kustomization_file(repository, &folder);
-        let documents = file.map_or(&[][..], |file| repository.documents_of(file));
-        let named = documents
-            .iter()
-            .flat_map(|document| named_in(&document.root));
+        let root = kustomization_of(repository, &folder);
+        let named = root.iter().flat_map(named_in).map(|(path, _)| path);
         paths.extend(named.filter_map(|path| join(&folder, path)));
     }
     paths.retain(|path| repository.sources.find(path).is_none());
@@ -24,11 +22,21 @@ pub(crate) fn unread_files(repository: &Repository) -> Vec<String> {
     paths
 }
 
-fn named_in(root: &Node) -> impl Iterator<Item = &str> {
-    let entry = ["resources", "patchesStrategicMerge", "configurations"];
+/// The paths of the files and folders that a kustomization reads as YAML, with their locations.
+pub(super) fn named_in(root: &Node) -> impl Iterator<Item = (&str, Location)> {
+    let entry = [
+        "resources",
+        "bases",
+        "components",
+        "patchesStrategicMerge",
+        "configurations",
+        "transformers",
+    ];
     let entry = entry.into_iter().flat_map(|list| entries(root, list));
     let path = ["patches", "patchesJson6902", "replacements"];
     let path = path.into_iter().flat_map(|list| entries(root, list));
     let path = path.filter_map(|entry| entry.get("path"));
-    entry.chain(path).filter_map(Node::text)
+    entry
+        .chain(path)
+        .filter_map(|node| Some((node.text()?, node.at)))
 }

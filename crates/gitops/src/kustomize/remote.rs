@@ -1,7 +1,7 @@
-//! Remote resources: URLs in `resources` and `components`. They are never fetched.
+//! Remote resources: URLs in `resources`, `components`, patches and generators. They are never fetched.
 
 use crate::catalogue::FLX022;
-use crate::finding::{Finding, Severity};
+use crate::finding::Finding;
 use crate::source::Location;
 
 /// True if a path is a URL.
@@ -15,13 +15,12 @@ pub(super) fn is_one(path: &str) -> bool {
 
 /// Reports a remote resource.
 pub(super) fn finding(url: &str, at: Location) -> Finding {
-    let message = format!("{url} is fetched over the network when Flux builds this");
+    let message = format!("{url} is fetched over the network at every build");
     let finding = Finding::new(&FLX022, at, message);
     if is_pinned(url) {
         return finding;
     }
     finding
-        .severity(Severity::Error)
         .consequence(
             "what is applied changes whenever somebody changes that branch, without a commit here",
         )

@@ -9,13 +9,15 @@ use crate::source::Location;
 use crate::yaml::{Node, Value};
 
 use super::accumulate::{Builder, Found, entries, join};
-use super::generate::{Behavior, Generated, generate, merge_into};
+use super::generate::{Behavior, Generated, generate, merge_into, sources};
 use super::identity::Identity;
 use super::labels::Reach;
-use super::object::Object;
+use super::object::{Object, text_at};
 use super::patches::{Options, Patch, Target};
 use super::replacements::Problem;
-use super::{images, labels, limits, name_affixes, namespace, patches, replacements};
+use super::{
+    configurations, images, labels, limits, name_affixes, namespace, patches, remote, replacements,
+};
 
 impl Builder<'_> {
     /// Runs `configMapGenerator` and `secretGenerator`.
@@ -29,10 +31,17 @@ impl Builder<'_> {
         }
         let mut known: HashSet<Identity> = objects.iter().flat_map(Object::identities).collect();
         let common = root.get("generatorOptions");
+        for (url, at) in sources(root).filter(|(path, _)| remote::is_one(path)) {
+            self.report(remote::finding(url, at));
+        }
         for (field, kind) in kinds {
             for entry in entries(root, field) {
                 let (repository, spent) = (self.repository, &self.builds.spent);
                 let mut read = |path: &str| {
+                    // The object exists, whatever its content.
+                    if remote::is_one(path) {
+                        return Ok(Vec::new());
+                    }
                     let target = join(folder, path)
                         .ok_or_else(|| format!("{path} leads out of the repository"))?;
                     let bytes = repository.bytes(&target);
@@ -101,9 +110,11 @@ impl Builder<'_> {
             self.patch(entry, true, folder, objects);
         }
         if let Some((name, at)) = text_of(root, "namespace").filter(|(name, _)| !name.is_empty()) {
-            objects
-                .iter_mut()
-                .for_each(|object| namespace::set(object, name, at));
+            let specs = self.configurations.of("namespace");
+            for object in objects.iter_mut() {
+                namespace::set(object, name, at);
+                configurations::change(object, &specs, &mut |node| *node = text_at(name, at));
+            }
             self.check_unique(objects, Some(at));
         }
         if let Some((text, at)) = text_of(root, "namePrefix") {
@@ -118,9 +129,13 @@ impl Builder<'_> {
         }
         self.set_labels(root, objects);
         if let Some(pairs) = root.get("commonAnnotations") {
-            objects
-                .iter_mut()
-                .for_each(|object| labels::set_annotations(object, pairs));
+            objects.iter_mut().for_each(|object| {
+                labels::set_annotations(
+                    object,
+                    pairs,
+                    &self.configurations.of("commonAnnotations"),
+                );
+            });
         }
         for entry in entries(root, "patchesJson6902") {
             self.patch(entry, false, folder, objects);
@@ -135,9 +150,9 @@ impl Builder<'_> {
             }
         }
         for entry in entries(root, "images").chain(entries(root, "imageTags")) {
-            let outcome = objects
-                .iter_mut()
-                .try_for_each(|object| images::set_image(object, entry));
+            let outcome = objects.iter_mut().try_for_each(|object| {
+                images::set_image(object, entry, &self.configurations.of("images"))
+            });
             if let Err(message) = outcome {
                 self.report(Finding::new(&BLD001, entry.at, message));
             }
@@ -152,12 +167,9 @@ impl Builder<'_> {
                 selectors: is_true("includeSelectors"),
                 templates: is_true("includeTemplates"),
             };
-            let mut fields = Vec::new();
-            for field in entries(entry, "fields") {
-                match labels::check_field(field) {
-                    Ok(()) => fields.push(field),
-                    Err(message) => self.report(Finding::new(&BLD001, field.at, message)),
-                }
+            let mut fields = self.valid_specs(entry.items_of("fields"));
+            if reach.selectors {
+                fields.extend(self.configurations.of("commonLabels"));
             }
             if let Some(pairs) = entry.get("pairs") {
                 objects
@@ -170,14 +182,15 @@ impl Builder<'_> {
                 selectors: true,
                 templates: true,
             };
-            objects
-                .iter_mut()
-                .for_each(|object| labels::set_labels(object, pairs, reach, &[]));
+            let specs = self.configurations.of("commonLabels");
+            for object in objects {
+                labels::set_labels(object, pairs, reach, &specs);
+            }
         }
     }
 
     /// Runs `replacements`, the last step.
-    fn replace_values(&mut self, root: &Node, folder: &str, objects: &mut [Object]) {
+    pub(super) fn replace_values(&mut self, root: &Node, folder: &str, objects: &mut [Object]) {
         for entry in entries(root, "replacements") {
             let Some(path) = entry.get("path") else {
                 self.replace_value(entry, entry.at, objects);
@@ -213,14 +226,20 @@ impl Builder<'_> {
     }
 
     /// Applies an entry of `patches` or `patchesJson6902`. `remembers` keeps earlier names for references.
-    fn patch(&mut self, entry: &Node, remembers: bool, folder: &str, objects: &mut Vec<Object>) {
+    pub(super) fn patch(
+        &mut self,
+        entry: &Node,
+        remembers: bool,
+        folder: &str,
+        objects: &mut Vec<Object>,
+    ) {
         let target = match entry.get("target").map(Target::parse).transpose() {
             Ok(target) => target,
             Err(message) => return self.report(Finding::new(&BLD002, entry.at, message)),
         };
         let text = |key| entry.get(key).filter(|node| !node.is_null());
         let (at, documents) = match (text("patch"), text("path")) {
-            (Some(patch), None) => (patch.at, self.patches_in(patch)),
+            (Some(patch), None) => (patch.at, self.patches_in(patch, remembers)),
             (None, Some(path)) => (path.at, self.patches_of(path, folder)),
             _ => {
                 let message = "a patch has either `patch` or `path`";
@@ -242,10 +261,10 @@ impl Builder<'_> {
     }
 
     /// Applies an entry of `patchesStrategicMerge`: a path, or the patch itself.
-    fn patch_by_text(&mut self, entry: &Node, folder: &str, objects: &mut Vec<Object>) {
+    pub(super) fn patch_by_text(&mut self, entry: &Node, folder: &str, objects: &mut Vec<Object>) {
         let is_patch = |text: &str| text.contains('\n') || text.starts_with('{');
         let documents = if entry.text().is_some_and(is_patch) {
-            self.patches_in(entry)
+            self.patches_in(entry, false)
         } else {
             self.patches_of(entry, folder)
         };
@@ -268,7 +287,10 @@ impl Builder<'_> {
         };
         let text = &self.repository.sources.get(file).text;
         self.check_json(text, path.at);
-        let documents: Vec<_> = self.documents_of(file).cloned().collect();
+        let mut documents: Vec<_> = self.documents_of(file).cloned().collect();
+        for document in &mut documents {
+            self.repository.folded.rewrite(document);
+        }
         if !self.repository.is_broken(file) {
             self.check_any(&documents, text, path.at);
         }
@@ -291,10 +313,21 @@ impl Builder<'_> {
         }
     }
 
-    /// Parses inline patches. All their nodes have the location of the text.
-    fn patches_in(&mut self, text: &Node) -> Vec<Node> {
+    /// Parses inline patches. All their nodes have the location of the text. kustomize trims those of `patches`.
+    pub(super) fn patches_in(&mut self, text: &Node, is_trimmed: bool) -> Vec<Node> {
         self.check_json(text.text().unwrap_or_default(), text.at);
-        let parsed = parse(text.at.file, text.text().unwrap_or_default());
+        let written = text.text().unwrap_or_default();
+        let mut parsed = parse(
+            text.at.file,
+            if is_trimmed {
+                written.trim_end()
+            } else {
+                written
+            },
+        );
+        for document in &mut parsed.documents {
+            parsed.folded.rewrite(document);
+        }
         if parsed.findings.is_empty() {
             self.check_any(&parsed.documents, text.text().unwrap_or_default(), text.at);
         }

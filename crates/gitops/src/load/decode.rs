@@ -1,4 +1,4 @@
-//! UTF-8 decoding. Kubernetes' tools read nothing else, so any other encoding is a finding.
+//! Decoding of UTF-8, and of UTF-16 with a byte order mark. kustomize reads nothing else.
 
 use crate::catalogue::LOD001;
 use crate::finding::Finding;
@@ -16,6 +16,9 @@ pub(super) struct NotText {
 
 /// Decodes a file, and removes its byte order mark.
 pub(super) fn text(mut bytes: Vec<u8>) -> Result<String, NotText> {
+    if let Some(text) = utf_16(&bytes) {
+        return Ok(text);
+    }
     if let Some(encoding) = other_unicode(&bytes) {
         return Err(NotText {
             readable_part: String::new(),
@@ -33,6 +36,35 @@ pub(super) fn text(mut bytes: Vec<u8>) -> Result<String, NotText> {
             what: format!("the byte 0x{:02x} here is not UTF-8", bytes[good]),
         }
     })
+}
+
+/// True if a file begins with the byte order mark of UTF-16, and not with that of UTF-32.
+pub(super) fn is_utf_16(bytes: &[u8]) -> bool {
+    matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) && !bytes[2..].starts_with(&[0, 0])
+}
+
+fn utf_16(bytes: &[u8]) -> Option<String> {
+    let (pairs, rest) = bytes.as_chunks();
+    if !is_utf_16(bytes) || !rest.is_empty() {
+        return None;
+    }
+    let unit = if bytes[0] == 0xff {
+        u16::from_le_bytes
+    } else {
+        u16::from_be_bytes
+    };
+    let letters = char::decode_utf16(pairs[1..].iter().copied().map(unit));
+    letters.map(Result::ok).collect()
+}
+
+/// kustomize splits files at the bytes of `\n---`, which UTF-16 does not have.
+pub(super) fn lost_document(at: Location) -> Finding {
+    Finding::new(
+        &LOD001,
+        at,
+        "the file is encoded in UTF-16, and has several documents",
+    )
+    .consequence("kustomize reads the first one, and drops the others without a word")
 }
 
 /// Detects UTF-16 and UTF-32 by their byte order mark, or by every other byte being zero.
@@ -73,7 +105,7 @@ mod tests {
     #[test]
     fn other_encodings_are_named() {
         for (bytes, expected) in [
-            (&b"\xff\xfea\0:\0"[..], "UTF-16"),
+            (&b"\xff\xfea\0:"[..], "UTF-16"),
             (b"a\0:\0 \0", "UTF-16"),
             (b"\0a\0:\0 ", "UTF-16"),
             (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),

@@ -14,6 +14,7 @@ use crate::finding::Finding;
 use crate::source::{FileId, Location};
 use crate::yaml::{Field, Node, Value};
 
+use super::block_scalar::{self, Folded};
 use super::scalar;
 use fields::Fields;
 
@@ -46,6 +47,8 @@ pub struct Parsed {
     pub ignores: Vec<Ignore>,
     /// Syntax errors, duplicate keys and exceeded limits.
     pub findings: Vec<Finding>,
+    /// Folded scalars that kustomize changes.
+    pub(crate) folded: Folded,
 }
 
 /// A comment `# nico-ignore: RULE reason`.
@@ -155,14 +158,22 @@ impl Reader<'_> {
             Event::DocumentEnd => self.end_document(&span),
             Event::Comment(text, _) => self.comment(&text, &span),
             Event::Scalar(text, style, anchor, tag) => {
-                self.check_glued_separator(&text, style, &span);
+                let mut text = text.as_ref();
+                if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
+                    text = block_scalar::without_added_break(text, self.text, end_of(&span));
+                }
+                if style == ScalarStyle::Folded
+                    && let Some(text) = block_scalar::refolded(text)
+                {
+                    self.parsed.folded.0.insert(self.at(&span), text);
+                }
                 let node = Node {
                     at: self.at(&span),
-                    value: scalar_value(text.as_ref(), style, tag.as_deref()),
+                    value: scalar_value(text, style, tag.as_deref()),
                 };
                 self.keep_anchored(anchor, &node);
                 let is_quoted = style != ScalarStyle::Plain || tag.is_some();
-                self.place(node, Some(&text), is_quoted);
+                self.place(node, Some(text), is_quoted);
             }
             Event::Alias(anchor) => self.alias(anchor, &span),
             Event::UnresolvedAlias(name) => {
@@ -246,6 +257,9 @@ impl Reader<'_> {
                 false,
             );
         };
+        if let Some(text) = self.parsed.folded.0.get(&anchored.node.at).cloned() {
+            self.parsed.folded.0.insert(at, text);
+        }
         let extent = anchored.extent;
         let left = self.alias_bytes_left.checked_sub(extent.bytes);
         let depth = self.builder.open.len() + extent.depth;
@@ -345,7 +359,18 @@ impl Reader<'_> {
         }
     }
 
+    /// Reports a duplicate key, or its cause: `value: database---` is the end of one file, glued to the next.
     fn duplicate(&mut self, key: &str, at: Location) {
+        let before = self
+            .text
+            .get(..at.start as usize)
+            .unwrap_or_default()
+            .trim_end();
+        if matches!(key, "apiVersion" | "kind") && before.ends_with("---") {
+            let at = Location::new(self.file, before.len() - 3, before.len());
+            let finding = Finding::new(&FLX023, at, "a document separator is glued to this value");
+            return self.report(finding.fix("put `---` on a line of its own"));
+        }
         let finding = Finding::new(
             &FLX023,
             at,
@@ -370,21 +395,6 @@ impl Reader<'_> {
             ));
         } else if !root.is_null() {
             self.parsed.documents.push(root);
-        }
-    }
-
-    /// Reports `value: database---`: the end of one file, glued to the separator of the next.
-    fn check_glued_separator(&mut self, text: &str, style: ScalarStyle, span: &Span) {
-        let is_glued = style == ScalarStyle::Plain
-            && text.len() > 3
-            && text.ends_with("---")
-            && text.contains(|letter| letter != '-');
-        if is_glued {
-            let end = end_of(span);
-            let at = Location::new(self.file, end.saturating_sub(3), end);
-            let finding = Finding::new(&FLX023, at, "a document separator is glued to this value")
-                .fix("put `---` on a line of its own, or quote the value");
-            self.parsed.findings.push(finding);
         }
     }
 

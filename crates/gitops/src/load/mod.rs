@@ -3,17 +3,19 @@
 //! [`decode`] turns bytes into text, [`document`] parses text, [`scalar`] resolves plain scalars. Files that cannot
 //! be read get a finding; loading never fails. [`disk`](crate::disk) reads a folder.
 
+mod block_scalar;
 mod decode;
 mod document;
 mod scalar;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::finding::Finding;
 use crate::source::{FileId, Location, Sources};
 use crate::yaml::Node;
 
+pub(crate) use block_scalar::Folded;
 pub(crate) use document::{Extent, MAX_DOCUMENT_BYTES};
 pub use document::{Ignore, parse};
 pub(crate) use scalar::{is_text as is_plain_text, resolve as plain_scalar};
@@ -87,6 +89,14 @@ pub struct Repository {
     pub other_files: Option<Arc<dyn OtherFiles>>,
     /// Files with findings.
     broken: HashSet<FileId>,
+    /// The bytes of files that differ from their texts, by a byte order mark or an encoding.
+    encoded: HashMap<FileId, Vec<u8>>,
+    /// Folded scalars that kustomize changes.
+    pub(crate) folded: Folded,
+    /// Symbolic links by their paths, each with the path of its target if that is in the repository.
+    pub(crate) links: BTreeMap<String, Option<String>>,
+    /// The paths of `.tgz` files, which may be charts.
+    pub(crate) archives: Vec<String>,
 }
 
 impl Repository {
@@ -104,6 +114,8 @@ impl Repository {
     pub fn with(&self, file: RawFile) -> Self {
         let mut changed = Self {
             other_files: self.other_files.clone(),
+            links: self.links.clone(),
+            archives: self.archives.clone(),
             ..Self::default()
         };
         let replaced = self.sources.find(&file.path);
@@ -124,7 +136,29 @@ impl Repository {
         changed.findings.extend(findings.cloned());
         let broken = self.broken.iter().copied();
         changed.broken.extend(broken.filter(|file| is_same(*file)));
+        let encoded = self.encoded.clone().into_iter();
         changed
+            .encoded
+            .extend(encoded.filter(|(file, _)| is_same(*file)));
+        let folded = self.folded.0.clone().into_iter();
+        changed
+            .folded
+            .0
+            .extend(folded.filter(|(at, _)| is_same(at.file)));
+        changed
+    }
+
+    /// The path of a file from the root.
+    pub fn path(&self, file: FileId) -> &str {
+        &self.sources.get(file).path
+    }
+
+    /// The first symbolic link on the way to a path.
+    pub(crate) fn link_on<'a>(&self, path: &'a str) -> Option<&'a str> {
+        let folders = path.match_indices('/').map(|(end, _)| &path[..end]);
+        folders
+            .chain([path])
+            .find(|way| self.links.contains_key(*way))
     }
 
     /// The documents of a file, in their order.
@@ -146,7 +180,8 @@ impl Repository {
     /// The bytes of a file, loaded or not, by its path from the root.
     pub fn bytes(&self, path: &str) -> Result<Vec<u8>, Unread> {
         if let Some(file) = self.sources.find(path) {
-            return Ok(self.sources.get(file).text.clone().into_bytes());
+            let text = || self.sources.get(file).text.clone().into_bytes();
+            return Ok(self.encoded.get(&file).cloned().unwrap_or_else(text));
         }
         let missing = || Err(Unread::Missing);
         let files = self.other_files.as_ref();
@@ -175,10 +210,18 @@ impl Repository {
                 return;
             }
         };
+        let is_utf_16 = decode::is_utf_16(&bytes);
+        let encoded =
+            (is_utf_16 || bytes.starts_with("\u{feff}".as_bytes())).then(|| bytes.clone());
         match decode::text(bytes) {
             Ok(text) => {
                 let id = self.sources.add(file.path, text);
-                let parsed = parse(id, &self.sources.get(id).text);
+                self.encoded.extend(encoded.map(|bytes| (id, bytes)));
+                let mut parsed = parse(id, &self.sources.get(id).text);
+                if let Some(second) = parsed.documents.get(1).filter(|_| is_utf_16) {
+                    parsed.findings.push(decode::lost_document(second.at));
+                }
+                self.folded.0.extend(parsed.folded.0);
                 if !parsed.findings.is_empty() {
                     self.broken.insert(id);
                 }

@@ -52,9 +52,12 @@ pub fn tally(findings: &[Finding]) -> String {
 
 /// Kustomizations and HelmReleases that a Kustomization applies.
 fn looked_at(clusters: &[Graph]) -> impl Iterator<Item = (&Graph, &Object)> {
-    let objects = clusters
-        .iter()
-        .flat_map(|graph| graph.objects().map(move |(_, object)| (graph, object)));
+    let objects = clusters.iter().flat_map(|graph| {
+        let objects = graph
+            .objects()
+            .filter(|(by, object)| !by.is_made_of_sync() || is_release(object));
+        objects.map(move |(_, object)| (graph, object))
+    });
     objects.filter(|(_, object)| is_release(object) || object.is(KUSTOMIZE_GROUP, "Kustomization"))
 }
 

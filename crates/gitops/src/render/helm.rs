@@ -1,16 +1,20 @@
-//! `helm template`, with a timeout.
+//! `helm template` and `helm pull`, with a timeout and a cache of charts.
 
-use std::fs::{self, File};
-use std::io;
-use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read, Seek};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use wait_timeout::ChildExt;
 
-use super::Chart;
+use super::chart::digest;
+use super::{Chart, NotRendered, Origin, Remote};
 
-/// The timeout. Charts of a repository need far less.
+/// The timeout of one call.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Output limit: the objects of a release fit into a Secret of 1 MiB, compressed.
@@ -19,9 +23,9 @@ const MAX_OUTPUT_BYTES: u64 = 32 * 1024 * 1024;
 /// Errors of Helm.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// `helm` is not on the path.
-    #[error("there is no program `helm` on the path")]
-    NotInstalled,
+    /// The program or the chart is not there.
+    #[error("{0}")]
+    Unavailable(NotRendered),
     /// The program cannot be run.
     #[error("cannot run helm")]
     Failed(#[from] io::Error),
@@ -30,57 +34,176 @@ pub enum Error {
     Refused(String),
 }
 
-/// Renders a chart of the repository at `root` to YAML. Nothing is fetched: missing dependencies are an error.
-///
-/// # Errors
-/// If helm is not installed, refuses the chart, or takes longer than a minute.
-pub fn template(root: &Path, chart: &Chart) -> Result<String, Error> {
-    // The values are not confidential: those of Secrets are never included.
-    let folder = tempfile::tempdir()?;
-    let mut command = Command::new("helm");
-    command.arg("template").arg(&chart.name);
-    command.arg(root.join(&chart.folder));
-    if !chart.namespace.is_empty() {
-        command.args(["--namespace", &chart.namespace]);
-    }
-    for (number, values) in chart.values.iter().enumerate() {
-        let path = folder.path().join(format!("{number}.json"));
-        fs::write(&path, values.to_string())?;
-        command.arg("--values").arg(path);
-    }
-    let (output, errors) = (folder.path().join("output"), folder.path().join("errors"));
-    command
-        .stdin(Stdio::null())
-        .stdout(File::create(&output)?)
-        .stderr(File::create(&errors)?)
-        .env("HELM_NO_PLUGINS", "1");
-    let status = run(&mut command)?;
-    if !status.is_some_and(|status| status.success()) {
-        let told = fs::read_to_string(&errors)?;
-        let told = told.trim().trim_start_matches("Error: ");
-        return Err(Error::Refused(match (status, told) {
-            (None, _) => format!("helm was not done after {} s", DEADLINE.as_secs()),
-            (Some(status), "") => format!("helm ended with {status} and said nothing"),
-            (Some(_), told) => told.lines().next().unwrap_or_default().to_owned(),
-        }));
-    }
-    if fs::metadata(&output)?.len() > MAX_OUTPUT_BYTES {
-        let message = format!("the chart makes more than {MAX_OUTPUT_BYTES} bytes");
-        return Err(Error::Refused(message));
-    }
-    Ok(fs::read_to_string(&output)?)
+/// The program `helm`, and the places of charts.
+#[derive(Debug, Default)]
+pub struct Helm {
+    /// Folders with archives as `helm pull` names them.
+    pub folders: Vec<PathBuf>,
+    /// The folder for pulled charts, with one folder for each URL.
+    pub cache: PathBuf,
+    /// True if missing charts are fetched.
+    pub may_pull: bool,
+    /// The minor number of the Kubernetes version.
+    pub kubernetes: Option<u32>,
+    /// Output by input. Equal input gives equal output, also for charts with random passwords.
+    printed: RefCell<HashMap<String, String>>,
+    /// The archive or the refusal for each chart that was pulled.
+    pulled: RefCell<BTreeMap<String, Result<PathBuf, String>>>,
 }
 
-/// Waits for the process to end. None after the timeout.
-fn run(command: &mut Command) -> Result<Option<ExitStatus>, Error> {
+impl Helm {
+    /// Renders a chart for the repository at `root` to YAML. Missing dependencies are an error.
+    ///
+    /// # Errors
+    /// If helm or the chart is not there, or helm refuses the chart or takes longer than a minute.
+    pub fn template(
+        &self,
+        root: &Path,
+        chart: &Chart,
+        api_versions: &BTreeSet<String>,
+    ) -> Result<String, Error> {
+        let input = format!(
+            "{:?}",
+            (&chart.origin, &chart.name, &chart.namespace, &chart.values)
+        );
+        if let Some(printed) = self.printed.borrow().get(&input) {
+            return Ok(printed.clone());
+        }
+        let path = match &chart.origin {
+            Origin::Here { path, .. } => root.join(path),
+            Origin::Remote(remote) => self.archive(remote)?,
+        };
+        let folder = tempfile::Builder::new()
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()?;
+        let mut command = Command::new("helm");
+        command.args(["template", "--include-crds", "--skip-tests"]);
+        command.args(
+            api_versions
+                .iter()
+                .map(|version| format!("--api-versions={version}")),
+        );
+        command.args(
+            self.kubernetes
+                .map(|minor| format!("--kube-version=1.{minor}.0")),
+        );
+        if !chart.namespace.is_empty() {
+            command.args(["--namespace", &chart.namespace]);
+        }
+        for (number, values) in chart.values.iter().enumerate() {
+            let path = folder.path().join(format!("{number}.json"));
+            fs::write(&path, values.to_string())?;
+            command.arg("--values").arg(path);
+        }
+        let printed = run(command.args(["--", &chart.name]).arg(path))?;
+        self.printed.borrow_mut().insert(input, printed.clone());
+        Ok(printed)
+    }
+
+    /// The charts that could not be pulled, each with the words of Helm.
+    pub fn failed_pulls(&self) -> Vec<String> {
+        let pulled = self.pulled.borrow();
+        let failed = pulled.iter().filter_map(|(chart, outcome)| {
+            Some(format!("cannot pull {chart}: {}", outcome.as_ref().err()?))
+        });
+        failed.collect()
+    }
+
+    fn archive(&self, remote: &Remote) -> Result<PathBuf, Error> {
+        let cache = self.cache.join(digest([&remote.url]));
+        let folders = [&cache].into_iter().chain(&self.folders);
+        let mut paths = folders.flat_map(|folder| remote.archives().map(|name| folder.join(name)));
+        if let Some(path) = paths.find(|path| path.is_file()) {
+            return Ok(path);
+        }
+        if !self.may_pull {
+            return Err(Error::Unavailable(NotRendered::ChartElsewhere));
+        }
+        let chart = format!("{}/{} {}", remote.url, remote.name, remote.version);
+        let mut pulled = self.pulled.borrow_mut();
+        if !pulled.contains_key(&chart) {
+            let outcome = match pull(remote, &cache) {
+                Err(Error::Refused(why)) => Err(why),
+                archive => Ok(archive?),
+            };
+            pulled.insert(chart.clone(), outcome);
+        }
+        pulled[&chart]
+            .clone()
+            .map_err(|_| Error::Unavailable(NotRendered::NotPulled))
+    }
+}
+
+/// Fetches a chart into a folder, whole or not at all.
+fn pull(remote: &Remote, cache: &Path) -> Result<PathBuf, Error> {
+    fs::create_dir_all(cache)?;
+    let folder = tempfile::tempdir_in(cache)?;
+    let mut command = Command::new("helm");
+    command
+        .args(["pull", "--version", &remote.version, "--destination"])
+        .arg(folder.path());
+    command.args(remote.is_insecure.then_some("--plain-http"));
+    if remote.url.starts_with("oci://") {
+        command.arg(format!("{}/{}", remote.url, remote.name));
+    } else {
+        command.args(["--repo", &remote.url, "--", &remote.name]);
+    }
+    run(&mut command)?;
+    let archive = fs::read_dir(folder.path())?.next();
+    let archive = archive.ok_or_else(|| Error::Refused("helm wrote no archive".to_owned()))??;
+    let path = cache.join(archive.file_name());
+    fs::rename(archive.path(), &path)?;
+    Ok(path)
+}
+
+/// Runs helm to its end, and returns its output.
+fn run(command: &mut Command) -> Result<String, Error> {
+    let (output, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
+    command
+        .stdin(Stdio::null())
+        .stdout(output.try_clone()?)
+        .stderr(errors.try_clone()?)
+        .env("HELM_NO_PLUGINS", "1");
     let mut child = command.spawn().map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => Error::NotInstalled,
+        io::ErrorKind::NotFound => Error::Unavailable(NotRendered::NoHelm),
         _ => Error::Failed(error),
     })?;
-    let status = child.wait_timeout(DEADLINE)?;
-    if status.is_none() {
+    let Some(status) = child.wait_timeout(DEADLINE)? else {
         child.kill()?;
         child.wait()?;
+        return Err(Error::Refused(format!(
+            "helm was not done after {} s",
+            DEADLINE.as_secs()
+        )));
+    };
+    if status.success() {
+        return read(output);
     }
-    Ok(status)
+    // Warnings come before the error, and advice after an empty line.
+    let told = read(errors)?;
+    let told = told
+        .split_once("Error: ")
+        .map_or(&*told, |(_, error)| error);
+    let lines: Vec<_> = told
+        .lines()
+        .map(str::trim)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    Err(Error::Refused(if lines.is_empty() {
+        format!("helm ended with {status} and said nothing")
+    } else {
+        lines.join(" ")
+    }))
+}
+
+fn read(mut file: File) -> Result<String, Error> {
+    if file.metadata()?.len() > MAX_OUTPUT_BYTES {
+        return Err(Error::Refused(format!(
+            "the chart makes more than {MAX_OUTPUT_BYTES} bytes"
+        )));
+    }
+    let mut text = String::new();
+    file.rewind()?;
+    file.read_to_string(&mut text)?;
+    Ok(text)
 }

@@ -1,75 +1,55 @@
-//! Helm charts of the repository, rendered with `helm template`.
+//! The charts of HelmReleases, rendered with `helm template`.
 //!
-//! [`releases`] selects the charts and [`objects`] parses the output; both are pure. [`helm`] runs the program.
-//! Charts are never fetched.
+//! [`Chart`] is the input, and [`objects`] parses the output; both are pure. [`helm`] runs the program.
 
+mod chart;
 pub mod helm;
 
-use std::collections::BTreeMap;
-use std::fmt;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::catalogue::BLD001;
-use crate::finding::Finding;
+use crate::finding::{Finding, ObjectName, Severity};
 use crate::graph::Graph;
-use crate::kustomize::{Builds, Object, is_namespaced};
+use crate::kustomize::{Builds, Object, is_namespaced, split_path};
 use crate::load::{self, Repository};
-use crate::rules::helm::values::{self, Values};
-use crate::rules::schema;
-use crate::settings::Settings;
+use crate::schema;
 use crate::source::Location;
-use crate::yaml::Node;
+use crate::words::count;
 
-/// A HelmRelease and its chart.
+pub use chart::{Chart, NotRendered, Origin, Remote};
+use helm::Helm;
+
+/// Kinds that charts ask for, and that a cluster has if its values switch them on.
+const USUAL_KINDS: [&str; 5] = [
+    "cert-manager.io/v1/Certificate",
+    "gateway.networking.k8s.io/v1/HTTPRoute",
+    "monitoring.coreos.com/v1/PodMonitor",
+    "monitoring.coreos.com/v1/PrometheusRule",
+    "monitoring.coreos.com/v1/ServiceMonitor",
+];
+
+/// A HelmRelease, and what it installs.
 #[derive(Debug)]
-pub struct Release<'a> {
-    /// The object.
-    pub object: &'a Object,
-    /// Its cluster.
-    pub cluster: &'a Graph,
-    /// The chart, or the reason for not rendering it.
-    pub chart: Result<Chart, NotRendered>,
+pub struct Release {
+    /// The number of its cluster.
+    pub cluster: usize,
+    /// The HelmRelease.
+    pub name: ObjectName,
+    /// The result, or the reason for having none.
+    pub rendered: Result<Rendered, NotRendered>,
 }
 
-/// A chart in the repository, with the values of a release.
+/// The result of rendering a chart.
 #[derive(Debug)]
-pub struct Chart {
-    /// Its folder, from the repository's root.
-    pub folder: String,
-    /// The name of the release.
-    pub name: String,
-    /// The namespace into which it is installed.
-    pub namespace: String,
-    /// The values as JSON; later ones override earlier ones.
-    pub values: Vec<serde_json::Value>,
-    /// `spec.postRenderers`, each as a kustomization with patches and images.
-    pub post_renderers: Vec<Node>,
-    /// The location of the chart's name in the release.
-    pub at: Location,
-}
-
-/// Reasons for not rendering a release.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NotRendered {
-    /// Its chart is not in the repository.
-    ChartElsewhere,
-    /// Some of its values are not in the repository, or are encrypted.
-    ValuesElsewhere,
-    /// `--helm` was not given.
-    NotAskedFor,
-    /// `helm` is not installed.
-    NoHelm,
-}
-
-impl fmt::Display for NotRendered {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(match self {
-            Self::ChartElsewhere => "the chart is not in the repository",
-            Self::ValuesElsewhere => "not all values are in the repository",
-            Self::NotAskedFor => "--helm was not given",
-            Self::NoHelm => "there is no `helm` on the path",
-        })
-    }
+pub struct Rendered {
+    /// The objects. Their location is `at`.
+    pub objects: Vec<Object>,
+    /// The refusal of Helm, or the findings of post renderers.
+    pub findings: Vec<Finding>,
+    at: Location,
+    /// True for a chart in the repository.
+    is_here: bool,
 }
 
 /// Statistics about the rendered HelmReleases.
@@ -81,113 +61,143 @@ pub struct Rendering {
     pub not_rendered: BTreeMap<NotRendered, usize>,
 }
 
-/// Renders the charts in the repository at `root`, and checks the fields of their objects. Without `is_asked_for`,
-/// the releases are only counted.
+impl Rendering {
+    /// Counts releases.
+    pub fn of<'a>(releases: impl IntoIterator<Item = &'a Release>) -> Self {
+        let mut rendering = Self::default();
+        for release in releases {
+            match release.rendered {
+                Ok(_) => rendering.rendered += 1,
+                Err(why) => *rendering.not_rendered.entry(why).or_default() += 1,
+            }
+        }
+        rendering
+    }
+
+    /// A line about the releases that were not rendered, if there are any.
+    pub fn note(&self) -> Option<String> {
+        let reasons = self
+            .not_rendered
+            .iter()
+            .map(|(why, releases)| format!("{}, for {why}", count(*releases, "HelmRelease")));
+        let reasons = reasons.collect::<Vec<_>>().join("; ");
+        (!reasons.is_empty()).then(|| format!("not rendered: {reasons}"))
+    }
+}
+
+/// Renders the HelmReleases of the repository at `root`. Without `helm`, they are only listed.
 ///
 /// # Errors
 /// If helm is installed and cannot be run.
-pub fn check(
+pub fn releases(
     root: &Path,
     repository: &Repository,
     clusters: &[Graph],
-    settings: &Settings,
-    is_asked_for: bool,
-) -> Result<(Rendering, Vec<Finding>), helm::Error> {
-    let mut findings = Vec::new();
-    let mut rendering = Rendering::default();
-    let mut not_rendered = BTreeMap::new();
-    let mut count = |why| *not_rendered.entry(why).or_default() += 1;
-    for release in releases(repository, clusters) {
-        let chart = match release.chart {
-            Ok(chart) if is_asked_for => chart,
-            Ok(_) => {
-                count(NotRendered::NotAskedFor);
-                continue;
-            }
-            Err(why) => {
-                count(why);
-                continue;
-            }
-        };
-        let printed = match helm::template(root, &chart) {
-            Err(helm::Error::NotInstalled) => {
-                count(NotRendered::NoHelm);
-                continue;
-            }
-            Err(helm::Error::Refused(why)) => Err(why),
-            printed => Ok(printed?),
-        };
-        rendering.rendered += 1;
-        let installed = printed.and_then(|printed| objects(repository, &chart, &printed));
-        let found = match installed {
-            Ok((objects, mut findings)) => {
-                findings.extend(schema::check_rendered(&objects, release.cluster, settings));
-                findings
-            }
-            Err(why) => vec![refused(&chart, &why)],
-        };
-        let about = |finding: Finding| finding.about(release.object);
-        findings.extend(found.into_iter().map(about));
+    helm: Option<&Helm>,
+) -> Result<Vec<Release>, helm::Error> {
+    let mut releases = Vec::new();
+    for (cluster, graph) in clusters.iter().enumerate() {
+        let kinds = helm.map(|_| api_versions(graph)).unwrap_or_default();
+        for object in graph.helm_releases() {
+            let rendered = match helm.map(|helm| (helm, chart::of(repository, graph, object))) {
+                None => Err(NotRendered::NotAskedFor),
+                Some((_, Err(why))) => Err(why),
+                Some((helm, Ok(chart))) => match helm.template(root, &chart, &kinds) {
+                    Ok(printed) => rendered(repository, &chart, Ok(printed)),
+                    Err(helm::Error::Refused(why)) => rendered(repository, &chart, Err(why)),
+                    Err(helm::Error::Unavailable(why)) => Err(why),
+                    Err(error) => return Err(error),
+                },
+            };
+            releases.push(Release {
+                cluster,
+                name: object.display_name(),
+                rendered,
+            });
+        }
     }
-    rendering.not_rendered = not_rendered;
-    Ok((rendering, findings))
+    Ok(releases)
 }
 
-fn refused(chart: &Chart, why: &str) -> Finding {
-    let message = format!("the chart in {} cannot be rendered: {why}", chart.folder);
-    Finding::new(&BLD001, chart.at, message)
-        .consequence("the HelmRelease is never ready")
-        .fix("correct the chart, or the values")
+/// `.Capabilities.APIVersions` of a cluster, as far as its objects tell.
+fn api_versions(graph: &Graph) -> BTreeSet<String> {
+    let kinds = graph
+        .objects()
+        .map(|(_, object)| format!("{}/{}", object.api_version(), object.kind()));
+    let kinds = kinds
+        .chain(USUAL_KINDS.map(str::to_owned))
+        .chain(schema::kubernetes_kinds().map(str::to_owned));
+    kinds
+        .flat_map(|kind| [split_path(&kind).0.to_owned(), kind])
+        .collect()
 }
 
-/// The HelmReleases that the clusters apply.
-pub fn releases<'a>(repository: &Repository, clusters: &'a [Graph]) -> Vec<Release<'a>> {
-    let all = clusters
-        .iter()
-        .flat_map(|graph| graph.helm_releases().map(move |object| (graph, object)));
-    all.map(|(graph, object)| Release {
-        object,
-        cluster: graph,
-        chart: chart(repository, graph, object),
-    })
-    .collect()
-}
-
-fn chart(repository: &Repository, graph: &Graph, release: &Object) -> Result<Chart, NotRendered> {
-    let folder = values::chart_folder(repository, graph, release);
-    let folder = folder.ok_or(NotRendered::ChartElsewhere)?;
-    let Values { parts, is_complete } = values::values(graph, release);
-    if !is_complete {
-        return Err(NotRendered::ValuesElsewhere);
-    }
-    let text = |key| release.spec(&[key]).and_then(Node::text);
-    let mut values: Vec<_> = parts.iter().map(Node::to_json).collect();
-    // Inline values come first here, and override all others.
-    if release
-        .spec(&["values"])
-        .is_some_and(|values| !values.is_null())
+fn rendered(
+    repository: &Repository,
+    chart: &Chart,
+    printed: Result<String, String>,
+) -> Result<Rendered, NotRendered> {
+    let has_variables = || {
+        chart
+            .values
+            .iter()
+            .any(|values| values.to_string().contains("${"))
+    };
+    let is_here = matches!(chart.origin, Origin::Here { .. });
+    let (objects, findings) = match printed.and_then(|printed| objects(repository, chart, &printed))
     {
-        values.rotate_left(1);
-    }
-    let namespace = text("targetNamespace").unwrap_or(release.namespace());
-    let named = text("targetNamespace").map(|namespace| format!("{namespace}-{}", release.name()));
-    let name = text("releaseName").map(str::to_owned).or(named);
-    Ok(Chart {
-        folder,
-        name: name.unwrap_or_else(|| release.name().to_owned()),
-        namespace: namespace.to_owned(),
-        values,
-        post_renderers: post_renderers(release),
-        at: release.spec_field_at("chart"),
+        Ok(installed) => installed,
+        // The chart may take the value that an encrypted variable has in the cluster.
+        Err(why) if why.contains("${") || why.contains("schema") && has_variables() => {
+            return Err(NotRendered::ValuesElsewhere);
+        }
+        Err(why) => {
+            let message = format!("the chart {} cannot be rendered: {why}", chart.origin);
+            let finding = Finding::new(&BLD001, chart.at, message)
+                .consequence("the HelmRelease is never ready");
+            (
+                Vec::new(),
+                vec![finding.fix("correct the chart, or the values")],
+            )
+        }
+    };
+    Ok(Rendered {
+        objects,
+        findings,
+        at: chart.at,
+        is_here,
     })
 }
 
-fn post_renderers(release: &Object) -> Vec<Node> {
-    let all = release
-        .spec(&["postRenderers"])
-        .map_or(&[][..], Node::items);
-    let kustomizations = all.iter().filter_map(|entry| entry.get("kustomize"));
-    kustomizations.cloned().collect()
+/// Turns a finding in an object of a chart into one of its release. Only what fails counts: the taste of a chart is
+/// its author's, and its Secrets are not in Git.
+pub(crate) fn attribute(releases: &[Release], mut finding: Finding) -> Option<Finding> {
+    let maker = releases.iter().find_map(|release| {
+        let rendered = release
+            .rendered
+            .as_ref()
+            .ok()
+            .filter(|rendered| rendered.at == finding.location)?;
+        let mut names = rendered.objects.iter().map(Object::display_name);
+        let object = names.find(|name| Some(name) == finding.object.as_ref())?;
+        Some((release, rendered, object))
+    });
+    let Some((release, rendered, object)) = maker else {
+        return Some(finding);
+    };
+    if finding.severity == Severity::Info || finding.rule.id == "SEC002" {
+        return None;
+    }
+    // Helm 3 lets unknown fields pass, and published charts have some.
+    if !rendered.is_here {
+        finding.severity = Severity::Warning;
+    }
+    finding.message = format!("the chart makes {object}: {}", finding.message);
+    Some(
+        finding
+            .about(release.name.clone())
+            .fix("correct the chart, or the values"),
+    )
 }
 
 /// Parses the output of `helm template` and applies the post renderers. Returns the objects and the findings of the
@@ -226,6 +236,7 @@ pub fn objects(
 mod tests {
     use super::*;
     use crate::load::RawFile;
+    use crate::yaml::Node;
 
     const RELEASE: &str = "\
 apiVersion: helm.toolkit.fluxcd.io/v2
@@ -268,11 +279,14 @@ metadata: {name: app, namespace: other}
         let release = repository.documents_of(file)[0].root.clone();
         let release = Object::new(release).unwrap();
         let chart = Chart {
-            folder: "chart".to_owned(),
+            origin: Origin::Here {
+                path: "chart".to_owned(),
+                digest: String::new(),
+            },
             name: "app".to_owned(),
             namespace: "media".to_owned(),
             values: Vec::new(),
-            post_renderers: post_renderers(&release),
+            post_renderers: chart::post_renderers(&release),
             at: release.spec_field_at("chart"),
         };
         let (objects, findings) = objects(&repository, &chart, PRINTED).unwrap();

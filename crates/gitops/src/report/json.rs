@@ -1,11 +1,13 @@
 //! JSON report. [`Output`] is its schema.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::finding::{Finding, Severity};
 
-use super::Report;
+use super::{Cause, Report};
 
 /// The report of `nico check --format json`.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -13,7 +15,7 @@ use super::Report;
 pub struct Output<'a> {
     /// Numbers of checked files and of findings.
     summary: Summary<'a>,
-    /// The findings that nothing silences, by file and place.
+    /// The findings that nothing silences, one for each cause, by file and place.
     findings: Vec<Item<'a>>,
 }
 
@@ -38,6 +40,10 @@ struct Summary<'a> {
     expired: usize,
     /// Entries of the baseline for which there is no finding.
     unused: usize,
+    /// Findings that the commit of `--since` has too.
+    earlier: usize,
+    /// Rules of taste that most objects do not follow, each with its number of places.
+    habits: &'a BTreeMap<&'a str, usize>,
     /// Kustomizations from another repository, which were not checked: `NAMESPACE/NAME`.
     external: Vec<String>,
     /// Kinds without a schema: the fields of their objects were not checked.
@@ -70,6 +76,16 @@ struct Item<'a> {
     rule: &'a str,
     /// The severity.
     severity: Severity,
+    #[serde(flatten)]
+    first: Place<'a>,
+    /// All places with this cause. The finding itself has the first of them.
+    places: Vec<Place<'a>>,
+    /// An entry for `spec.patches` of the Kustomization that `fix` names.
+    patch: Option<String>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+struct Place<'a> {
     /// The path from the repository's root.
     file: &'a str,
     /// The line; the first is 1.
@@ -79,11 +95,11 @@ struct Item<'a> {
     /// `Kind namespace/name` after building.
     object: Option<String>,
     /// The mistake.
-    message: &'a str,
+    message: String,
     /// The consequence.
     consequence: &'a str,
     /// The fix.
-    fix: &'a str,
+    fix: String,
 }
 
 /// The report as one JSON object, with a newline at its end.
@@ -99,15 +115,17 @@ pub fn json(report: &Report<'_>) -> String {
             known: report.suppressed.len() - report.ignored(),
             expired: report.expired,
             unused: report.unused,
+            earlier: report.earlier,
+            habits: &report.habits,
             external: report.external.clone(),
             without_schema: without_schema(report),
             rendered: report.rendering.rendered,
             not_rendered: not_rendered(report),
         },
         findings: report
-            .findings
-            .iter()
-            .map(|finding| item(report, finding))
+            .causes()
+            .into_iter()
+            .map(|cause| item(report, cause))
             .collect(),
     };
     let json = serde_json::to_string_pretty(&output).expect("plain structs become JSON");
@@ -134,18 +152,36 @@ fn without_schema<'a>(report: &'a Report<'_>) -> Vec<Kind<'a>> {
         .collect()
 }
 
-fn item<'a>(report: &'a Report<'_>, finding: &'a Finding) -> Item<'a> {
-    let position = report.sources.position(finding.location);
+fn item<'a>(report: &'a Report<'_>, cause: Cause<'a>) -> Item<'a> {
+    let first = cause.first();
     Item {
-        rule: finding.rule.id,
-        severity: finding.severity,
+        rule: first.rule.id,
+        severity: first.severity,
+        places: cause
+            .places
+            .iter()
+            .map(|finding| place(report, finding))
+            .collect(),
+        first: Place {
+            consequence: cause.consequence(),
+            message: cause.message,
+            fix: cause.fix,
+            ..place(report, first)
+        },
+        patch: cause.patch,
+    }
+}
+
+fn place<'a>(report: &'a Report<'_>, finding: &'a Finding) -> Place<'a> {
+    let position = report.sources.position(finding.location);
+    Place {
         file: &report.sources.get(finding.location.file).path,
         line: position.line,
         column: position.column,
         object: finding.object.as_ref().map(ToString::to_string),
-        message: &finding.message,
+        message: finding.message.clone(),
         consequence: &finding.consequence,
-        fix: &finding.fix,
+        fix: finding.fix.clone(),
     }
 }
 

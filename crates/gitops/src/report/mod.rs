@@ -1,9 +1,11 @@
-//! Reports of findings as text, JSON, SARIF, JUnit XML and GitHub annotations, all from one [`Report`].
+//! Reports of findings as text, Markdown, JSON, SARIF, JUnit XML and GitHub annotations, all from one [`Report`].
 
+mod causes;
 mod github;
 mod graph;
 mod json;
 mod junit;
+mod patch;
 mod sarif;
 mod text;
 
@@ -21,12 +23,13 @@ use crate::schema;
 use crate::settings::Settings;
 use crate::source::{FileId, Sources};
 
+pub use causes::Cause;
 pub use github::github;
 pub use graph::{graph_dot, graph_json, graph_text};
 pub use json::{Output, json};
 pub use junit::junit;
 pub use sarif::sarif;
-pub use text::text;
+pub use text::{markdown, text};
 
 /// The result of a check.
 #[derive(Debug)]
@@ -38,7 +41,7 @@ pub struct Report<'repository> {
     /// The prefix of each path in the formats `text`, `sarif` and `github`: the path to the reported folder, with a
     /// slash at its end, or nothing.
     prefix: String,
-    /// The findings, by file and location.
+    /// The findings, one for each place, by file and location.
     pub findings: Vec<Finding>,
     /// The number of checked documents.
     pub documents: usize,
@@ -57,6 +60,11 @@ pub struct Report<'repository> {
     pub rendering: Rendering,
     /// The rules that were checked.
     pub rules: Vec<&'static Rule>,
+    /// Rules of taste that most objects do not follow, each with its number of findings that are left out.
+    pub habits: BTreeMap<&'static str, usize>,
+    /// Number of findings that an earlier commit has too.
+    pub earlier: usize,
+    parents: patch::Parents,
 }
 
 /// The reason for silencing a finding.
@@ -115,6 +123,9 @@ impl<'repository> Report<'repository> {
             without_schema: BTreeMap::new(),
             rendering: Rendering::default(),
             rules: rules::all(),
+            habits: BTreeMap::new(),
+            earlier: 0,
+            parents: patch::Parents::default(),
         };
         for finding in findings {
             let line = sources.position(finding.location).line;
@@ -154,12 +165,13 @@ impl<'repository> Report<'repository> {
         format!("{}{path}", self.prefix)
     }
 
-    /// Adds the Kustomizations from other repositories.
+    /// Adds the Kustomizations from other repositories, and the parents of objects.
     #[must_use]
     pub fn with_clusters(mut self, clusters: &[Graph]) -> Self {
         let all = clusters.iter().flat_map(|graph| &graph.kustomizations);
         let external = all.filter(|(_, kustomization)| !kustomization.is_here);
         let external = external.map(|((namespace, name), _)| format!("{namespace}/{name}"));
+        self.parents = patch::Parents::of(clusters);
         self.external = external.collect::<BTreeSet<_>>().into_iter().collect();
         self
     }
@@ -185,6 +197,70 @@ impl<'repository> Report<'repository> {
         self
     }
 
+    /// Leaves out the findings of some rules, and counts them.
+    #[must_use]
+    pub fn without_habits(mut self, rules: &[&'static Rule]) -> Self {
+        for rule in rules {
+            for _ in self
+                .findings
+                .extract_if(.., |finding| finding.rule.id == rule.id)
+            {
+                *self.habits.entry(rule.id).or_default() += 1;
+            }
+        }
+        self
+    }
+
+    /// Leaves out the findings that the report of an earlier commit has too. Lines may have moved, and files.
+    pub fn since(&mut self, earlier: &Report<'_>) {
+        let before = self.findings.len();
+        let mut old: Vec<&Finding> = earlier.findings.iter().collect();
+        for is_by_file in [true, false] {
+            let identity = |sources: &Sources, finding: &Finding| {
+                let file = is_by_file.then(|| sources.get(finding.location.file).path.clone());
+                (
+                    finding.rule.id,
+                    finding.severity,
+                    finding.object.clone(),
+                    finding.message.clone(),
+                    file,
+                )
+            };
+            let mut known: HashMap<_, Vec<&Finding>> = HashMap::new();
+            for finding in old {
+                known
+                    .entry(identity(earlier.sources, finding))
+                    .or_default()
+                    .push(finding);
+            }
+            self.findings.retain(|finding| {
+                known
+                    .get_mut(&identity(self.sources, finding))
+                    .and_then(Vec::pop)
+                    .is_none()
+            });
+            // Without an object, only a file that is gone can have moved.
+            let may_have_moved = |finding: &&Finding| {
+                finding.object.is_some()
+                    || self
+                        .sources
+                        .find(&earlier.sources.get(finding.location.file).path)
+                        .is_none()
+            };
+            old = known
+                .into_values()
+                .flatten()
+                .filter(may_have_moved)
+                .collect();
+        }
+        self.earlier = before - self.findings.len();
+    }
+
+    /// The findings, one for each cause.
+    pub fn causes(&self) -> Vec<Cause<'_>> {
+        causes::of(&self.findings, &self.parents)
+    }
+
     /// Silences the findings that are in the baseline.
     pub fn apply(&mut self, baseline: Baseline, today: Date) {
         let findings = std::mem::take(&mut self.findings);
@@ -205,10 +281,12 @@ impl<'repository> Report<'repository> {
         suppressed.filter(|(_, by)| by_comment(by)).count()
     }
 
-    /// The number of findings of this severity.
+    /// The number of causes of this severity.
     pub fn count(&self, severity: Severity) -> usize {
-        let same = |finding: &&Finding| finding.severity == severity;
-        self.findings.iter().filter(same).count()
+        self.causes()
+            .iter()
+            .filter(|cause| cause.first().severity == severity)
+            .count()
     }
 
     /// The highest severity among the findings.

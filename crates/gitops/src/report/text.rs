@@ -1,13 +1,15 @@
-//! Text report: each finding with an excerpt of its file, and a summary.
+//! Text and Markdown reports: each finding with an excerpt of its file or a list of its places, and a summary.
 
 use std::cmp::Reverse;
 use std::fmt::Write;
 
-use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
+use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use crate::finding::{Finding, Severity};
+use crate::markdown;
+use crate::words::{count, printable};
 
-use super::Report;
+use super::{Cause, Report};
 
 /// Longer lines are cut in the excerpt.
 const MAX_EXCERPT_BYTES: usize = 400;
@@ -20,15 +22,57 @@ pub fn text(report: &Report<'_>, color: bool) -> String {
         Renderer::plain()
     };
     let mut output = String::new();
-    for finding in &report.findings {
-        output += &render(&renderer, report, finding);
+    for cause in report.causes() {
+        output += &render(&renderer, report, &cause);
         output += "\n\n";
     }
     output += &summary(report);
     output
 }
 
-fn render(renderer: &Renderer, report: &Report<'_>, finding: &Finding) -> String {
+/// The report as a comment on a pull request, the worst findings first.
+pub fn markdown(report: &Report<'_>) -> String {
+    let mut causes = report.causes();
+    causes.sort_by_key(|cause| Reverse(cause.first().severity));
+    let findings = causes
+        .iter()
+        .map(|cause| render(&Renderer::plain(), report, cause));
+    let sections = [summary(report)].into_iter().chain(findings);
+    markdown::comment(
+        "nico check",
+        sections.map(|text| markdown::block("text", &text)),
+    )
+}
+
+fn render(renderer: &Renderer, report: &Report<'_>, cause: &Cause<'_>) -> String {
+    let first = cause.first();
+    if cause.places.len() == 1 {
+        return with_excerpt(renderer, report, first);
+    }
+    let differ =
+        |text: fn(&Finding) -> &String| cause.places.iter().any(|place| text(place) != text(first));
+    let (has_messages, has_fixes) = (differ(|place| &place.message), differ(|place| &place.fix));
+    let title = level(first.severity)
+        .primary_title(&cause.message)
+        .id(first.rule.id);
+    let mut below = String::new();
+    for place in &cause.places {
+        let at = report.sources.position(place.location);
+        below += &format!("\n --> {}:{}:{}", report.path(place), at.line, at.column);
+        below.extend(place.object.as_ref().map(|object| format!(" {object}")));
+        below.extend(has_messages.then(|| format!("\n       {}", place.message)));
+        below.extend(has_fixes.then(|| format!("\n       help: {}", place.fix)));
+    }
+    below += &format!("\n  = note: {}", cause.consequence());
+    below.extend(
+        (!has_fixes || cause.patch.is_some()).then(|| format!("\n  = help: {}", cause.fix)),
+    );
+    let patch = cause.patch.iter().flat_map(|patch| patch.lines());
+    below.extend(patch.map(|line| format!("\n    {line}")));
+    renderer.render(&[Group::with_title(title)]) + &printable(&below)
+}
+
+fn with_excerpt(renderer: &Renderer, report: &Report<'_>, finding: &Finding) -> String {
     let file = report.sources.get(finding.location.file);
     let excerpt = Excerpt::around(
         &file.text,
@@ -94,6 +138,7 @@ pub(super) fn summary(report: &Report<'_>) -> String {
     );
     let more = [
         (report.count(Severity::Info), "for information"),
+        (report.earlier, "from before the change"),
         (report.ignored(), "ignored by comments"),
         (
             report.suppressed.len() - report.ignored(),
@@ -130,9 +175,15 @@ pub(super) fn summary(report: &Report<'_>) -> String {
         )
         .expect("a string takes all");
     }
-    for (why, releases) in &report.rendering.not_rendered {
-        let releases = count(*releases, "HelmRelease");
-        writeln!(line, "not rendered: {releases}, for {why}").expect("a string takes all");
+    if let Some(note) = report.rendering.note() {
+        line += &format!("{note}\n");
+    }
+    if !report.habits.is_empty() {
+        let rules: Vec<_> = report.habits.keys().copied().collect();
+        line += &format!(
+            "left out as habits of this repository: see --rules {}\n",
+            rules.join(",")
+        );
     }
     if !report.without_schema.is_empty() {
         line += &without_schema(report);
@@ -163,11 +214,6 @@ fn without_schema(report: &Report<'_>) -> String {
     )
 }
 
-fn count(number: usize, noun: &str) -> String {
-    let plural = if number == 1 { "" } else { "s" };
-    format!("{number} {noun}{plural}")
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::tests::{report, repository};
@@ -186,7 +232,7 @@ error[FLX023]: the key \"wait\" stands twice in this mapping
 4 |   wait: false # ü
   |   ^^^^
   |
-  = note: the build of every Kustomization with this file fails, and nothing of it is applied
+  = note: every build with this file fails, and nothing of it is applied
   = help: remove one of the two
 
 1 file, 1 document: 1 error, 0 warnings

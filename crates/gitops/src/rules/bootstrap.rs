@@ -66,23 +66,13 @@ fn releases<'a>(whole: &Whole<'a>) -> BTreeMap<Option<usize>, Vec<Release<'a>>> 
 }
 
 /// The path of each helmfile, and its releases.
-fn helmfiles(repository: &Repository) -> impl Iterator<Item = (&str, &[Node])> {
+pub(super) fn helmfiles(repository: &Repository) -> impl Iterator<Item = (&str, &[Node])> {
     repository.documents.iter().filter_map(|document| {
         let path = repository.sources.get(document.file).path.as_str();
-        let is_helmfile =
-            path.contains("helmfile.d/") || path.rsplit('/').next() == Some("helmfile.yaml");
+        let is_helmfile = path.contains("helmfile") || path.contains("bootstrap");
         let list = document.root.get("releases").filter(|_| is_helmfile)?;
         Some((path, list.items()))
     })
-}
-
-/// The names of the charts that helmfiles install before Flux runs.
-pub fn charts(repository: &Repository) -> BTreeSet<&str> {
-    let releases = helmfiles(repository).flat_map(|(_, releases)| releases);
-    let charts = releases.filter_map(|release| release.text_of("chart"));
-    charts
-        .filter_map(|chart| chart.rsplit('/').next())
-        .collect()
 }
 
 /// Releases that need missing releases, or each other.

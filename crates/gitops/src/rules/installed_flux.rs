@@ -1,4 +1,4 @@
-//! The installed version of Flux, and its feature gate `StrictPostBuildSubstitutions`.
+//! The installed version of Flux, and its feature gates.
 
 use crate::graph::Graph;
 use crate::rules::helm::values;
@@ -6,7 +6,7 @@ use crate::settings::Settings;
 use crate::yaml::Node;
 
 /// The feature gate of kustomize-controller that refuses undefined variables.
-const STRICT: &str = "StrictPostBuildSubstitutions=";
+const STRICT: &str = "StrictPostBuildSubstitutions";
 
 /// The first minor release of Flux 2 that enables it by default.
 const STRICT_SINCE: u32 = 9;
@@ -38,21 +38,25 @@ pub(super) fn minor_version(graph: &Graph, settings: &Settings) -> Option<u32> {
 }
 
 /// True if undefined variables fail the build of a Kustomization; none if that is unknown. The settings come first,
-/// then the feature gate in the arguments of the controller or in a patch for them, then the version.
+/// then the feature gate, then the version.
 pub(super) fn refuses_missing_variables(graph: &Graph, settings: &Settings) -> Option<bool> {
-    let by_gate = || {
-        let controllers = graph.of_kind("apps", "Deployment");
-        let mut controllers =
-            controllers.filter(|controller| controller.name() == "kustomize-controller");
-        let mut instances = graph.of_kind("fluxcd.controlplane.io", "FluxInstance");
-        controllers
-            .find_map(|controller| gate(controller.spec(&["template", "spec"])?))
-            .or_else(|| instances.find_map(|instance| gate(instance.spec(&["kustomize"])?)))
-            .or_else(|| gate(&chart_values(graph, &["instance", "kustomize"])?))
-    };
     let by_version = || Some(minor_version(graph, settings)? >= STRICT_SINCE);
-    let told = settings.strict_substitution.or_else(by_gate);
+    let told = settings
+        .strict_substitution
+        .or_else(|| feature_gate(graph, STRICT));
     told.or_else(by_version)
+}
+
+/// The value of a feature gate of kustomize-controller, in its arguments or in a patch for them.
+pub(super) fn feature_gate(graph: &Graph, name: &str) -> Option<bool> {
+    let controllers = graph.of_kind("apps", "Deployment");
+    let mut controllers =
+        controllers.filter(|controller| controller.name() == "kustomize-controller");
+    let mut instances = graph.of_kind("fluxcd.controlplane.io", "FluxInstance");
+    controllers
+        .find_map(|controller| gate(name, controller.spec(&["template", "spec"])?))
+        .or_else(|| instances.find_map(|instance| gate(name, instance.spec(&["kustomize"])?)))
+        .or_else(|| gate(name, &chart_values(graph, &["instance", "kustomize"])?))
 }
 
 /// The value at a path in the values of any HelmRelease.
@@ -64,16 +68,14 @@ fn chart_values(graph: &Graph, path: &[&str]) -> Option<Node> {
 }
 
 /// The value of the feature gate in any string below a node.
-fn gate(node: &Node) -> Option<bool> {
+fn gate(name: &str, node: &Node) -> Option<bool> {
     let value = |text: &str| {
-        let (_, value) = text.split_once(STRICT)?;
+        let value = text.split_once(name)?.1.strip_prefix('=')?;
         let value = value.split(|letter: char| !letter.is_alphanumeric()).next();
         value?.to_lowercase().parse().ok()
     };
     let by_text = node.text().and_then(value);
-    let by_field = || node.fields().iter().find_map(|field| gate(&field.node));
-    let by_item = || node.items().iter().find_map(gate);
-    by_text.or_else(by_field).or_else(by_item)
+    by_text.or_else(|| node.children().find_map(|child| gate(name, child)))
 }
 
 /// The minor number of `v2.9.1`, `2.9.x` and the like. `2.x` in a FluxInstance is the latest.

@@ -6,16 +6,19 @@
 pub mod bootstrap;
 pub(crate) mod check_flux_config;
 pub mod flux;
+pub(crate) mod habits;
 pub mod helm;
 mod installed_flux;
 mod merge;
 pub mod network;
 pub mod nico;
+mod preinstalled;
 pub mod schema;
 pub mod secrets;
 pub mod sources;
 pub mod substitution;
 pub mod talos;
+pub(crate) mod unapplied;
 pub mod versions;
 pub mod workloads;
 
@@ -40,8 +43,8 @@ pub struct Context<'a> {
     pub graph: &'a Graph,
     /// The settings of the repository.
     pub settings: &'a Settings,
-    /// Names of the charts that helmfiles install before Flux runs.
-    pub installed: &'a BTreeSet<&'a str>,
+    /// Names of the charts, releases and projects that are installed before Flux runs.
+    pub installed: &'a BTreeSet<String>,
 }
 
 /// Input of rules about files, independent of clusters.
@@ -77,7 +80,8 @@ const TABLE: &[(&[&Rule], Check)] = {
     &[
         (&[&FLX023, &LOD001, &LOD002], Earlier),
         (&[&BLD001, &BLD002, &FLX022], Earlier),
-        (&[&FLX014, &files::FLX015], Cluster(files::check)),
+        (&[&FLX014], Cluster(files::unusual_paths)),
+        (&[&files::FLX015], Files(files::unregistered)),
         (&[&FLX021, &sources::SRC001], Files(files::unused)),
         (
             &[&flux::sources::FLX001, &flux::sources::FLX002],
@@ -210,7 +214,7 @@ pub fn check_for(
     for (graph, number) in clusters.iter().zip(0..) {
         merged.add(graph.findings.clone(), Some(number));
     }
-    let installed = &bootstrap::charts(repository);
+    let installed = &preinstalled::names(repository);
     let checks = TABLE.iter();
     for (_, check) in checks.filter(|(rules, _)| rules.iter().any(|rule| is_wanted(rule))) {
         match check {

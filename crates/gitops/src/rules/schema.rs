@@ -1,12 +1,10 @@
 //! `FLX024`: schema validation.
 
 use crate::finding::{Finding, Severity};
-use crate::graph::Graph;
 use crate::kustomize::Object;
 use crate::rules::versions::Versions;
 use crate::rules::{Context, Rule};
 use crate::schema::{Schemas, validate};
-use crate::settings::Settings;
 use crate::source::Location;
 
 /// An invalid field.
@@ -14,7 +12,7 @@ pub static FLX024: Rule = Rule {
     id: "FLX024",
     title: "an object has the fields of its kind, with the right types",
     severity: Severity::Error,
-    consequence: "the API server refuses the object, and the Kustomization is never ready",
+    consequence: "the API server refuses the object",
     fix: "correct the field",
     page: include_str!("pages/FLX024.md"),
 };
@@ -32,33 +30,10 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         let text = text.get(at.start as usize..at.end as usize);
         text.is_some_and(|text| text.contains('$'))
     };
-    check_objects(graph.checked_objects(), graph, settings, &has_variable)
-}
-
-/// Checks the rules of this module for the objects of a rendered chart. All findings are located at the name of the
-/// chart, so each message names the object.
-pub fn check_rendered(objects: &[Object], graph: &Graph, settings: &Settings) -> Vec<Finding> {
-    let mut findings = check_objects(objects.iter(), graph, settings, &|_| false);
-    for finding in &mut findings {
-        if let Some(object) = &finding.object {
-            finding.message = format!("the chart makes {object}: {}", finding.message);
-        }
-        "correct the chart, or the values".clone_into(&mut finding.fix);
-    }
-    findings
-}
-
-/// `has_variable` tells if a location contains a variable.
-fn check_objects<'a>(
-    objects: impl Iterator<Item = &'a Object>,
-    graph: &Graph,
-    settings: &Settings,
-    has_variable: &dyn Fn(Location) -> bool,
-) -> Vec<Finding> {
     let schemas = Schemas::new(graph, settings);
     let versions = Versions::new(graph, settings);
     let mut findings = Vec::new();
-    for object in objects {
+    for object in graph.checked_objects() {
         if let Some(finding) = versions.check(object) {
             findings.push(finding);
             continue;
@@ -72,6 +47,12 @@ fn check_objects<'a>(
                 .into_iter()
                 .map(|problem| {
                     let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
+                    if let Some(date) = problem.unknown_on {
+                        return finding
+                            .severity(Severity::Warning)
+                            .consequence(format!("unless the operator has got it since {date}, the API server refuses the object"))
+                            .fix("correct the field, or give the newer schema with --schemas");
+                    }
                     match problem.wants_quotes {
                         true if has_variable(problem.at) => finding.fix(QUOTED_VARIABLE),
                         true => finding.fix("put it in quotes"),
@@ -103,6 +84,7 @@ mod tests {
 
     use crate::graph::Clusters;
     use crate::load::{RawFile, Repository};
+    use crate::settings::Settings;
 
     use super::*;
 

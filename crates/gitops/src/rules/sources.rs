@@ -15,7 +15,7 @@ use crate::yaml::Node;
 pub static SRC001: Rule = Rule {
     id: "SRC001",
     title: "a file with a source is listed in the kustomization beside it",
-    severity: Severity::Error,
+    severity: Severity::Warning,
     consequence: "the source does not exist in the cluster, and what uses it is never ready",
     fix: "list the file under `resources`",
     page: include_str!("pages/SRC001.md"),
@@ -35,7 +35,7 @@ pub static SRC002: Rule = Rule {
 pub static SRC003: Rule = Rule {
     id: "SRC003",
     title: "a source says what it takes, and is asked at a sane interval",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "what is applied changes with a branch or tag that nobody named here, or the registry limits the requests",
     fix: "set `ref`, and an `interval` of a minute or more",
     page: include_str!("pages/SRC003.md"),
@@ -87,7 +87,6 @@ fn sources_beside(context: &Context<'_>) -> Vec<Finding> {
         let finding = Finding::new(&SRC001, release.spec_at(), message).about(release);
         (count != 1).then(|| {
             finding
-                .severity(Severity::Warning)
                 .consequence("which source the release is installed from has to be looked for")
                 .fix("keep one source beside each HelmRelease")
         })
@@ -97,7 +96,10 @@ fn sources_beside(context: &Context<'_>) -> Vec<Finding> {
 
 fn repository_type(source: &Object) -> Option<Finding> {
     let node = source.spec(&["url"])?;
-    let is_oci_url = node.text()?.starts_with("oci://");
+    let is_oci_url = node
+        .text()
+        .filter(|url| !url.starts_with("${"))?
+        .starts_with("oci://");
     let is_oci_type = source.spec(&["type"]).and_then(Node::text) == Some("oci");
     let (message, fix) = match (is_oci_url, is_oci_type) {
         (true, false) => (
@@ -146,7 +148,9 @@ fn chart_layer(graph: &Graph, release: &Object) -> Option<Finding> {
     );
     let fix = format!("add `layerSelector` with `mediaType: {CHART_LAYER}` and `operation: copy`");
     let at = source.spec_field_at("layerSelector");
-    (!fits).then(|| Finding::new(&SRC002, at, message).about(source).fix(fix))
+    let finding = Finding::new(&SRC002, at, message).about(source).fix(fix);
+    let consequence = "Flux unpacks the first layer, which need not be the chart";
+    (!fits).then(|| finding.severity(Severity::Info).consequence(consequence))
 }
 
 fn reference(source: &Object) -> Option<Finding> {

@@ -1,5 +1,7 @@
 //! `TAL` rules: `talconfig.yaml` of talhelper.
 
+mod talenv;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -7,7 +9,7 @@ use crate::finding::{Finding, Severity};
 use crate::kustomize;
 use crate::load::{Document, Repository};
 use crate::rules::{Rule, Whole};
-use crate::yaml::{Node, Value};
+use crate::yaml::Node;
 
 /// An incomplete configuration, or nodes that share what must be unique.
 pub static TAL001: Rule = Rule {
@@ -43,7 +45,7 @@ pub static TAL003: Rule = Rule {
 pub static TAL004: Rule = Rule {
     id: "TAL004",
     title: "the disk for the installation is named by what does not change",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "after a restart or another disk, the name may mean a disk with data",
     fix: "use `installDiskSelector` with the serial number of the disk",
     page: include_str!("pages/TAL004.md"),
@@ -58,21 +60,30 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
         let (folder, name) = path.rsplit_once('/').unwrap_or((".", path));
         match name {
             "talconfig.yaml" => {
-                findings.extend(cluster(&document.root));
-                findings.extend(nodes(&document.root));
-                findings.extend(patches(repository, folder, &document.root));
+                let (root, undefined) = talenv::substituted(repository, folder, &document.root);
+                findings.extend(undefined.into_iter().map(|(at, name)| {
+                    Finding::new(
+                        &TAL001,
+                        at,
+                        format!("no talenv file defines the variable {name}"),
+                    )
+                    .severity(Severity::Warning)
+                    .consequence(
+                        "unless the environment has it, the configuration cannot be generated",
+                    )
+                    .fix("define it in talenv.yaml or talenv.sops.yaml")
+                }));
+                findings.extend(cluster(&root));
+                findings.extend(nodes(&root));
+                findings.extend(patches(repository, folder, &root));
                 findings.extend(numbers(repository, folder, &document.root));
-                findings.extend(disks(&document.root));
+                findings.extend(disks(&root));
             }
             "talenv.yaml" => findings.extend(versions(document)),
             _ => {}
         }
     }
     findings
-}
-
-fn list<'a>(node: &'a Node, key: &str) -> &'a [Node] {
-    node.get(key).map_or(&[][..], Node::items)
 }
 
 fn cluster(root: &Node) -> Vec<Finding> {
@@ -92,7 +103,8 @@ fn cluster(root: &Node) -> Vec<Finding> {
         let is_url = endpoint
             .text()
             .is_some_and(|text| text.starts_with("https://") && text.len() > 8);
-        if !is_url && endpoint.text().is_some_and(|text| !text.is_empty()) {
+        if !is_url && !endpoint.is_unknown() && endpoint.text().is_some_and(|text| !text.is_empty())
+        {
             findings.push(Finding::new(
                 &TAL001,
                 endpoint.at,
@@ -100,7 +112,7 @@ fn cluster(root: &Node) -> Vec<Finding> {
             ));
         }
     }
-    let nodes = list(root, "nodes");
+    let nodes = root.items_of("nodes");
     if nodes.is_empty() {
         let at = root.field("nodes").map_or(start, |field| field.key_at);
         findings.push(Finding::new(&TAL001, at, "the cluster has no `nodes`"));
@@ -113,7 +125,7 @@ fn cluster(root: &Node) -> Vec<Finding> {
 
 fn is_control_plane(node: &Node) -> bool {
     node.get("controlPlane")
-        .is_some_and(|node| node.value == Value::Bool(true))
+        .is_some_and(|node| node.scalar_text() == Some("true") || node.is_unknown())
 }
 
 /// Values that must be unique to a node, with their names for messages.
@@ -126,7 +138,7 @@ fn own(node: &Node) -> Vec<(&'static str, &Node)> {
     ] {
         own.extend(node.path(path).map(|value| (what, value)));
     }
-    for interface in list(node, "networkInterfaces") {
+    for interface in node.items_of("networkInterfaces") {
         let address = interface.path(&["deviceSelector", "hardwareAddr"]);
         own.extend(address.map(|value| ("hardware address", value)));
     }
@@ -136,7 +148,7 @@ fn own(node: &Node) -> Vec<(&'static str, &Node)> {
 fn nodes(root: &Node) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut known: BTreeMap<(&str, String), &str> = BTreeMap::new();
-    for node in list(root, "nodes") {
+    for node in root.items_of("nodes") {
         let name = node.text_of("hostname").unwrap_or("a node without a name");
         for key in ["hostname", "ipAddress"] {
             if node.get(key).is_none() {
@@ -185,7 +197,7 @@ fn malformed(what: &str, value: &Node) -> Option<String> {
         "host name" => is_label(text),
         _ => !text.is_empty(),
     };
-    (!is_right).then(|| format!("{text:?} is no {what}"))
+    (!is_right && !value.is_unknown()).then(|| format!("{text:?} is no {what}"))
 }
 
 fn is_hardware_address(text: &str) -> bool {
@@ -214,11 +226,12 @@ fn is_domain(text: &str) -> bool {
 
 /// Nodes that use the virtual IP address.
 fn collisions(root: &Node, node: &Node) -> Vec<Finding> {
-    let vips = list(node, "networkInterfaces")
+    let vips = node
+        .items_of("networkInterfaces")
         .iter()
         .filter_map(|interface| interface.path(&["vip", "ip"]));
     let is_taken = |vip: &&Node| {
-        let mut nodes = list(root, "nodes").iter();
+        let mut nodes = root.items_of("nodes").iter();
         vip.text().is_some() && nodes.any(|node| node.text_of("ipAddress") == vip.text())
     };
     vips.filter(is_taken)
@@ -234,7 +247,7 @@ fn collisions(root: &Node, node: &Node) -> Vec<Finding> {
 
 /// An Image Factory URL whose schematic is not a hash.
 fn schematic(node: &Node) -> Option<Finding> {
-    let url = node.get("talosImageURL")?;
+    let url = node.get("talosImageURL").filter(|url| !url.is_unknown())?;
     let image = url.text()?.strip_prefix("factory.talos.dev/")?;
     // As in `installer`, `installer-secureboot` and `metal-installer`.
     let (_, schematic) = image
@@ -249,7 +262,7 @@ fn schematic(node: &Node) -> Option<Finding> {
 fn versions(document: &Document) -> Vec<Finding> {
     let fields = ["talosVersion", "kubernetesVersion"].into_iter();
     let wrong = fields.filter_map(|key| {
-        let node = document.root.get(key)?;
+        let node = document.root.get(key).filter(|node| !node.is_unknown())?;
         let message = format!("`{key}` is not written as v1.2.3");
         minor(node)
             .is_none()
@@ -277,24 +290,29 @@ fn minor(node: &Node) -> Option<u32> {
 }
 
 fn patches(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
-    let mut lists = vec![list(root, "patches")];
+    let mut lists = vec![root.items_of("patches")];
     for part in ["controlPlane", "worker"] {
-        lists.extend(root.get(part).map(|part| list(part, "patches")));
+        lists.extend(root.get(part).map(|part| part.items_of("patches")));
     }
-    lists.extend(list(root, "nodes").iter().map(|node| list(node, "patches")));
+    lists.extend(
+        root.items_of("nodes")
+            .iter()
+            .map(|node| node.items_of("patches")),
+    );
     let all = lists.into_iter().flatten();
     let missing = all.filter_map(|patch| {
         let path = patch.text()?.strip_prefix('@')?;
         let exists = kustomize::join(folder, path).is_some_and(|path| repository.exists(&path));
         let message = format!("the patch {path} does not exist");
-        (!exists).then(|| Finding::new(&TAL002, patch.at, message))
+        (!exists && !patch.is_unknown()).then(|| Finding::new(&TAL002, patch.at, message))
     });
     missing.collect()
 }
 
 fn numbers(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let count = list(root, "nodes")
+    let count = root
+        .items_of("nodes")
         .iter()
         .filter(|node| is_control_plane(node))
         .count();
@@ -327,7 +345,8 @@ fn numbers(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
 }
 
 fn disks(root: &Node) -> Vec<Finding> {
-    let fields = list(root, "nodes")
+    let fields = root
+        .items_of("nodes")
         .iter()
         .filter_map(|node| node.field("installDisk"));
     let by_path = fields.filter(|field| {

@@ -15,7 +15,7 @@ pub static FLX025: Rule = Rule {
     id: "FLX025",
     title: "the version of an object is served by the Flux and the Kubernetes in use",
     severity: Severity::Error,
-    consequence: "the API server has no such kind, and the Kustomization is never ready",
+    consequence: "the API server has no such kind, and refuses the object",
     fix: "write a version that is served",
     page: include_str!("pages/FLX025.md"),
 };

@@ -4,8 +4,9 @@
 use nico_objects::Cause;
 
 use crate::kustomize::Object;
+use crate::secrecy::is_stand_in;
 use crate::source::Location;
-use crate::yaml::{Node, Value};
+use crate::yaml::{Field, Node};
 
 use super::validate::Problem;
 
@@ -14,7 +15,18 @@ const FOUND_ELSEWHERE: &str = "spec.strategy.rollingUpdate";
 
 /// Validates an object whose fields have the right types. Unknown values are not compared with others.
 pub(super) fn check(object: &Object) -> Vec<Problem> {
-    if has_unknown(object.node.get("spec").unwrap_or(&object.node)) {
+    // The values of such a Secret are put in before it is applied.
+    let data = object
+        .node
+        .get("data")
+        .into_iter()
+        .chain(object.node.get("stringData"));
+    let has_reference = object.is("", "Secret")
+        && data
+            .flat_map(Node::children)
+            .filter_map(Node::text)
+            .any(|text| is_stand_in(text.trim()));
+    if has_reference || has_unknown(object.node.get("spec").unwrap_or(&object.node)) {
         return Vec::new();
     }
     let causes = nico_objects::problems(object.group(), object.kind(), object.node.to_json());
@@ -27,15 +39,17 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
         .collect()
 }
 
+/// True if a value is unknown that validation looks at.
 fn has_unknown(node: &Node) -> bool {
-    match &node.value {
-        Value::Text(text) => text.contains("${") || text.starts_with("ENC["),
-        Value::Sequence(items) => items.iter().any(has_unknown),
-        Value::Mapping(fields) => fields
-            .iter()
-            .any(|field| field.key.contains("${") || has_unknown(&field.node)),
-        _ => false,
-    }
+    let in_field = |field: &Field| match &*field.key {
+        "args" | "command" | "image" => false,
+        "env" => {
+            let mut fields = field.node.items().iter().flat_map(Node::fields);
+            fields.any(|field| &*field.key != "value" && has_unknown(&field.node))
+        }
+        key => key.contains("${") || has_unknown(&field.node),
+    };
+    node.is_unknown() || node.items().iter().any(has_unknown) || node.fields().iter().any(in_field)
 }
 
 /// The location of a field such as `spec.ports[0].name`; if it is missing, that of its nearest existing parent.

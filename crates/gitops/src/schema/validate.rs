@@ -13,7 +13,7 @@ use crate::source::Location;
 use crate::yaml::{Node, Value};
 
 use super::values::EMPTY_IS_UNSET;
-use super::{invariants, kubernetes, objects};
+use super::{invariants, kubernetes, objects, operators};
 
 /// A validation error.
 #[derive(Debug)]
@@ -24,6 +24,8 @@ pub struct Problem {
     pub message: String,
     /// True if quotes would fix it.
     pub wants_quotes: bool,
+    /// The date of a built-in schema of an operator, if the field may be newer than that.
+    pub unknown_on: Option<String>,
 }
 
 impl Problem {
@@ -32,6 +34,7 @@ impl Problem {
             at,
             message: message.into(),
             wants_quotes: false,
+            unknown_on: None,
         }
     }
 }
@@ -116,7 +119,7 @@ impl<'a> Validator<'a> {
 
     /// Validates a value. `path` is its name in messages.
     fn value(&mut self, node: &Node, schema: &'a Json, path: &str) {
-        if node.is_null() || is_unknown(node) {
+        if node.is_null() || node.is_unknown() {
             return;
         }
         if refers_to(schema, QUANTITY) {
@@ -183,17 +186,25 @@ impl<'a> Validator<'a> {
                 None if is_open || key.contains("${") => {}
                 None => {
                     let names = properties.unwrap_or(&empty).keys().map(String::as_str);
-                    let message = match nearest(key, names) {
+                    let near = nearest(key, names);
+                    let message = match near {
                         Some(near) => format!("there is no field `{name}`; there is `{near}`"),
                         None => format!("there is no field `{name}`"),
                     };
-                    self.report(field.key_at, message);
+                    let date = self.root[operators::DATE]
+                        .as_str()
+                        .filter(|_| near.is_none());
+                    self.problems.push(Problem {
+                        unknown_on: date.map(str::to_owned),
+                        ..Problem::new(field.key_at, message)
+                    });
                 }
             }
         }
         let required = schema.get("required").and_then(Json::as_array);
         for key in required.into_iter().flatten().filter_map(Json::as_str) {
-            let is_missing = node.get(key).is_none_or(Node::is_null);
+            let has_default = !schema["properties"][key]["default"].is_null();
+            let is_missing = node.get(key).is_none_or(Node::is_null) && !has_default;
             if is_missing && !ignored.contains(&key) {
                 let at = node.fields().first().map_or(node.at, |field| field.key_at);
                 self.report(at, format!("the field `{}` is missing", join(path, key)));
@@ -233,12 +244,6 @@ fn refers_to(schema: &Json, name: &str) -> bool {
 
 fn is_true(schema: &Json, key: &str) -> bool {
     schema.get(key) == Some(&Json::Bool(true))
-}
-
-/// True if the value of a string is unknown: encrypted, or with variables.
-fn is_unknown(node: &Node) -> bool {
-    let text = node.text().unwrap_or_default();
-    text.contains("${") || text.starts_with("ENC[")
 }
 
 /// Checks the type of a value. True if quotes would fix it.

@@ -5,9 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use nico_gitops::graph::Clusters;
-use nico_gitops::render::{self, NotRendered, Rendering};
-use nico_gitops::{Settings, disk};
+use nico_gitops::check::Check;
+use nico_gitops::render::helm::Helm;
+use nico_gitops::render::{NotRendered, Rendering};
+use nico_gitops::report::Report;
+use nico_gitops::{disk, rules};
 use nico_sandbox::tools;
 use tempfile::TempDir;
 
@@ -84,10 +86,22 @@ fn tree(release: &str) -> TempDir {
 /// The rendering statistics, and `RULE file:line object message` for each finding.
 fn rendered(root: &Path, is_asked_for: bool) -> (Rendering, Vec<String>) {
     let repository = disk::load(root).expect("the folder is there");
-    let clusters = Clusters::of(&repository);
-    let settings = Settings::default();
-    let outcome = render::check(root, &repository, &clusters, &settings, is_asked_for);
-    let (rendering, findings) = outcome.expect("helm runs");
+    let helm = is_asked_for.then(Helm::default);
+    let rules = ["BLD001", "FLX024"].into_iter().map(rules::find).collect();
+    let check = Check {
+        rules,
+        helm: helm.as_ref(),
+        ..Check::default()
+    };
+    let (
+        Report {
+            rendering,
+            mut findings,
+            ..
+        },
+        _,
+    ) = check.run(root, &repository).expect("helm runs");
+    findings.retain(|finding| finding.message.starts_with("the chart"));
     let line = |finding: nico_gitops::Finding| {
         let path = &repository.sources.get(finding.location.file).path;
         let line = repository.sources.position(finding.location).line;
@@ -149,5 +163,43 @@ fn releases_that_are_not_rendered_are_counted() {
         assert_eq!(rendering.rendered, 0);
         assert_eq!(rendering.not_rendered, BTreeMap::from([(why, 1)]));
         assert_eq!(found, [""; 0]);
+    }
+}
+
+#[test]
+fn rules_see_the_objects_of_a_vendored_chart() {
+    if !has_helm() {
+        return;
+    }
+    let folder = crate::tree::write(
+        "-- flux/ks.yaml
+@ks app app
+-- app/a.yaml
+@source.toolkit.fluxcd.io/v1/HelmRepository charts spec: {url: 'https://charts.example'}
+@hr a chart: {spec: {chart: edge, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}, values: {resources: {requests: {cpu: 1m}}}
+@gateway.networking.k8s.io/v1/HTTPRoute a spec: {parentRefs: [{name: edge, sectionName: web}]}
+-- vendor/edge/Chart.yaml
+{apiVersion: v2, name: edge, version: 1.0.0}
+-- vendor/edge/templates/a.yaml
+@gateway.networking.k8s.io/v1/Gateway edge spec: {gatewayClassName: a, listeners: [{name: web}]}
+@Secret made stringData: {password: hunter2}
+@Pod edge spec: {hostNetwork: true, containers: [{name: a, image: 'a:1'}]}",
+    );
+    for (helm, expected) in [
+        (None, "warning NET003"),
+        (Some(&Helm::default()), "warning WKL006"),
+    ] {
+        let found = crate::cases::findings(
+            folder.path(),
+            &Check {
+                helm,
+                ..Check::default()
+            },
+        );
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|(rule, _)| rule)),
+            [expected],
+            "{found:?}"
+        );
     }
 }

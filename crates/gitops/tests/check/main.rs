@@ -1,6 +1,8 @@
 //! Tests of `nico check` and `nico build` through the public API of the crate.
 
 mod builds;
+mod cases;
+mod diffs;
 mod helm;
 mod malformed;
 mod mutations;
@@ -9,3 +11,4 @@ mod preset;
 mod reference;
 mod reports;
 mod rules;
+mod tree;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use nico_gitops::check::Check;
 use nico_gitops::graph::Clusters;
 use nico_gitops::{Finding, Repository, disk, rules};
 use nico_sandbox::tools::skip_unpackaged;
@@ -48,14 +49,13 @@ const FLX024: [&str; 1] = [
 // Its `targetNamespace: database`.
 const FLX018: [&str; 1] = ["database/test-db/ks.yaml:22 Kustomization flux-system/test-db"];
 
-/// Expected number of findings by rule.
-const COUNTS: [(&str, usize); 17] = [
+/// Expected number of places by rule.
+const COUNTS: [(&str, usize); 16] = [
     ("FLX003", 2),
     ("FLX005", 5),
     ("FLX006", 1),
     ("FLX007", 6),
-    ("FLX009", 11),
-    ("FLX010", 7),
+    ("FLX009", 4),
     ("FLX013", 2),
     // The Kustomizations whose file says flux-system, and that are elsewhere.
     ("FLX017", 11),
@@ -98,14 +98,11 @@ fn a_real_repository_has_these_mistakes_and_no_others() {
         .map(|place| place.split(':').next().unwrap().to_owned())
         .collect();
     assert_eq!(endless.len(), 15, "{endless:?}");
-    let unpinned = findings
-        .iter()
-        .filter(|finding| finding.rule.id == "FLX022");
-    let severities: Vec<_> = unpinned.map(|finding| finding.severity.word()).collect();
-    assert_eq!(severities, ["error", "warning"], "one names a branch");
     let mut counts = BTreeMap::new();
     for finding in &findings {
         *counts.entry(finding.rule.id).or_insert(0) += 1;
     }
     assert_eq!(counts, BTreeMap::from(COUNTS));
+    let reported = crate::cases::findings(&root, &Check::default());
+    assert_eq!(reported.len(), 15, "{reported:#?}");
 }

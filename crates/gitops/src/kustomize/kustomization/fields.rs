@@ -73,11 +73,33 @@ pub(super) const KUSTOMIZATION: Fields = &[
             ),
         ]),
     ),
+    ("vars", List(&VAR)),
+    ("transformers", LIST_OF_TEXTS),
+    ("generators", Anything),
+    ("helmCharts", Anything),
+    ("helmChartInflationGenerator", Anything),
+    ("helmGlobals", Anything),
     ("buildMetadata", Anything),
     ("openapi", Anything),
     ("validators", Anything),
     ("crds", Anything),
 ];
+
+const VAR: Form = Form::Fields(&[
+    ("name", Text),
+    (
+        "objref",
+        Form::Fields(&[
+            ("apiVersion", Text),
+            ("group", Text),
+            ("version", Text),
+            ("kind", Text),
+            ("name", Text),
+            ("namespace", Text),
+        ]),
+    ),
+    ("fieldref", Form::Fields(&[("fieldPath", Text)])),
+]);
 
 const SELECTOR: Form = Form::Fields(&[
     ("group", Text),

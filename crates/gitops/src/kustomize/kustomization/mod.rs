@@ -8,20 +8,52 @@ use crate::catalogue::{BLD001, BLD002};
 use crate::finding::Finding;
 use crate::yaml::{Field, Node, Value};
 
+use super::yaml_1_1;
 use fields::{Form, KUSTOMIZATION};
 
 /// Unsupported fields that change the objects.
-const UNSUPPORTED: [&str; 6] = [
-    "vars",
+const UNSUPPORTED: [&str; 4] = [
     "helmCharts",
     "helmChartInflationGenerator",
     "helmGlobals",
     "generators",
-    "transformers",
 ];
 
 /// Fields that are unsupported unless they are empty.
 const UNSUPPORTED_WITH_CONTENT: [&str; 4] = ["buildMetadata", "openapi", "validators", "crds"];
+
+/// Reads a kustomization as kustomize does: as YAML 1.1, and by Go's JSON decoder, which takes keys in any case.
+pub(super) fn read(document: &Node) -> Node {
+    let mut root = yaml_1_1::read(document.clone());
+    fold_case(&mut root, &Form::Fields(KUSTOMIZATION));
+    root
+}
+
+fn fold_case(node: &mut Node, form: &Form) {
+    match (form, &mut node.value) {
+        (Form::List(of @ Form::Fields(_)), Value::Sequence(items)) => {
+            items.iter_mut().for_each(|item| fold_case(item, of));
+        }
+        (Form::Fields(known), Value::Mapping(fields)) => {
+            for field in fields {
+                if let Some((name, form)) = known
+                    .iter()
+                    .find(|(name, _)| name.eq_ignore_ascii_case(&field.key))
+                {
+                    field.key = (*name).into();
+                    fold_case(&mut field.node, form);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// True if a kustomization has no field with a value but `apiVersion` and `kind`.
+pub(super) fn is_empty(kustomization: &Node) -> bool {
+    let mut fields = kustomization.fields().iter();
+    fields.all(|field| matches!(&*field.key, "apiVersion" | "kind") || field.node.is_null())
+}
 
 /// Validates the fields of a kustomization.
 pub(super) fn check(kustomization: &Node) -> Vec<Finding> {
@@ -51,9 +83,7 @@ pub(super) fn check(kustomization: &Node) -> Vec<Finding> {
 
 /// Validates `apiVersion` and `kind`, and rejects an empty kustomization.
 fn about_itself(kustomization: &Node) -> Option<Finding> {
-    let says_something = |key: &str| key != "apiVersion" && key != "kind";
-    let mut fields = kustomization.fields().iter();
-    if !fields.any(|field| says_something(&field.key) && !field.node.is_null()) {
+    if is_empty(kustomization) {
         let message = "the kustomization is empty";
         return Some(Finding::new(&BLD001, kustomization.at, message));
     }
@@ -141,5 +171,8 @@ fn unknown(field: &Field, path: &Path<'_>) -> Finding {
 
 /// True for `kind: Component`, which transforms the objects that its user has so far.
 pub(super) fn is_component(kustomization: &Node) -> bool {
-    kustomization.text_of("kind") == Some("Component")
+    let mut fields = kustomization.fields().iter();
+    fields.any(|field| {
+        field.key.eq_ignore_ascii_case("kind") && field.node.text() == Some("Component")
+    })
 }

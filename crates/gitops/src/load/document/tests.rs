@@ -109,7 +109,7 @@ fn a_mistake_is_found_where_it_is() {
         ("a: b: c\n", "FLX023 1:"),
         ("? [a, b]\n: c\n", "FLX023 1:3 a key must be a word"),
         (
-            "- value: database---\n",
+            "kind: Deployments---\nkind: Service\n",
             "FLX023 1:18 a document separator is glued",
         ),
         (

@@ -10,9 +10,9 @@ use super::timing::is_written_by_bootstrap;
 /// Neither `wait` nor `healthChecks`.
 pub static FLX010: Rule = Rule {
     id: "FLX010",
-    title: "a Kustomization says whether it waits for its objects",
+    title: "a Kustomization with a timeout says whether it waits for its objects",
     severity: Severity::Info,
-    consequence: "nobody can tell whether the order was thought about",
+    consequence: "it is ready as soon as it is applied, whatever its `timeout` suggests",
     fix: "write `wait: true` or `wait: false`",
     page: include_str!("../pages/FLX010.md"),
 };
@@ -21,7 +21,7 @@ pub static FLX010: Rule = Rule {
 pub static FLX011: Rule = Rule {
     id: "FLX011",
     title: "a Kustomization removes what is no longer in Git",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "objects that are taken out of Git stay in the cluster for ever",
     fix: "set `prune: true`",
     page: include_str!("../pages/FLX011.md"),
@@ -39,23 +39,18 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     findings
 }
 
+/// A `timeout` suggests that waiting was meant.
 fn undecided(graph: &Graph, kustomization: &Kustomization) -> Option<Finding> {
     let is_undecided = kustomization.spec("wait").is_none() && !kustomization.has_health_checks();
-    if !is_undecided {
-        return None;
-    }
+    kustomization.spec("timeout").filter(|_| is_undecided)?;
     let object = &kustomization.object;
-    let dependants = graph.dependants(&kustomization.key()).count();
-    if dependants == 0 {
-        let message = "the Kustomization does not say whether it waits";
-        return Some(Finding::new(&FLX010, object.spec_at(), message).about(object));
-    }
-    let message = format!(
-        "the Kustomization does not wait for its objects, and {dependants} other(s) depend on it"
-    );
+    let message = "the Kustomization does not say whether it waits";
     let finding = Finding::new(&FLX010, object.spec_at(), message).about(object);
-    let finding = finding.severity(Severity::Warning).fix("set `wait: true`");
-    Some(finding.consequence("what depends on it begins before its objects work"))
+    Some(if graph.cannot_wait(kustomization) {
+        finding.fix("write `wait: false`")
+    } else {
+        finding
+    })
 }
 
 fn unpruned(kustomization: &Kustomization) -> Option<Finding> {

@@ -26,7 +26,7 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
     let left = left_as_written(whole.clusters);
     let mut findings = Vec::new();
     for folder in kustomize::folders(repository) {
-        let Some(root) = kustomization(repository, &folder) else {
+        let Some(root) = kustomize::kustomization_of(repository, &folder) else {
             continue;
         };
         let components = root.get("components").map_or(&[][..], Node::items);
@@ -54,17 +54,9 @@ fn left_as_written(clusters: &[Graph]) -> BTreeSet<Location> {
     left.map(|(_, object)| object.node.at).collect()
 }
 
-fn kustomization<'a>(repository: &'a Repository, folder: &str) -> Option<&'a Node> {
-    let file = kustomize::kustomization_file(repository, folder)?;
-    repository
-        .documents_of(file)
-        .first()
-        .map(|document| &document.root)
-}
-
 /// The Namespace of a component with other objects that have no namespace.
 fn placeholder<'a>(repository: &'a Repository, folder: &str) -> Option<&'a Node> {
-    let root = kustomization(repository, folder)?;
+    let root = kustomize::kustomization_of(repository, folder)?;
     let entries = root.get("resources").map_or(&[][..], Node::items).iter();
     let files = entries.filter_map(|entry| {
         let path = kustomize::join(folder, entry.text()?)?;

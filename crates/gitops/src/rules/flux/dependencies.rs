@@ -33,7 +33,7 @@ pub static FLX004: Rule = Rule {
 pub static FLX005: Rule = Rule {
     id: "FLX005",
     title: "a Kustomization that others depend on can tell when its objects are ready",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "what depends on it begins as soon as it is applied, before it works",
     fix: "set `wait: true` on the dependency, or give it `healthChecks`",
     page: include_str!("../pages/FLX005.md"),
@@ -79,7 +79,11 @@ fn dangling(context: &Context<'_>, objects: &Objects<'_>, object: &Object) -> Ve
         let (namespace, name) = &key;
         let kind = object.kind();
         let is_outside = || context.settings.is_outside(kind, namespace, name);
-        if objects.contains_key(&key) || name.contains("${") || is_outside() {
+        if objects.contains_key(&key)
+            || name.contains("${")
+            || namespace.contains("${")
+            || is_outside()
+        {
             continue;
         }
         let message = format!("it depends on {kind} {namespace}/{name}, which does not exist");
@@ -98,12 +102,18 @@ fn weak(graph: &Graph, kustomization: &Kustomization) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (key, entry) in kustomization.dependencies() {
         let provider = graph.kustomizations.get(&key);
-        if provider.is_some_and(|provider| !provider.signals_readiness()) {
+        if let Some(provider) = provider.filter(|provider| !provider.signals_readiness()) {
             let (namespace, name) = &key;
             let message = format!(
                 "it depends on Kustomization {namespace}/{name}, which has neither `wait` nor `healthChecks`"
             );
-            let finding = Finding::new(&FLX005, name_of(entry), message);
+            let mut finding = Finding::new(&FLX005, name_of(entry), message);
+            if graph.ahead_of(&kustomization.key()).begun.contains(&key) {
+                finding = finding.fix(format!("remove the dependency: {name} makes this Kustomization, and so is applied before it"));
+            } else if graph.cannot_wait(provider) {
+                finding = finding
+                    .fix("give the dependency `healthChecks` for the objects that are needed");
+            }
             findings.push(finding.about(&kustomization.object));
         }
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::catalogue::{FLX014, FLX021};
 use crate::finding::{Finding, Severity};
-use crate::graph::{Graph, KUSTOMIZE_GROUP, SOURCE_GROUP};
+use crate::graph::{KUSTOMIZE_GROUP, SOURCE_GROUP, is_archived};
 use crate::kustomize::{self, Object};
 use crate::rules::sources::SRC001;
 use crate::rules::{Context, Rule, Whole};
@@ -23,15 +23,8 @@ pub static FLX015: Rule = Rule {
     page: include_str!("../pages/FLX015.md"),
 };
 
-/// Checks [`FLX015`], and the path convention of [`FLX014`].
-pub fn check(context: &Context<'_>) -> Vec<Finding> {
-    let mut findings = unregistered(context.graph);
-    findings.extend(unusual_paths(context));
-    findings
-}
-
 /// Kustomizations whose path does not follow the convention. Root Kustomizations are exempt.
-fn unusual_paths(context: &Context<'_>) -> Vec<Finding> {
+pub fn unusual_paths(context: &Context<'_>) -> Vec<Finding> {
     let Some(convention) = &context.settings.conventions.path else {
         return Vec::new();
     };
@@ -57,8 +50,16 @@ fn unusual_paths(context: &Context<'_>) -> Vec<Finding> {
     unusual.collect()
 }
 
-fn unregistered(graph: &Graph) -> Vec<Finding> {
-    let all = graph.unregistered.iter();
+/// True if a file is left out on purpose.
+fn is_dormant(whole: &Whole<'_>, file: FileId) -> bool {
+    let path = whole.repository.path(file);
+    whole.clusters.commented_out.has(path) || is_archived(path)
+}
+
+/// Checks [`FLX015`].
+pub fn unregistered(whole: &Whole<'_>) -> Vec<Finding> {
+    let all = whole.clusters.iter().flat_map(|graph| &graph.unregistered);
+    let all = all.filter(|unregistered| !is_dormant(whole, unregistered.object.node.at.file));
     all.map(|unregistered| {
         let (namespace, name) = &unregistered.below;
         let message = format!(
@@ -87,7 +88,7 @@ pub fn unused(whole: &Whole<'_>) -> Vec<Finding> {
         let is_known = [&clusters.taken_in, &unregistered]
             .iter()
             .any(|known| known.contains(&document.file));
-        if is_known || last == Some(document.file) {
+        if is_known || last == Some(document.file) || is_dormant(whole, document.file) {
             continue;
         }
         let path = &repository.sources.get(document.file).path;
@@ -98,12 +99,20 @@ pub fn unused(whole: &Whole<'_>) -> Vec<Finding> {
         };
         // Files beside a kustomization that Flux does not build may be for other users.
         let beside = kustomize::kustomization_file(repository, folder);
-        if beside.is_some_and(|file| clusters.applied.contains(&file)) {
+        if beside.is_some_and(|file| clusters.applied.contains(&file))
+            && !is_generator_source(whole, folder, path)
+        {
             last = Some(document.file);
             findings.push(unused_file(&object));
         }
     }
     findings
+}
+
+fn is_generator_source(whole: &Whole<'_>, folder: &str, path: &str) -> bool {
+    let root = kustomize::kustomization_of(whole.repository, folder);
+    let mut sources = root.iter().flat_map(kustomize::generator_sources);
+    sources.any(|(source, _)| kustomize::join(folder, source).as_deref() == Some(path))
 }
 
 fn unused_file(object: &Object) -> Finding {

@@ -10,7 +10,7 @@ use crate::yaml::Node;
 pub static FLX007: Rule = Rule {
     id: "FLX007",
     title: "`healthChecks` and `wait: true` do not stand together",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "Flux ignores the `healthChecks` and waits for every object",
     fix: "remove `healthChecks`, or set `wait: false`",
     page: include_str!("../pages/FLX007.md"),
@@ -51,7 +51,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for kustomization in context.graph.kustomizations.values() {
         findings.extend(ignored_checks(kustomization));
-        findings.extend(ignored_expressions(kustomization));
+        findings.extend(ignored_expressions(context.graph, kustomization));
         if !kustomization.waits() {
             findings.extend(unanswered(context.graph, kustomization));
         }
@@ -68,13 +68,19 @@ fn ignored_checks(kustomization: &Kustomization) -> Option<Finding> {
         .then(|| Finding::new(&FLX007, object.spec_field_at("healthChecks"), message).about(object))
 }
 
-fn ignored_expressions(kustomization: &Kustomization) -> Option<Finding> {
+fn ignored_expressions(graph: &Graph, kustomization: &Kustomization) -> Option<Finding> {
     let expressions = kustomization.spec("healthCheckExprs")?;
     let is_ignored = !kustomization.signals_readiness() && !expressions.items().is_empty();
     let object = &kustomization.object;
     let message = "`healthCheckExprs` stands there without `wait: true` and without `healthChecks`";
     is_ignored.then(|| {
-        Finding::new(&FLX008, object.spec_field_at("healthCheckExprs"), message).about(object)
+        let finding =
+            Finding::new(&FLX008, object.spec_field_at("healthCheckExprs"), message).about(object);
+        if graph.cannot_wait(kustomization) {
+            finding.fix("name the objects in `healthChecks`")
+        } else {
+            finding
+        }
     })
 }
 

@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
-use crate::rules::{Context, Rule};
-use crate::settings::Settings;
+use crate::rules::{Context, Rule, preinstalled};
 use crate::yaml::{Node, Value};
 
 /// A namespace in a file that the build replaces.
 pub static FLX017: Rule = Rule {
     id: "FLX017",
     title: "a Flux object is in the namespace that its file says",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "who reads the file looks for its sources and dependencies in the wrong namespace",
     fix: "write the namespace that the kustomization gives it, or leave the field out",
     page: include_str!("../pages/FLX017.md"),
@@ -33,7 +32,7 @@ pub static FLX018: Rule = Rule {
 pub static FLX019: Rule = Rule {
     id: "FLX019",
     title: "a Namespace is kept when its Kustomization is removed",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "removing the Kustomization removes the namespace with everything in it, also what others have put there",
     fix: "annotate it with `kustomize.toolkit.fluxcd.io/prune: disabled`",
     page: include_str!("../pages/FLX019.md"),
@@ -51,7 +50,7 @@ const GIVEN: [&str; 5] = [
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
-    let mut findings = missing(graph, context.settings);
+    let mut findings = missing(context);
     findings.extend(without(graph));
     for (kustomization, object) in graph.objects() {
         findings.extend(moved(object));
@@ -88,10 +87,14 @@ fn removed_with(kustomization: &Kustomization, object: &Object) -> Option<Findin
     (is_namespace && !is_kept).then(|| Finding::new(&FLX019, at, message).about(object))
 }
 
-fn missing(graph: &Graph, settings: &Settings) -> Vec<Finding> {
+fn missing(context: &Context<'_>) -> Vec<Finding> {
+    let Context {
+        graph, settings, ..
+    } = context;
     let namespaces = graph.objects().map(|(_, object)| object);
     let namespaces = namespaces.filter(|object| object.is("", "Namespace"));
     let made: BTreeSet<&str> = namespaces
+        .chain(preinstalled::objects(context, "Namespace"))
         .map(Object::name)
         .chain(graph.helm_releases().filter_map(created_by))
         .chain(GIVEN)

@@ -7,7 +7,7 @@ use crate::finding::{Finding, Severity};
 use crate::graph::{Ahead, Graph, Key, Kustomization};
 use crate::kustomize::Object;
 use crate::rules::helm::chart;
-use crate::rules::{Context, Rule};
+use crate::rules::{Context, Rule, preinstalled};
 use crate::yaml::Node;
 
 /// A custom resource without a dependency on its CustomResourceDefinition.
@@ -20,8 +20,8 @@ pub static FLX006: Rule = Rule {
     page: include_str!("../pages/FLX006.md"),
 };
 
-/// Charts with CustomResourceDefinitions, and their API groups.
-const CHARTS: [(&str, &[&str]); 24] = [
+/// Charts and projects with CustomResourceDefinitions, and their API groups.
+const CHARTS: [(&str, &[&str]); 28] = [
     ("cert-manager", &["cert-manager.io", "acme.cert-manager.io"]),
     ("cilium", &["cilium.io"]),
     ("cloudnative-pg", &["postgresql.cnpg.io"]),
@@ -31,7 +31,13 @@ const CHARTS: [(&str, &[&str]); 24] = [
         "external-secrets",
         &["external-secrets.io", "generators.external-secrets.io"],
     ),
+    ("external-snapshotter", &["snapshot.storage.k8s.io"]),
     ("flux-operator", &["fluxcd.controlplane.io"]),
+    ("gateway-api", &["gateway.networking.k8s.io"]),
+    (
+        "gateway-crds-helm",
+        &["gateway.networking.k8s.io", "gateway.envoyproxy.io"],
+    ),
     (
         "gateway-helm",
         &["gateway.networking.k8s.io", "gateway.envoyproxy.io"],
@@ -45,6 +51,7 @@ const CHARTS: [(&str, &[&str]); 24] = [
     ("metallb", &["metallb.io"]),
     ("multus", &["k8s.cni.cncf.io"]),
     ("node-feature-discovery", &["nfd.k8s-sigs.io"]),
+    ("prometheus-operator", &["monitoring.coreos.com"]),
     ("prometheus-operator-crds", &["monitoring.coreos.com"]),
     ("rook-ceph", &["ceph.rook.io"]),
     ("seaweedfs-operator", &["seaweed.seaweedfs.com"]),
@@ -125,8 +132,11 @@ fn unordered(
     );
     let user = &kustomization.object;
     let finding = Finding::new(&FLX006, user.spec_field_at("dependsOn"), message).about(user);
-    // `dependsOn` would be a cycle if the provider waits for the user.
-    finding.fix(if graph.is_ready_after(provider, &kustomization.key()) {
+    // `dependsOn` would be a cycle if the user makes the provider, or the provider waits for the user.
+    let own = kustomization.key();
+    finding.fix(if graph.ahead_of(provider).begun.contains(&own) {
+        format!("move the objects of this kind into a Kustomization of their own, which depends on {name}")
+    } else if graph.is_ready_after(provider, &own) {
         format!("move what brings the kind out of {name}, which waits for this Kustomization, into one of its own, and depend on that")
     } else {
         format!("add `name: {name}` with `namespace: {namespace}` to `dependsOn`")
@@ -134,7 +144,7 @@ fn unordered(
 }
 
 /// The Kustomizations that install the CustomResourceDefinitions of each API group. The settings come first. Flux's
-/// own kinds, and those of charts that a helmfile installs, exist before the first Kustomization.
+/// own kinds, and those that a bootstrap installs, exist before the first Kustomization.
 fn providers(context: &Context<'_>) -> BTreeMap<String, Vec<Provider>> {
     let graph = context.graph;
     let mut providers: BTreeMap<String, Vec<Provider>> = BTreeMap::new();
@@ -163,9 +173,30 @@ fn providers(context: &Context<'_>) -> BTreeMap<String, Vec<Provider>> {
             providers.insert(group.clone(), vec![Provider { key, is_by_chart }]);
         }
     }
-    let given = CHARTS.iter();
-    let given = given.filter(|(chart, _)| context.installed.contains(chart));
-    let given: BTreeSet<&str> = given.flat_map(|(_, groups)| *groups).copied().collect();
+    let given = given(context);
     providers.retain(|group, _| !group.ends_with(".fluxcd.io") && !given.contains(&**group));
     providers
+}
+
+/// The API groups that a bootstrap installs.
+fn given<'a>(context: &Context<'a>) -> BTreeSet<&'a str> {
+    let Context {
+        graph, installed, ..
+    } = context;
+    let releases = graph
+        .helm_releases()
+        .filter(|release| installed.contains(release.name()));
+    let of_releases: BTreeSet<String> = releases
+        .filter_map(|release| chart::name(graph, release))
+        .collect();
+    let charts = CHARTS
+        .iter()
+        .filter(|(chart, _)| installed.contains(*chart) || of_releases.contains(*chart));
+    let definitions = preinstalled::objects(context, "CustomResourceDefinition");
+    let defined = definitions.filter_map(|definition| definition.spec(&["group"])?.text());
+    charts
+        .flat_map(|(_, groups)| *groups)
+        .copied()
+        .chain(defined)
+        .collect()
 }

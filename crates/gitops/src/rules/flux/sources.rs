@@ -51,7 +51,10 @@ fn look_up(context: &Context<'_>, object: &Object, path: &[&str]) -> Vec<Finding
     };
     let source = source_name(object, &field.node);
     // Missing fields are for the schema to report; names with variables are only known in the cluster.
-    let is_unclear = source.name.is_empty() || source.kind.is_empty() || source.name.contains("${");
+    let is_unclear = source.name.is_empty()
+        || source.kind.is_empty()
+        || source.name.contains("${")
+        || source.namespace.contains("${");
     let SourceName {
         kind,
         namespace,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::duration;
 use crate::finding::{Finding, Severity};
 use crate::graph::Kustomization;
+use crate::rules::installed_flux::feature_gate;
 use crate::rules::{Context, Rule};
 use crate::settings::Settings;
 use crate::yaml::Node;
@@ -12,9 +13,9 @@ use crate::yaml::Node;
 /// A missing `timeout`, or one that does not fit the interval.
 pub static FLX009: Rule = Rule {
     id: "FLX009",
-    title: "a Kustomization has a timeout between 30 seconds and its interval",
-    severity: Severity::Warning,
-    consequence: "without a timeout, a failed apply holds the Kustomization nearly as long as its interval",
+    title: "a Kustomization that waits has a timeout between 30 seconds and its interval",
+    severity: Severity::Info,
+    consequence: "an object that does not become ready holds back the next commit for nearly the whole interval",
     fix: "set `timeout`, for most 5m",
     page: include_str!("../pages/FLX009.md"),
 };
@@ -33,7 +34,7 @@ pub static FLX012: Rule = Rule {
 pub static FLX013: Rule = Rule {
     id: "FLX013",
     title: "a Kustomization with an interval of half an hour or more says when it tries again",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "after a failure, nothing is tried again for the whole interval",
     fix: "set `retryInterval`, such as 2m",
     page: include_str!("../pages/FLX013.md"),
@@ -41,37 +42,41 @@ pub static FLX013: Rule = Rule {
 
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
+    let is_cancelled = feature_gate(context.graph, "CancelHealthCheckOnNewRevision") == Some(true);
     let mut findings = Vec::new();
     for kustomization in context.graph.kustomizations.values() {
         if is_written_by_bootstrap(context, kustomization) {
             continue;
         }
-        findings.extend(timeout(kustomization));
+        findings.extend(timeout(kustomization, is_cancelled));
         findings.extend(tier(context.settings, kustomization));
         findings.extend(retries(kustomization));
     }
     findings
 }
 
-/// True if `flux bootstrap` wrote a Kustomization, and will overwrite its file.
+/// True if `flux bootstrap` wrote a Kustomization, and will overwrite its file, or the Flux Operator makes it.
 pub(super) fn is_written_by_bootstrap(
     context: &Context<'_>,
     kustomization: &Kustomization,
 ) -> bool {
     let file = kustomization.object.node.at.file;
     let path = &context.repository.sources.get(file).path;
-    path.ends_with("/gotk-sync.yaml")
+    path.ends_with("/gotk-sync.yaml") || kustomization.is_made_of_sync()
 }
 
-fn timeout(kustomization: &Kustomization) -> Option<Finding> {
+/// `is_cancelled` is true if a new commit ends the waiting.
+fn timeout(kustomization: &Kustomization, is_cancelled: bool) -> Option<Finding> {
     let object = &kustomization.object;
+    let interval = kustomization.spec("interval").and_then(read);
     let Some(node) = kustomization.spec("timeout") else {
         let message = "the Kustomization has no `timeout`";
-        return Some(Finding::new(&FLX009, object.spec_at(), message).about(object));
+        let is_long = interval.is_some_and(|interval| interval > Duration::from_secs(5 * 60));
+        let is_held = is_long && kustomization.signals_readiness() && !is_cancelled;
+        return is_held.then(|| Finding::new(&FLX009, object.spec_at(), message).about(object));
     };
     let timeout = read(node)?;
     let too_short = timeout < Duration::from_secs(30);
-    let interval = kustomization.spec("interval").and_then(read);
     let too_long = interval.is_some_and(|interval| timeout >= interval);
     let written = node.text().unwrap_or_default();
     let (message, consequence) = if too_short {
@@ -79,7 +84,7 @@ fn timeout(kustomization: &Kustomization) -> Option<Finding> {
             format!("the timeout {written} is shorter than 30 seconds"),
             "the apply is broken off before the API server has taken everything",
         )
-    } else if too_long {
+    } else if too_long && kustomization.signals_readiness() {
         (
             format!("the timeout {written} is not shorter than the interval"),
             "one apply is still going on when the next one is due",
@@ -88,7 +93,12 @@ fn timeout(kustomization: &Kustomization) -> Option<Finding> {
         return None;
     };
     let finding = Finding::new(&FLX009, node.at, message).about(object);
-    Some(finding.consequence(consequence))
+    let finding = finding.consequence(consequence);
+    Some(if too_short {
+        finding.severity(Severity::Warning)
+    } else {
+        finding.fix("set a longer `interval`, or a shorter `timeout`")
+    })
 }
 
 fn tier(settings: &Settings, kustomization: &Kustomization) -> Option<Finding> {

@@ -23,7 +23,7 @@ pub static HR003: Rule = Rule {
 pub static HR004: Rule = Rule {
     id: "HR004",
     title: "the version of a chart is written in full",
-    severity: Severity::Error,
+    severity: Severity::Warning,
     consequence: "a new version of the chart is installed when it is published, without a commit here",
     fix: "write one version, and let a bot raise it",
     page: include_str!("../pages/HR004.md"),
@@ -237,7 +237,7 @@ fn floating(version: &str, at: Location) -> Option<Finding> {
         || version.split('.').any(|part| matches!(part, "x" | "X"))
         || version.trim_start_matches('v').split('.').count() < 3 && !version.contains(['-', '+']);
     let message = format!("the version {version:?} is a range");
-    is_range.then(|| Finding::new(&HR004, at, message).severity(Severity::Warning))
+    is_range.then(|| Finding::new(&HR004, at, message).severity(Severity::Info))
 }
 
 /// Tags of one repository with and without the prefix `v`.
@@ -262,7 +262,6 @@ fn prefixes(graph: &Graph) -> Vec<Finding> {
                 "the tag {tag:?} and the tag {other:?} of the same repository cannot both be right"
             );
             let finding = Finding::new(&HR004, node.at, message).about(source);
-            let finding = finding.severity(Severity::Warning);
             let finding = finding
                 .consequence("one of the two tags does not exist, and its source is never ready");
             findings.push(finding.fix("write the tag as the registry has it"));

@@ -18,7 +18,7 @@ pub static HR006: Rule = Rule {
 };
 
 /// Helm's limit.
-const MAX_NAME: usize = 53;
+pub(crate) const MAX_NAME: usize = 53;
 
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -51,7 +51,7 @@ fn written(release: &Object) -> Option<&Node> {
 }
 
 /// The release name, before Flux shortens it.
-fn name(release: &Object) -> String {
+pub(crate) fn name(release: &Object) -> String {
     if let Some(name) = written(release).and_then(Node::text) {
         return name.to_owned();
     }

@@ -9,7 +9,7 @@ use crate::yaml::Node;
 pub static HR001: Rule = Rule {
     id: "HR001",
     title: "a HelmRelease does not retry for ever",
-    severity: Severity::Error,
+    severity: Severity::Info,
     consequence: "a release that cannot work is installed and removed without end, and never reported as failed",
     fix: "set a finite number of retries, such as 3",
     page: include_str!("../pages/HR001.md"),
@@ -19,7 +19,7 @@ pub static HR001: Rule = Rule {
 pub static HR002: Rule = Rule {
     id: "HR002",
     title: "a HelmRelease says what happens when it fails",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the first failure, of whatever kind, stops the release until somebody comes",
     fix: "set `install.remediation.retries` and `upgrade.remediation.retries`, such as 3",
     page: include_str!("../pages/HR002.md"),

@@ -10,7 +10,7 @@ use super::values::values;
 pub static HR005: Rule = Rule {
     id: "HR005",
     title: "the values of a release set requests and limits",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "unless the chart does it by itself, the Pods are the first to be evicted, or take a node's memory from the others",
     fix: "set `resources` where the chart looks for them",
     page: include_str!("../pages/HR005.md"),

@@ -4,7 +4,7 @@ use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::{self, Object};
 use crate::load::{self, Repository};
-use crate::rules::{Context, Rule};
+use crate::rules::{Context, Rule, preinstalled};
 use crate::schema::validate;
 use crate::source::FileId;
 use crate::yaml::{Field, Node};
@@ -127,7 +127,9 @@ pub fn is_made(context: &Context<'_>, kind: &str, namespace: &str, name: &str) -
     };
     let made_by = |object: &Object| match (object.group(), object.kind()) {
         ("external-secrets.io", "ExternalSecret") => target(object) == name,
-        ("bitnami.com", "SealedSecret") => object.name() == name,
+        ("bitnami.com", "SealedSecret") | ("onepassword.com", "OnePasswordItem") => {
+            object.name() == name
+        }
         ("cert-manager.io", "Certificate") => {
             object.spec(&["secretName"]).and_then(Node::text) == Some(name)
         }
@@ -135,6 +137,8 @@ pub fn is_made(context: &Context<'_>, kind: &str, namespace: &str, name: &str) -
     };
     graph.find("", kind, namespace, name).is_some()
         || context.settings.is_outside(kind, namespace, name)
+        || preinstalled::objects(context, kind)
+            .any(|object| object.name() == name && ["", namespace].contains(&object.namespace()))
         || kind == "Secret"
             && graph
                 .objects()

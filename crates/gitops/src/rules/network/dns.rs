@@ -39,7 +39,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                     .strip_prefix('*')
                     .is_some_and(|end| name.ends_with(end))
         });
-        if !domains.iter().any(is_below) && !is_named {
+        // An encrypted variable may stand for any domain.
+        let is_unknown = name.contains("${") || domains.iter().any(|domain| domain.contains("${"));
+        if !is_unknown && !domains.iter().any(is_below) && !is_named {
             let message =
                 format!("{name} is in none of the domains of external-dns, and has no DNSEndpoint");
             findings.push(Finding::new(&NET004, host.at, message).about(object));

@@ -73,7 +73,7 @@ fn without_section(route: &Object, parent: &Node) -> Finding {
     let at = parent.get("name").map_or(parent.at, |name| name.at);
     Finding::new(&NET003, at, "the parent has no `sectionName`")
         .about(route)
-        .severity(Severity::Warning)
+        .severity(Severity::Info)
         .consequence("the route attaches to whatever listener is there, also those that come later")
         .fix("add `sectionName`")
 }
@@ -91,7 +91,11 @@ fn listeners<'a>(
         return Ok(None);
     };
     let namespace = parent.text_of("namespace").unwrap_or(route.namespace());
-    if called.contains("${") || context.settings.is_outside("Gateway", namespace, called) {
+    let section = parent.text_of("sectionName").unwrap_or_default();
+    let is_unknown = [called, namespace, section]
+        .iter()
+        .any(|text| text.contains("${"));
+    if is_unknown || context.settings.is_outside("Gateway", namespace, called) {
         return Ok(None);
     }
     let report = |at, message: String| Finding::new(&NET003, at, message).about(route);

@@ -30,6 +30,7 @@ pub static NET002: Rule = Rule {
 };
 
 const GROUP: &str = "networking.k8s.io";
+const DEFAULT: &str = "ingressclass.kubernetes.io/is-default-class";
 const TARGET: &str = "external-dns.alpha.kubernetes.io/target";
 
 /// Charts of ingress controllers, and the default names of their classes.
@@ -49,8 +50,12 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let has_both = ["internal", "external"]
         .iter()
         .all(|class| classes.contains(*class));
+    let is_default = |class: &Object| class.metadata("annotations", DEFAULT) == Some("true");
+    let has_default = context.graph.of_kind(GROUP, "IngressClass").any(is_default);
     for ingress in context.graph.of_kind(GROUP, "Ingress") {
-        findings.extend(class(ingress, &classes, are_known));
+        if class_of(ingress).is_some() || !has_default {
+            findings.extend(class(ingress, &classes, are_known));
+        }
         if has_both {
             findings.extend(exposure(ingress));
         }

@@ -11,7 +11,7 @@ use crate::yaml::Node;
 pub static NET005: Rule = Rule {
     id: "NET005",
     title: "the policies of a Pod let its probes through",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "with a network that applies policies to the kubelet, the probe fails and the container is restarted again and again",
     fix: "add the port of the probe to `ingress`",
     page: include_str!("../pages/NET005.md"),

@@ -117,9 +117,7 @@ fn has_plain<'a>(node: &'a Node, path: &mut Vec<&'a str>, scope: &Scope<'_>) -> 
 
 /// Plain files other than YAML that a generator puts into an object, although their names promise encryption.
 fn plain_sources(repository: &Repository, folder: &str) -> Vec<Finding> {
-    let file = kustomize::kustomization_file(repository, folder);
-    let root = file.and_then(|file| repository.documents_of(file).first());
-    let Some(root) = root.map(|document| &document.root) else {
+    let Some(root) = &kustomize::kustomization_of(repository, folder) else {
         return Vec::new();
     };
     let plain = kustomize::generator_sources(root).filter_map(|(path, at)| {

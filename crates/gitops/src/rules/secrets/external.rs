@@ -30,14 +30,14 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     for object in graph.of_kind(GROUP, "ExternalSecret") {
         findings.extend(old_version(object));
         findings.extend(bad_keys(object));
-        let Some(store) = store_of(object) else {
+        let Some(store) = store_of(object).filter(|(.., name)| !name.contains("${")) else {
             continue;
         };
         let (kind, namespace, name) = store;
         let is_outside = context.settings.is_outside(kind, namespace, name);
         if !is_outside && !exists(graph, &store) {
             findings.push(without_store(object, &store));
-        } else if is_limited(graph, &store) {
+        } else if is_limited(graph, &store) && is_applied(graph, object) {
             budgets
                 .entry(store)
                 .or_default()
@@ -117,7 +117,14 @@ fn bad_keys(object: &Object) -> Vec<Finding> {
     .collect()
 }
 
-/// True for stores of 1Password, which has a quota of reads.
+fn is_applied(graph: &Graph, object: &Object) -> bool {
+    let applied = graph.find(GROUP, object.kind(), object.namespace(), object.name());
+    graph.kustomizations.is_empty()
+        || applied.is_some_and(|applied| applied.node.at == object.node.at)
+}
+
+/// True for stores that ask 1Password at each read, with the quota of a service account. A Connect server answers
+/// from its own copy.
 fn is_limited(graph: &Graph, (kind, namespace, name): &Store<'_>) -> bool {
     let mut stores = graph.of_kind(GROUP, kind);
     stores.any(|store| {
@@ -127,11 +134,17 @@ fn is_limited(graph: &Graph, (kind, namespace, name): &Store<'_>) -> bool {
         is_meant
             && provider
                 .iter()
-                .any(|field| field.key.starts_with("onepassword"))
+                .any(|field| &*field.key == "onepasswordSDK" && field.node.get("cache").is_none())
     })
 }
 
 fn reads_a_day(object: &Object) -> u64 {
+    if matches!(
+        object.spec(&["refreshPolicy"]).and_then(Node::text),
+        Some("CreatedOnce" | "OnChange")
+    ) {
+        return 0;
+    }
     let interval = object.spec(&["refreshInterval"]).and_then(Node::text);
     let interval = interval
         .and_then(duration::parse)

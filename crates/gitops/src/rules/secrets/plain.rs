@@ -3,7 +3,7 @@
 use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
 use crate::rules::{Context, Rule};
-use crate::yaml::Field;
+use crate::secrecy::{is_harmless, is_reference, secret_values, sounds_secret};
 
 use super::encryption::is_encrypted;
 
@@ -26,15 +26,6 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     secrets.filter_map(plain).collect()
 }
 
-/// True if a key suggests a confidential value. Beside values from variables, others may be harmless, such as a
-/// user name.
-fn sounds_secret(key: &str) -> bool {
-    let key = key.to_lowercase();
-    ["password", "private", "secret", "token"]
-        .iter()
-        .any(|name| key.contains(name))
-}
-
 fn plain(secret: &Object) -> Option<Finding> {
     let is_placeholder = secret.metadata("annotations", PLACEHOLDER) == Some("true");
     if is_placeholder || secret.is_generated() || is_encrypted(&secret.node) {
@@ -42,22 +33,18 @@ fn plain(secret: &Object) -> Option<Finding> {
     }
     let fields = ["data", "stringData"].into_iter();
     let fields: Vec<_> = fields.filter_map(|key| secret.node.field(key)).collect();
-    let has = |field: &Field, is_meant: &dyn Fn(&str, &str) -> bool| {
-        let mut values = field.node.fields().iter();
-        values.any(|value| {
-            let text = value.node.scalar_text().unwrap_or_default();
-            is_meant(&value.key, text)
-        })
-    };
-    let is_variable = |text: &str| text.contains("${");
-    let has_variable = fields
+    let has_reference = fields
         .iter()
-        .any(|field| has(field, &|_, text| is_variable(text)));
-    let is_plain = |key: &str, text: &str| {
-        !text.is_empty() && !is_variable(text) && (!has_variable || sounds_secret(key))
+        .flat_map(|field| secret_values(field))
+        .any(|(_, text)| is_reference(&text));
+    // Beside references, other values are settings, unless their keys say otherwise.
+    let is_plain = |(key, text): (&str, String)| {
+        !is_harmless(key, &text)
+            && (!has_reference || sounds_secret(key) || text.contains("PRIVATE KEY"))
     };
-    let mut fields = fields.into_iter();
-    let field = fields.find(|field| has(field, &is_plain))?;
+    let field = fields
+        .into_iter()
+        .find(|field| secret_values(field).any(is_plain))?;
     let message = format!(
         "`{}` of the Secret has values that are not encrypted",
         field.key

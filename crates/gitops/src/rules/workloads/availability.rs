@@ -111,5 +111,6 @@ fn single(graph: &Graph, settings: &Settings, workload: &Workload<'_>) -> Option
         && is_reached()
         && !is_scaled(graph, object);
     let message = "a critical workload has one replica";
-    is_wrong.then(|| Finding::new(&WKL004, object.spec_field_at("replicas"), message).about(object))
+    let finding = Finding::new(&WKL004, object.spec_field_at("replicas"), message);
+    is_wrong.then(|| finding.about(object).severity(Severity::Info))
 }

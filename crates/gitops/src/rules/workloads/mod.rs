@@ -1,4 +1,4 @@
-//! `WKL` rules: workloads that are written in the repository. Those of charts are not checked.
+//! `WKL` rules: workloads of the repository, and of rendered charts.
 
 pub mod availability;
 pub mod images;

@@ -1,9 +1,10 @@
 //! PersistentVolumeClaims: `ReadWriteOnce` volumes with several Pods, and missing StorageClasses.
 
 use crate::finding::{Finding, Severity};
-use crate::graph::Graph;
+use crate::graph::{Graph, HELM_GROUP};
 use crate::kustomize::Object;
 use crate::rules::{Context, Rule};
+use crate::schema::validate::nearest;
 use crate::yaml::{Node, Value};
 
 use super::pods::{Workload, workloads};
@@ -40,6 +41,28 @@ pub static WKL005: Rule = Rule {
 
 const DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
 
+/// Classes that come with k3s, kind, MicroK8s, and the clusters of the large clouds.
+const GIVEN: [&str; 10] = [
+    "default",
+    "gp2",
+    "gp3",
+    "hostpath",
+    "local-path",
+    "managed-csi",
+    "microk8s-hostpath",
+    "premium-rwo",
+    "standard",
+    "standard-rwo",
+];
+
+/// Kinds that install charts, which may have classes.
+const INSTALLERS: [(&str, &str); 4] = [
+    (HELM_GROUP, "HelmRelease"),
+    ("helm.cattle.io", "HelmChart"),
+    ("argoproj.io", "Application"),
+    ("argoproj.io", "ApplicationSet"),
+];
+
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
@@ -53,7 +76,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             findings.extend(leftover(workload.object));
         }
     }
-    findings.extend(classes(graph));
+    findings.extend(classes(context));
     findings
 }
 
@@ -90,7 +113,9 @@ fn deadlock(graph: &Graph, workload: &Workload<'_>) -> Option<Finding> {
     let message = format!(
         "a rolling update starts a second Pod with the volume {name:?}, which one node at a time can use"
     );
-    Some(Finding::new(&WKL001, object.spec_field_at("strategy"), message).about(object))
+    // It works as long as both Pods get the same node.
+    let finding = Finding::new(&WKL001, object.spec_field_at("strategy"), message);
+    Some(finding.about(object).severity(Severity::Warning))
 }
 
 fn is_for_one_node(graph: &Graph, namespace: &str, name: &str) -> bool {
@@ -112,43 +137,75 @@ fn leftover(object: &Object) -> Option<Finding> {
     is_recreate.then(|| Finding::new(&WKL002, field.key_at, message).about(object))
 }
 
-fn classes(graph: &Graph) -> Vec<Finding> {
+fn classes(context: &Context<'_>) -> Vec<Finding> {
+    let graph = context.graph;
     let classes: Vec<&Object> = graph.of_kind("storage.k8s.io", "StorageClass").collect();
-    // Charts and other repositories may create classes; one is missing only if everything is known.
-    let is_known =
-        !classes.is_empty() && graph.is_complete() && graph.helm_releases().next().is_none();
-    if !is_known {
+    let has_charts = INSTALLERS
+        .iter()
+        .any(|(group, kind)| graph.of_kind(group, kind).next().is_some());
+    if classes.is_empty() || has_charts || !graph.is_complete() {
         return Vec::new();
     }
     let has_default = classes
         .iter()
         .any(|class| class.metadata("annotations", DEFAULT) == Some("true"));
+    // A claim binds to a volume of its class, whether or not an object has that name.
+    let volumes = graph.of_kind("", "PersistentVolume");
+    let of_volumes = volumes.map(|volume| {
+        volume
+            .spec(&["storageClassName"])
+            .and_then(Node::text)
+            .unwrap_or_default()
+    });
+    let names: Vec<&str> = classes
+        .iter()
+        .map(|class| class.name())
+        .chain(of_volumes)
+        .collect();
+    let missing = |claim: &Node| {
+        let Some(class) = claim
+            .get("storageClassName")
+            .filter(|class| !class.is_null())
+        else {
+            let message = "no class is named, and no StorageClass is the default";
+            let is_served = has_default || names.contains(&"");
+            return (!is_served).then(|| unless_given(Finding::new(&WKL005, claim.at, message)));
+        };
+        let name = class
+            .text()
+            .filter(|name| !name.is_empty() && !name.contains("${"))?;
+        if names.contains(&name)
+            || GIVEN.contains(&name)
+            || context.settings.is_outside("StorageClass", "", name)
+        {
+            return None;
+        }
+        let finding = Finding::new(
+            &WKL005,
+            class.at,
+            format!("nothing makes the StorageClass {name:?}"),
+        );
+        Some(match nearest(name, names.iter().copied()) {
+            Some(similar) => finding.fix(format!("write `{similar}`")),
+            None => unless_given(finding),
+        })
+    };
     let mut findings = Vec::new();
     for object in graph.all_objects() {
-        for claim in claims(object) {
-            match claim
-                .field("storageClassName")
-                .filter(|field| !field.node.is_null())
-            {
-                Some(field) => {
-                    let name = field.node.text().unwrap_or_default();
-                    let is_there = name.is_empty()
-                        || name.contains("${")
-                        || classes.iter().any(|class| class.name() == name);
-                    if !is_there {
-                        let message = format!("nothing makes the StorageClass {name:?}");
-                        findings.push(Finding::new(&WKL005, field.node.at, message).about(object));
-                    }
-                }
-                None if !has_default => {
-                    let message = "no class is named, and no StorageClass is the default";
-                    findings.push(Finding::new(&WKL005, claim.at, message).about(object));
-                }
-                None => {}
-            }
-        }
+        findings.extend(
+            claims(object)
+                .into_iter()
+                .filter_map(missing)
+                .map(|finding| finding.about(object)),
+        );
     }
     findings
+}
+
+fn unless_given(finding: Finding) -> Finding {
+    finding
+        .severity(Severity::Info)
+        .consequence("unless the cluster comes with such a class, the volume is never made")
 }
 
 /// The specifications of the claims that an object is or has as templates. A claim with `volumeName` needs no

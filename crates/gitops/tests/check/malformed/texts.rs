@@ -90,7 +90,7 @@ pub fn malformed() -> Vec<Case> {
         ),
         Case::file(
             "separator glued to a value",
-            "a: b---\nc: d\n",
+            "kind: b---\nkind: d\n",
             ("FLX023 a.yaml:1", "a document separator is glued"),
         ),
         Case::file(
@@ -116,13 +116,13 @@ pub fn malformed() -> Vec<Case> {
         ),
         Case::file(
             "UTF-16, little end first",
-            utf_16("\u{feff}a: 1\n", false),
-            ("LOD001 a.yaml:1", "the file is encoded in UTF-16"),
+            utf_16("\u{feff}a: 1\n---\nb: 2\n", false),
+            ("LOD001 a.yaml:3", "the file is encoded in UTF-16"),
         ),
         Case::file(
             "UTF-16, big end first",
-            utf_16("\u{feff}a: 1\n", true),
-            ("LOD001 a.yaml:1", "the file is encoded in UTF-16"),
+            utf_16("\u{feff}a: 1\n---\nb: 2\n", true),
+            ("LOD001 a.yaml:3", "the file is encoded in UTF-16"),
         ),
         Case::file(
             "UTF-16 without a mark",

@@ -9,11 +9,12 @@ mod tree;
 
 use std::collections::BTreeSet;
 use std::env;
+use std::path::Path;
 
-use nico_gitops::graph::Clusters;
+use nico_gitops::check::Check;
 use nico_gitops::load::RawFile;
 use nico_gitops::rules::Rule;
-use nico_gitops::{Repository, Settings, rules};
+use nico_gitops::{Repository, rules};
 
 use patterns::pattern;
 use table::{Mutation, mutations_of};
@@ -36,14 +37,17 @@ fn as_written(byte: u8) -> u8 {
 
 /// The findings of some rules: `RULE file:line`.
 fn findings(repository: &Repository, rules: &[&'static Rule]) -> BTreeSet<String> {
-    let clusters = Clusters::of(repository);
-    let findings = rules::check_for(rules, repository, &clusters, &Settings::default());
+    let check = Check {
+        rules: Some(rules.to_vec()),
+        ..Check::default()
+    };
+    let (report, _) = check.run(Path::new("."), repository).expect("a report");
     let place = |finding: nico_gitops::Finding| {
         let path = &repository.sources.get(finding.location.file).path;
         let line = repository.sources.position(finding.location).line;
         format!("{} {path}:{line}", finding.rule.id)
     };
-    findings.into_iter().map(place).collect()
+    report.findings.into_iter().map(place).collect()
 }
 
 /// A changed file, and the possible locations of the finding.

@@ -1,4 +1,4 @@
 resources:
   - a.yaml
-vars:
+helmCharts:
   - name: X

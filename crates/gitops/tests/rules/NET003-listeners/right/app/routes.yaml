@@ -47,3 +47,4 @@ spec:
     - name: public
       namespace: default
       sectionName: all
+  rules: [{backendRefs: [{name: app, port: 22}]}]

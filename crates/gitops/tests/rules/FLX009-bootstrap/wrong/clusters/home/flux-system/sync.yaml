@@ -25,3 +25,4 @@ spec:
   sourceRef:
     kind: GitRepository
     name: flux-system
+  wait: true

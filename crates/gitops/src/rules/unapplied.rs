@@ -1,0 +1,124 @@
+//! Findings in files that nothing applies, in a repository for Flux.
+
+use std::collections::HashSet;
+
+use crate::config;
+use crate::finding::{Finding, Severity};
+use crate::graph::{Clusters, KUSTOMIZE_GROUP, folders_above, is_archived};
+use crate::kustomize::{self, split_path};
+use crate::load::Repository;
+use crate::source::FileId;
+use crate::yaml::Node;
+
+/// The consequence of such a finding.
+pub(crate) const CONSEQUENCE: &str =
+    "nothing applies the file, so nothing fails until something does";
+
+/// Rules that hold for every file: secrets in Git, and files that were forgotten.
+const ALWAYS: [&str; 5] = ["SEC001", "SEC002", "SEC003", "FLX015", "SRC001"];
+
+/// Rules that a file breaks by itself, in whatever cluster.
+const BY_ITSELF: [&str; 7] = [
+    "BLD001", "FLX021", "FLX023", "FLX024", "FLX025", "LOD001", "LOD002",
+];
+
+/// The files that Flux or another known program reads.
+pub(crate) struct InUse<'a> {
+    repository: &'a Repository,
+    clusters: &'a Clusters,
+    has_flux: bool,
+    /// Files and folders besides those that Flux applies.
+    paths: HashSet<String>,
+}
+
+impl<'a> InUse<'a> {
+    pub(crate) fn of(repository: &'a Repository, clusters: &'a Clusters) -> Self {
+        let mut paths = HashSet::new();
+        let mut has_flux = false;
+        for graph in clusters.iter() {
+            for kustomization in graph.kustomizations.values() {
+                has_flux |= kustomization.is_here;
+                paths.insert(kustomization.home.clone());
+                paths.insert(
+                    repository
+                        .path(kustomization.object.node.at.file)
+                        .to_owned(),
+                );
+            }
+            // Inside of a cluster's entry folder, Flux' own build tells.
+            for kustomization in graph.kustomizations.values() {
+                let path = kustomization.spec("path").and_then(Node::text);
+                paths.remove(
+                    &path
+                        .and_then(|path| kustomize::join(".", path))
+                        .unwrap_or_default(),
+                );
+            }
+            for kind in ["Application", "ApplicationSet"] {
+                graph
+                    .of_kind("argoproj.io", kind)
+                    .for_each(|object| argo_paths(&object.node, &mut paths));
+            }
+        }
+        for (id, file) in repository.sources.iter() {
+            let (folder, name) = split_path(&file.path);
+            if name == "talconfig.yaml" && !is_archived(&file.path) {
+                paths.insert(folder.to_owned());
+            } else if kustomize::KUSTOMIZATION_FILES.contains(&name)
+                && clusters.applied.contains(&id)
+            {
+                // Other files of generators are for programs that may take more than YAML.
+                let root = kustomize::kustomization_of(repository, folder);
+                let sources = root.iter().flat_map(kustomize::generator_sources);
+                let values = sources.filter(|(path, _)| path.contains("values"));
+                paths.extend(values.filter_map(|(path, _)| kustomize::join(folder, path)));
+            }
+        }
+        Self {
+            repository,
+            clusters,
+            has_flux,
+            paths,
+        }
+    }
+
+    /// True if a file is in use. Without Flux that cannot be told, and all are.
+    pub(crate) fn has(&self, file: FileId) -> bool {
+        let source = self.repository.sources.get(file);
+        let path = source.path.as_str();
+        if !self.has_flux || self.clusters.applied.contains(&file) || self.paths.contains(path) {
+            return true;
+        }
+        if is_archived(path) || self.clusters.commented_out.has(path) {
+            return false;
+        }
+        let is_broken = self.repository.is_broken(file);
+        [config::FILE, ".sops.yaml", "talconfig.yaml", "talenv.yaml"].contains(&split_path(path).1)
+            || folders_above(path).any(|folder| self.paths.contains(folder))
+            || source.text.contains("homystack.com/v1")
+            // A helmfile may be a template, and a broken file may be the root of a cluster.
+            || source.text.lines().any(|line| line.starts_with("releases:")) && !is_broken
+            || source.text.contains(KUSTOMIZE_GROUP) && is_broken
+    }
+
+    /// A finding as far as it matters: in other files, mistakes are information, and nothing else counts.
+    pub(crate) fn weigh(&self, finding: Finding) -> Option<Finding> {
+        let rule = finding.rule.id;
+        let is_forgotten = rule == "FLX021" && finding.object.is_some();
+        if ALWAYS.contains(&rule) || is_forgotten || self.has(finding.location.file) {
+            return Some(finding);
+        }
+        BY_ITSELF
+            .contains(&rule)
+            .then(|| finding.severity(Severity::Info).consequence(CONSEQUENCE))
+    }
+}
+
+/// Collects the folders that an object of Argo CD names, each up to its first pattern or parameter.
+fn argo_paths(node: &Node, paths: &mut HashSet<String>) {
+    let folder = node
+        .text_of("path")
+        .and_then(|path| path.split(['*', '{']).next());
+    paths.extend(folder.and_then(|folder| kustomize::join(".", folder)));
+    node.children().for_each(|child| argo_paths(child, paths));
+}

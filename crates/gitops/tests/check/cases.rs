@@ -1,0 +1,111 @@
+//! Whole checks of the repositories in `cases`, one file for each kind of false finding.
+//!
+//! A file begins with a [`tree`](crate::tree) that its cases share. `== TITLE` begins a case: a line
+//! `! SEVERITY RULE WORDS` for each finding that it has, then its own files.
+
+use std::fs;
+use std::path::Path;
+
+use nico_gitops::check::Check;
+use nico_gitops::{Config, config, disk, rules};
+
+use crate::tree;
+
+/// `SEVERITY RULE`, and the texts of each finding.
+pub fn findings(root: &Path, check: &Check<'_>) -> Vec<(String, String)> {
+    let repository = disk::load(root).expect("the folder is there");
+    let (report, _) = check.run(root, &repository).expect("a report");
+    let causes = report.causes().into_iter().map(|cause| {
+        let first = cause.first();
+        let (path, consequence) = (repository.path(first.location.file), cause.consequence());
+        let texts = format!(
+            "{path}: {}; {consequence}; {}\n{}",
+            cause.message,
+            cause.fix,
+            cause.patch.unwrap_or_default()
+        );
+        (format!("{} {}", first.severity, first.rule.id), texts)
+    });
+    causes.collect()
+}
+
+#[test]
+fn each_case_has_its_findings_and_no_others() {
+    let mut failures = String::new();
+    for file in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cases")).unwrap() {
+        let file = file.unwrap();
+        let text = fs::read_to_string(file.path()).unwrap();
+        let (shared, cases) = text.split_once("\n== ").unwrap();
+        for case in cases.split("\n== ") {
+            let (head, files) = case.split_at(case.find("\n-- ").unwrap_or(case.len()));
+            let folder = tree::write(&format!("{shared}{files}"));
+            let config = fs::read_to_string(folder.path().join(config::FILE)).unwrap_or_default();
+            let check = Check {
+                config: Config::parse(&config).unwrap(),
+                ..Check::default()
+            };
+            let found = findings(folder.path(), &check);
+            let expected: Vec<_> = head
+                .lines()
+                .filter_map(|line| line.strip_prefix("! "))
+                .collect();
+            let is_right = |((rule, texts), line): (&(String, String), &&str)| {
+                line.strip_prefix(rule)
+                    .is_some_and(|words| texts.contains(words.trim()))
+            };
+            if found.len() != expected.len() || !found.iter().zip(&expected).all(is_right) {
+                failures += &format!("\n{}: {head}\n{found:?}\n", file.file_name().display());
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures}");
+}
+
+#[test]
+fn objects_that_an_api_server_accepts_are_valid() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinds");
+    let rules = ["FLX023", "FLX024", "FLX025", "WKL002"]
+        .into_iter()
+        .map(rules::find)
+        .collect();
+    assert!(disk::load(&root).unwrap().documents.len() > 100);
+    assert_eq!(
+        findings(
+            &root,
+            &Check {
+                rules,
+                ..Check::default()
+            }
+        ),
+        []
+    );
+}
+
+#[test]
+fn the_patch_of_a_finding_ends_it_and_leaves_other_objects_alone() {
+    let files = "-- apps/ks.yaml\n@ks a a, wait: true\n@ks b b, wait: true\n@ks ab ab, wait: true, timeout: 1s\n\
+        -- a/README\n-- b/README\n-- ab/README\n-- flux/ks.yaml\n@ks apps apps";
+    let found = findings(tree::write(files).path(), &Check::default());
+    let (_, patch) = found[0].1.split_once('\n').unwrap();
+    let patch: serde_json::Value = serde_saphyr::from_str(patch).unwrap();
+    let patched = tree::write(&format!("{files}, patches: {patch}"));
+    assert_eq!(found.len(), 2);
+    assert_eq!(findings(patched.path(), &Check::default()), found[1..]);
+}
+
+#[test]
+fn findings_without_flux_do_not_speak_of_it() {
+    let folder = tree::write(
+        "-- argo.yaml\n@argoproj.io/v1alpha1/Application web spec: {source: {path: web}}\n\
+        -- web/kustomization.yaml\nresources: [a.yaml, b.yaml, c.yaml, 'https://a.example/d.yaml']\nx: 1\nhelmCharts: []\n\
+        -- web/a.yaml\n@ConfigMap a date: {}\n@policy/v1beta1/PodDisruptionBudget a\n-- web/b.yaml\n[",
+    );
+    let found = findings(folder.path(), &Check::default());
+    assert_eq!(found.len(), 7, "{found:?}");
+    for (rule, texts) in found {
+        assert!(
+            !texts.contains("Kustomization") && !texts.contains("Flux"),
+            "{rule} {texts}"
+        );
+    }
+}

@@ -1,0 +1,4 @@
+Resources: [../base]
+nameprefix: x-
+configmapGenerator: [{Name: b, LITERALS: [Key=b]}]
+CommonAnnotations: {Name: a}

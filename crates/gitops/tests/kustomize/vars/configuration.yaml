@@ -1,0 +1,5 @@
+varReference: [{kind: Game, path: spec/host}]
+namespace: [{kind: Game, path: spec/namespace, create: true}]
+images: [{kind: Game, path: spec/image}]
+commonLabels: [{kind: Game, path: spec/labels, create: true}]
+commonAnnotations: [{kind: Game, path: spec/notes, create: true}]
