@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 /// Pages about the objects of Kubernetes and Flux rather than NICO's.
 const FOREIGN: &[&str] = &[
+    "diff",
     "check",
     "build",
     "flux",

@@ -9,18 +9,27 @@ use crate::imports::{imports, source_files};
 type Layers = [&'static [&'static str]];
 
 const GITOPS: &Layers = &[
-    &["api_groups", "catalogue", "duration", "pattern", "source"],
+    &[
+        "api_groups",
+        "catalogue",
+        "duration",
+        "git",
+        "markdown",
+        "pattern",
+        "source",
+        "words",
+    ],
     &["finding", "yaml"],
-    &["load"],
+    &["load", "secrecy"],
     &["kustomize"],
     &["disk", "graph"],
     &["settings"],
     &["schema"],
     &["rules"],
     &["config", "render"],
-    &["baseline", "presets"],
+    &["baseline", "diff", "presets"],
     &["report"],
-    &["fuzzing"],
+    &["check", "fuzzing"],
 ];
 
 const APISERVER: &Layers = &[

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use crate::config;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Clusters, KUSTOMIZE_GROUP, folders_above, is_archived};
 use crate::kustomize::{self, split_path};
@@ -93,7 +92,7 @@ impl<'a> InUse<'a> {
             return false;
         }
         let is_broken = self.repository.is_broken(file);
-        [config::FILE, ".sops.yaml", "talconfig.yaml", "talenv.yaml"].contains(&split_path(path).1)
+        [".nico.yaml", ".sops.yaml", "talconfig.yaml", "talenv.yaml"].contains(&split_path(path).1)
             || folders_above(path).any(|folder| self.paths.contains(folder))
             || source.text.contains("homystack.com/v1")
             // A helmfile may be a template, and a broken file may be the root of a cluster.
