@@ -1,0 +1,193 @@
+//! TLS to a node: verified by the cluster's authority, or pinned to a key.
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
+use rustls::crypto::ring::default_provider;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
+use sha2::{Digest, Sha256};
+
+use crate::credentials::Credentials;
+
+/// The SHA-256 of a node's public key (SPKI), written in base64: what the console of a node in
+/// maintenance mode shows, and `talosctl --cert-fingerprint` takes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Fingerprint([u8; 32]);
+
+/// A text is no fingerprint.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a fingerprint is 44 characters of base64, as the console of the node shows it")]
+pub struct FingerprintError;
+
+impl Fingerprint {
+    /// That of the key in a certificate, given as DER; none if it is no certificate.
+    pub fn of_certificate(certificate: &[u8]) -> Option<Self> {
+        let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
+        Some(Self(Sha256::digest(certificate.public_key().raw).into()))
+    }
+}
+
+impl FromStr for Fingerprint {
+    type Err = FingerprintError;
+
+    fn from_str(text: &str) -> Result<Self, FingerprintError> {
+        let bytes = BASE64_STANDARD.decode(text.trim()).ok();
+        let bytes = bytes.and_then(|bytes| bytes.try_into().ok());
+        bytes.map(Self).ok_or(FingerprintError)
+    }
+}
+
+impl fmt::Display for Fingerprint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.pad(&BASE64_STANDARD.encode(self.0))
+    }
+}
+
+impl fmt::Debug for Fingerprint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "Fingerprint({self})")
+    }
+}
+
+/// The nodes that a connection may lead to.
+#[derive(Clone, Debug)]
+pub(crate) enum Trust {
+    /// Those of this cluster, to which its client certificate is shown.
+    Cluster(Credentials),
+    /// The one with this key.
+    Key(Fingerprint),
+    /// Any, to see which it is. No call is sent over such a connection.
+    Any,
+}
+
+impl Trust {
+    pub(crate) fn client_config(&self) -> Arc<ClientConfig> {
+        let provider = default_provider();
+        let verifier = Verifier {
+            trust: self.clone(),
+            algorithms: provider.signature_verification_algorithms,
+        };
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
+            .with_safe_default_protocol_versions()
+            .expect("ring has ciphers for the default versions")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match self {
+            Self::Cluster(credentials) => {
+                let identity = SingleCertAndKey::from(Arc::clone(&credentials.identity));
+                builder.with_client_cert_resolver(Arc::new(identity))
+            }
+            Self::Key(_) | Self::Any => builder.with_no_client_auth(),
+        };
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        config.resumption = Resumption::disabled();
+        Arc::new(config)
+    }
+
+    /// Why a node's certificate is not accepted, for a person.
+    pub(crate) fn objection(&self, error: &CertificateError) -> String {
+        use CertificateError::{ExpiredContext, NotValidForNameContext, NotValidYetContext};
+        match (self, error) {
+            (Self::Key(pinned), _) => format!(
+                "its key is not {pinned} any more: it is another machine, or it has rebooted, \
+                 was configured, or got a new address or time"
+            ),
+            (_, NotValidForNameContext { .. }) => {
+                "its certificate is of this cluster, but not for this address; \
+                 dial another of its addresses, or add this one to machine.certSANs"
+                    .to_owned()
+            }
+            (_, ExpiredContext { .. }) => {
+                "its certificate has expired: its clock or that of this machine is wrong".to_owned()
+            }
+            (_, NotValidYetContext { .. }) => {
+                "its certificate is not valid yet: its clock or that of this machine is wrong"
+                    .to_owned()
+            }
+            _ => "its certificate is not of this cluster: \
+                  it is in maintenance mode, or has other secrets"
+                .to_owned(),
+        }
+    }
+}
+
+/// Whether the authority has signed a node's certificate, whatever its names and its time.
+pub(crate) fn is_signed_by(credentials: &Credentials, chain: &[CertificateDer<'_>]) -> bool {
+    let signed = || {
+        let (own, others) = chain.split_first()?;
+        let (_, parsed) = x509_parser::parse_x509_certificate(own).ok()?;
+        let begin = parsed.validity().not_before.timestamp().try_into().ok()?;
+        let verified = verify_server_cert_signed_by_trust_anchor(
+            &ParsedCertificate::try_from(own).ok()?,
+            &credentials.roots,
+            others,
+            UnixTime::since_unix_epoch(std::time::Duration::from_secs(begin)),
+            default_provider().signature_verification_algorithms.all,
+        );
+        verified.ok()
+    };
+    signed().is_some()
+}
+
+/// Checks the certificate as the trust says, and in any case that the node has its key.
+#[derive(Debug)]
+struct Verifier {
+    trust: Trust,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        match &self.trust {
+            Trust::Cluster(credentials) => {
+                let (own, roots) = (ParsedCertificate::try_from(own)?, &credentials.roots);
+                let algorithms = self.algorithms.all;
+                verify_server_cert_signed_by_trust_anchor(&own, roots, others, now, algorithms)?;
+                rustls::client::verify_server_name(&own, name)?;
+            }
+            Trust::Key(pinned) if Fingerprint::of_certificate(own) != Some(*pinned) => {
+                return Err(CertificateError::ApplicationVerificationFailure.into());
+            }
+            Trust::Key(_) | Trust::Any => {}
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
