@@ -1,0 +1,35 @@
+//! Talos machine configurations: generated, patched and compared. Nothing here does I/O.
+//!
+//! [`generate`] makes the [`Configuration`] of a node from an [`Input`] with the cluster's
+//! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its [`Origin`].
+//! [`compare`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
+//! [`Version`], [`compatibility`], [`Installer`] and [`Schematic`] say what a node is to run.
+
+mod compare;
+pub mod compatibility;
+mod configuration;
+mod document;
+mod error;
+mod generate;
+mod image;
+mod patch;
+mod path;
+mod role;
+mod schema;
+mod schematic;
+mod secrecy;
+mod secrets;
+mod selector;
+mod version;
+mod yaml;
+
+pub use compare::{Difference, Effect, compare, reboot_reasons};
+pub use configuration::{Configuration, InstallDisk};
+pub use error::{Error, Origin};
+pub use generate::{Cni, Input, generate};
+pub use image::{Installer, InstallerError};
+pub use patch::Patch;
+pub use role::{Component, Role};
+pub use schematic::Schematic;
+pub use secrets::{CertificateAuthority, Secrets};
+pub use version::{PreRelease, Series, Version, VersionError};

@@ -1,0 +1,74 @@
+//! Values that are never shown: by their place, by the name of their field, or by their looks.
+
+use crate::path::{Path, is_among};
+use crate::yaml::Node;
+
+const PLACES: &[&str] = &[
+    "machine.ca",
+    "machine.pods",
+    "machine.registries.config.*.auth",
+    "machine.kubelet.credentialProviderConfig",
+    "cluster.id",
+    "cluster.ca",
+    "cluster.aggregatorCA",
+    "cluster.etcd.ca",
+    "cluster.extraManifestHeaders",
+    "*.issuingCA",
+    "DiscoveryIdentityConfig",
+    "KubeCredentialProviderConfig",
+    "KubeEtcdEncryptionConfig",
+    "KubeStaticPodConfig.pod",
+    "RegistryAuthConfig.username",
+];
+
+const FIELDS: &str = "auth content contents data environment headers key kubeconfig manifest";
+
+/// Endings of the names of fields, arguments and variables, in lower case.
+const ENDINGS: &[&str] = &[
+    "token",
+    "secret",
+    "password",
+    "passphrase",
+    "credentials",
+    "privatekey",
+    "presharedkey",
+    "apikey",
+    "authkey",
+    "_key",
+];
+
+/// Marks the secrets of a value at a path.
+pub(crate) fn mark(node: &mut Node, path: &Path) {
+    // In a list of Kubernetes' own, `key` is that of a toleration or a selector.
+    let is_secret_field =
+        is_among(path.last(), FIELDS) && !path.is_within(&["*.*.extraConfig", "KubeletConfig"]);
+    if is_secret_field || is_secret_name(path.last()) || path.is(PLACES) {
+        return node.visit(&mut |node| node.is_secret = true);
+    }
+    node.is_secret |= node.text().is_some_and(looks_secret);
+    for item in node.items_mut() {
+        mark(item, path);
+    }
+    for (key, value) in node.fields_mut() {
+        mark(value, &path.child(key));
+    }
+}
+
+fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    ENDINGS.iter().any(|ending| name.ends_with(ending))
+}
+
+/// A private key, a URL with a user, or `NAME=VALUE` of a secret name as in a query or a kernel argument.
+fn looks_secret(text: &str) -> bool {
+    let has_user = |rest: &str| {
+        rest.split('/')
+            .next()
+            .is_some_and(|host| host.contains('@'))
+    };
+    text.contains("PRIVATE KEY")
+        || text.split("://").skip(1).any(has_user)
+        || text
+            .match_indices('=')
+            .any(|(index, _)| is_secret_name(&text[..index]))
+}

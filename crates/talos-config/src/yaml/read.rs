@@ -1,0 +1,214 @@
+//! The parser: events to nodes, with aliases and merge keys resolved.
+
+use std::collections::{HashMap, HashSet};
+
+use granit_parser::{Event, Parser, ScalarStyle, Span};
+
+use super::node::{Node, Value};
+use super::scalar;
+use crate::error::{Error, Origin};
+
+/// Nesting limit, with aliases expanded: the trees are walked by recursion.
+const MAX_DEPTH: usize = 100;
+
+/// Aliases may add this many bytes to a file.
+const ALIAS_BYTES: usize = 16 * 1024 * 1024;
+
+/// Reads the documents of a text that begins at `first_line` of its file, without empty ones.
+pub(crate) fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node>, Error> {
+    let text = text.trim_start_matches('\u{feff}');
+    let start = Origin::new(file, first_line);
+    if text.contains('\0') {
+        let message = "the text has NUL bytes, as UTF-16 has; save it as UTF-8";
+        return Err(Error::new(Some(&start), message));
+    }
+    let mut reader = Reader {
+        text,
+        start,
+        open: Vec::new(),
+        anchors: HashMap::new(),
+        alias_bytes: 0,
+        documents: Vec::new(),
+    };
+    let options = granit_parser::options! { max_buffered_comment_events: 10_000 };
+    let mut parser = Parser::new_from_str_with_options(text, options);
+    loop {
+        match parser.next_event() {
+            None | Some(Ok((Event::StreamEnd, _))) => return Ok(reader.documents),
+            Some(Ok((event, span))) => reader.event(event, &span)?,
+            Some(Err(error)) => {
+                let origin = reader.origin(error.marker().line());
+                let message = format!("this is not YAML: {}", error.info());
+                return Err(Error::new(Some(&origin), message));
+            }
+        }
+    }
+}
+
+struct Reader<'text> {
+    text: &'text str,
+    start: Origin,
+    open: Vec<Open>,
+    anchors: HashMap<usize, Node>,
+    alias_bytes: usize,
+    documents: Vec<Node>,
+}
+
+/// A list or a map whose end has not been read yet.
+struct Open {
+    node: Node,
+    anchor: usize,
+    /// The items of a list; keys and values of a map in turn.
+    children: Vec<Node>,
+}
+
+impl Reader<'_> {
+    fn origin(&self, line: usize) -> Origin {
+        Origin {
+            file: self.start.file.clone(),
+            line: self.start.line + line.saturating_sub(1),
+        }
+    }
+
+    fn event(&mut self, event: Event<'_>, span: &Span) -> Result<(), Error> {
+        let here = Node {
+            origin: Some(self.origin(span.start.line())),
+            ..Node::default()
+        };
+        match event {
+            Event::Scalar(text, style, anchor, tag) => {
+                let is_text = match &tag {
+                    Some(tag) => tag.suffix() == "str" || tag.suffix().is_empty(),
+                    None => style != ScalarStyle::Plain,
+                };
+                if let Some(tag) = tag.filter(|tag| {
+                    !["", "str", "int", "float", "bool", "null"].contains(&tag.suffix())
+                }) {
+                    let hint = if tag.suffix() == "binary" {
+                        ""
+                    } else {
+                        ", or quote the value"
+                    };
+                    return Err(here.error(format!("a YAML tag is not read here; remove it{hint}")));
+                }
+                let value = if is_text || !(scalar::has_type(&text) || text == "<<") {
+                    Value::Text(self.without_added_break(&text, style, span).to_owned())
+                } else if scalar::is_null(&text) {
+                    Value::Null
+                } else {
+                    Value::Plain(text.into_owned())
+                };
+                self.place(here.with(value), anchor);
+            }
+            Event::Alias(anchor) => {
+                let Some(node) = self.anchors.get(&anchor) else {
+                    return Err(here.error("the alias stands inside its own anchor"));
+                };
+                let (bytes, depth) = extent(node);
+                self.alias_bytes += bytes;
+                if self.alias_bytes > ALIAS_BYTES || self.open.len() + depth > MAX_DEPTH {
+                    return Err(here.error("the aliases expand to more than a node would take"));
+                }
+                self.place(node.clone(), 0);
+            }
+            Event::SequenceStart(_, anchor, _) => {
+                self.begin(here.with(Value::List(Vec::new())), anchor)?;
+            }
+            Event::MappingStart(_, anchor, _) => {
+                self.begin(here.with(Value::Map(Vec::new())), anchor)?;
+            }
+            Event::SequenceEnd | Event::MappingEnd => {
+                if let Some(mut open) = self.open.pop() {
+                    open.node.value = if open.node.is_map() {
+                        Value::Map(fields(open.children)?)
+                    } else {
+                        Value::List(open.children)
+                    };
+                    self.place(open.node, open.anchor);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The parser ends a block scalar with a line break even where the file has none. Go does not.
+    fn without_added_break<'a>(&self, text: &'a str, style: ScalarStyle, span: &Span) -> &'a str {
+        let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
+        let is_last = span.end.byte_offset() == Some(self.text.len());
+        if is_block && is_last && !self.text.trim_end_matches(' ').ends_with(['\n', '\r']) {
+            return text.strip_suffix('\n').unwrap_or(text);
+        }
+        text
+    }
+
+    fn begin(&mut self, node: Node, anchor: usize) -> Result<(), Error> {
+        if self.open.len() >= MAX_DEPTH {
+            return Err(node.error(format!("values are nested more than {MAX_DEPTH} deep")));
+        }
+        self.open.push(Open {
+            node,
+            anchor,
+            children: Vec::new(),
+        });
+        Ok(())
+    }
+
+    fn place(&mut self, node: Node, anchor: usize) {
+        if anchor != 0 {
+            self.anchors.insert(anchor, node.clone());
+        }
+        match self.open.last_mut() {
+            Some(open) => open.children.push(node),
+            None if node.is_null() => {}
+            None => self.documents.push(node),
+        }
+    }
+}
+
+/// The size in bytes and the depth of a value.
+fn extent(node: &Node) -> (usize, usize) {
+    let keys: usize = node.fields().iter().map(|(key, _)| key.len()).sum();
+    let own = size_of::<Node>() + keys + node.text().map_or(0, str::len);
+    let children = node.children().into_iter().map(extent);
+    children.fold((own, 1), |(bytes, depth), child| {
+        (bytes + child.0, depth.max(child.1 + 1))
+    })
+}
+
+fn fields(children: Vec<Node>) -> Result<Vec<(String, Node)>, Error> {
+    let mut fields = Vec::new();
+    let mut merged = Vec::new();
+    let mut seen = HashSet::new();
+    let mut children = children.into_iter();
+    while let (Some(key), Some(mut value)) = (children.next(), children.next()) {
+        let Some(name) = key.text() else {
+            return Err(
+                key.error("a key must be a text; is this a template that was not filled in?")
+            );
+        };
+        if !seen.insert(name.to_owned()) {
+            return Err(key.error(format!("the key {name:?} is there twice; keep one")));
+        }
+        if matches!(&key.value, Value::Plain(text) if text == "<<") {
+            match value.value {
+                Value::List(maps) => merged.extend(maps),
+                _ => merged.push(value),
+            }
+        } else {
+            value.origin.clone_from(&key.origin);
+            fields.push((name.to_owned(), value));
+        }
+    }
+    for map in merged {
+        let Value::Map(inherited) = map.value else {
+            return Err(map.error("`<<` takes a map or a list of maps"));
+        };
+        fields.extend(
+            inherited
+                .into_iter()
+                .filter(|(key, _)| seen.insert(key.clone())),
+        );
+    }
+    Ok(fields)
+}
