@@ -1,0 +1,112 @@
+//! Doubts and remarks about a plan as a whole.
+
+use nico_talos_config::Role;
+
+use super::plan::{Kind, NodePlan, Plan, Way};
+use crate::cluster::Cluster;
+use crate::gate::{self, Disruption};
+use crate::request::{Goal, Request};
+
+/// What keeps the gate closed for any node of the plan, so that no rollout begins that cannot end.
+pub(super) fn doubts(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<String> {
+    let mut doubts = Vec::new();
+    if request.goal == Goal::ResetCluster {
+        return doubts;
+    }
+    let is_formed = plan.has(Kind::Install) || plan.has(Kind::Bootstrap);
+    // Nodes that are about to be finished or installed are in doubt until then.
+    let will_change = is_formed || plan.has(Kind::Resume);
+    // Without the Nodes, unfinished work cannot be seen.
+    let mut needs_api = !request.goal.covers(Goal::Apply);
+    let control_planes = cluster
+        .control_planes()
+        .filter(|it| !gate::has_left(cluster, request, it));
+    let mut control_planes = control_planes.count();
+    for planned in &plan.nodes {
+        let (Some(node), Some(disruption)) = (cluster.node(&planned.name), disruption(planned))
+        else {
+            continue;
+        };
+        needs_api |= gate::needs_api(request, node, disruption);
+        if node.is_control_plane() && disruption == Disruption::Node {
+            doubts.extend(gate::outage(request, control_planes.saturating_sub(1)));
+            control_planes -= usize::from(request.goal == Goal::Reset);
+        }
+        if !will_change {
+            doubts.extend(gate::doubts(cluster, request, node, disruption));
+            let must_be_well = planned.way(Kind::Upgrade).or(planned.way(Kind::Kubernetes));
+            let trouble = must_be_well.and_then(|_| gate::trouble(cluster, node));
+            doubts.extend(trouble.map(|trouble| format!("{} {trouble}", node.name)));
+        }
+    }
+    let error = cluster
+        .api_error
+        .as_ref()
+        .filter(|_| needs_api && !is_formed);
+    doubts.extend(error.map(|error| format!("the Kubernetes API does not answer: {error}")));
+    doubts.sort();
+    doubts.dedup();
+    doubts
+}
+
+fn disruption(planned: &NodePlan) -> Option<Disruption> {
+    let steps = planned.steps.iter();
+    let disruptions = steps.filter_map(|step| match step.kind {
+        Kind::Resume | Kind::Install | Kind::Bootstrap => None,
+        Kind::Kubernetes => Some(Disruption::Kubernetes),
+        _ => Some(step.way.disruption()),
+    });
+    disruptions.max()
+}
+
+pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let goes_down = |it: &NodePlan| it.steps.iter().any(|step| step.way == Way::Reboot);
+    let mut control_planes = plan.nodes.iter().filter(|it| it.role == Role::ControlPlane);
+    if cluster.control_planes().count() == 1 && control_planes.any(goes_down) {
+        remarks.push(
+            "The only control plane is not drained, and Kubernetes is down while it reboots."
+                .to_owned(),
+        );
+    }
+    if request.goal.covers(Goal::Apply) && cluster.has_no_etcd() && !request.bootstrap {
+        remarks.push("There is no etcd yet: `nico talos apply --bootstrap` makes one.".to_owned());
+    }
+    for object in &cluster.undeclared {
+        remarks.push(format!(
+            "The Node {} is not in the repository.",
+            object.name
+        ));
+    }
+    let hosts = cluster.nodes.iter().filter_map(|it| Some((it, it.host()?)));
+    for (node, host) in hosts.filter(|_| request.goal.follows_repository()) {
+        let name = &node.name;
+        let is_unknown = cluster.extensions_of(node).is_none() && !host.extensions.is_empty();
+        if is_unknown && plan.way(name, Kind::Upgrade).is_some() {
+            remarks.push(
+                "The repository does not spell out the new schematic: its extensions are compared \
+                 once the first node runs it."
+                    .to_owned(),
+            );
+        }
+        let Some(drift) = &host.drift else {
+            remarks
+                .push("Configurations are not compared: that needs the role os:admin.".to_owned());
+            continue;
+        };
+        if let Some(new) = drift
+            .new_hostname
+            .as_ref()
+            .filter(|_| !node.is_control_plane())
+        {
+            remarks.push(format!("{name} joins as {new}; its old Node stays behind."));
+        }
+        if !drift.postponed.is_empty() {
+            let documents = drift.postponed.join(", ");
+            remarks.push(format!("Applied only after the upgrade: {documents}."));
+        }
+    }
+    remarks.sort();
+    remarks.dedup();
+    remarks
+}

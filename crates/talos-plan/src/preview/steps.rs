@@ -1,0 +1,202 @@
+//! The steps of each node, and the order of the nodes.
+
+use nico_talos_config::Role;
+
+use super::plan::{Kind, NodePlan, Step, Way};
+use crate::cluster::{Cluster, Drift, Machine, NextBoot, Node};
+use crate::gate;
+use crate::note::Work;
+use crate::refusals::abbreviated;
+use crate::request::{Goal, Request};
+
+/// Unfinished work; then one worker as a trial, the control planes with the leader last, the other
+/// workers. Kubernetes and installations begin with the control planes, resets with the workers.
+pub(super) fn in_order(cluster: &Cluster, request: &Request) -> Vec<NodePlan> {
+    let planned = cluster.nodes.iter().map(|node| NodePlan {
+        name: node.name.clone(),
+        role: node.role,
+        is_leader: node.is_leader(),
+        steps: steps(cluster, request, node),
+    });
+    let mut nodes = Vec::from_iter(planned.filter(|node| !node.steps.is_empty()));
+    let has = |node: &NodePlan, kind| node.way(kind).is_some();
+    let mut workers = cluster.nodes.iter().filter(|node| !node.is_control_plane());
+    let was_tried = workers.any(|it| it.is_upgraded() || it.note().is_some());
+    let trial = nodes.iter().filter(|it| it.role == Role::Worker);
+    let trial = trial
+        .filter(|it| has(it, Kind::Config) || (has(it, Kind::Upgrade) && !was_tried))
+        .map(|it| it.name.clone())
+        .next();
+    nodes.sort_by_key(|node| {
+        let is_early = trial.as_ref() == Some(&node.name) || has(node, Kind::Reset);
+        let rank = match node.role {
+            Role::Worker if is_early => 0,
+            Role::ControlPlane => 1 + u8::from(node.is_leader),
+            Role::Worker => 3,
+        };
+        (!has(node, Kind::Resume), !has(node, Kind::Install), rank)
+    });
+    nodes
+}
+
+fn steps(cluster: &Cluster, request: &Request, node: &Node) -> Vec<Step> {
+    let goal = request.goal;
+    let mut steps = Vec::from_iter(resumption(cluster, request, node));
+    // A node that is down in the middle of this command is expected back.
+    let is_expected = node.is_off() && request.continues(node);
+    if !request.selects(node) {
+        return steps;
+    }
+    if let Machine::Maintenance { disk: Ok(disk) } = &node.machine
+        && goal.covers(Goal::Apply)
+    {
+        let change = format!("Talos {} onto {disk}", node.version);
+        steps.push(step(Kind::Install, change, Way::Wipe));
+    }
+    steps.extend(bootstrap(cluster, request, node));
+    if node.host().is_none() && !is_expected {
+        return steps;
+    }
+    let is_taken = |by| goal.covers(by) && !is_left_out(cluster, request, node);
+    let upgrade = upgrade(node).filter(|_| is_taken(Goal::Upgrade));
+    let upgrades = upgrade.is_some();
+    steps.extend(upgrade);
+    if let Some(drift) = node.drift().filter(|_| goal.covers(Goal::Apply)) {
+        let is_told =
+            |step: &Step| upgrades && step.way == Way::NoEffect && step.change.contains("image: ");
+        steps.extend(configuration(drift).filter(|step| !is_told(step)));
+    }
+    if is_taken(Goal::UpgradeKubernetes) {
+        steps.extend(kubernetes(cluster, goal, node));
+    }
+    steps.extend(repair(request, node));
+    steps
+}
+
+fn is_left_out(cluster: &Cluster, request: &Request, node: &Node) -> bool {
+    request.accepts(&node.name) && gate::trouble(cluster, node).is_some()
+}
+
+/// Whether a command finishes the work that is noted on a node.
+fn resumes(cluster: &Cluster, request: &Request, node: &Node) -> bool {
+    match request.goal {
+        Goal::Plan => true,
+        Goal::ResetCluster => false,
+        _ if is_left_out(cluster, request, node) => false,
+        _ if request.continues(node) => true,
+        // A reboot that lies ahead belongs to the command that began it.
+        _ if node.awaits_reboot() => false,
+        // A repair does not wait for its own node to be well: it takes the note over.
+        Goal::Rollback | Goal::Reset | Goal::Rejoin => !request.selects(node),
+        Goal::Apply | Goal::Upgrade | Goal::UpgradeKubernetes => true,
+    }
+}
+
+fn resumption(cluster: &Cluster, request: &Request, node: &Node) -> Option<Step> {
+    // Nothing else is left to do about a machine that has lost its configuration.
+    let is_wiped =
+        matches!(node.machine, Machine::Maintenance { .. }) && request.goal != Goal::ResetCluster;
+    let note = node
+        .note()
+        .filter(|_| is_wiped || resumes(cluster, request, node))?;
+    let mut change = format!("`{}`", note.work.command(&node.name));
+    if let Some(installation) = &note.installation {
+        let tag = installation.image.rsplit(':').next().unwrap_or_default();
+        change += &format!(" with {tag}");
+    }
+    let way = match note.work {
+        _ if !node.awaits_reboot() => Way::NoReboot,
+        Work::Reset | Work::Rejoin => Way::Wipe,
+        _ => Way::Reboot,
+    };
+    Some(step(Kind::Resume, change, way))
+}
+
+fn upgrade(node: &Node) -> Option<Step> {
+    let installed = node.note().filter(|_| node.awaits_reboot());
+    let installed = installed.and_then(|note| note.installation.as_ref());
+    let boots_another = installed.is_some_and(|it| it.image != node.installer.to_string());
+    let change = match node.host() {
+        Some(host) if !node.is_upgraded() => {
+            let mut change = format!("{} -> {}", host.version, node.version);
+            if let Some(new) = node.schematic().filter(|new| *new != host.schematic()) {
+                let (old, new) = (abbreviated(host.schematic()), abbreviated(new));
+                change += &format!(", schematic {old} -> {new}");
+            }
+            change
+        }
+        Some(_) if !boots_another => return None,
+        _ => format!("to {}, unless it comes back with that", node.version),
+    };
+    Some(step(Kind::Upgrade, change, Way::Reboot))
+}
+
+fn kubernetes(cluster: &Cluster, goal: Goal, node: &Node) -> Option<Step> {
+    let oldest = node.host()?.components.values().min();
+    let change = match oldest.filter(|oldest| **oldest != cluster.kubernetes) {
+        Some(oldest) => format!("{oldest} -> {}", cluster.kubernetes),
+        // Nothing tells whether an earlier run got as far as these.
+        None if goal == Goal::UpgradeKubernetes && is_first(cluster, node) => {
+            "bootstrap manifests".to_owned()
+        }
+        None => return None,
+    };
+    Some(step(Kind::Kubernetes, change, Way::NoReboot))
+}
+
+fn repair(request: &Request, node: &Node) -> Option<Step> {
+    let was_sent = request.continues(node) && node.note().is_some_and(|note| note.rebooting);
+    let is_behind = was_sent && !node.awaits_reboot();
+    let (kind, change, way) = match request.goal {
+        Goal::Reset | Goal::ResetCluster => (Kind::Reset, "STATE and EPHEMERAL", Way::Wipe),
+        _ if is_behind => return None,
+        Goal::Rollback => (Kind::Rollback, "to the image that ran before", Way::Reboot),
+        Goal::Rejoin => (Kind::Reset, "EPHEMERAL, then it joins anew", Way::Wipe),
+        _ => return None,
+    };
+    Some(step(kind, change.to_owned(), way))
+}
+
+fn configuration(drift: &Drift) -> impl Iterator<Item = Step> {
+    let differences = drift.differences.iter().map(|difference| {
+        let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
+        let change = match difference.is_secret {
+            true => format!("{} differs", difference.path),
+            false => format!(
+                "{}: {} -> {}",
+                difference.path,
+                value(&difference.from),
+                value(&difference.to)
+            ),
+        };
+        Step {
+            origin: difference.origin.as_ref().map(ToString::to_string),
+            ..step(Kind::Config, change, Way::of_one(drift, difference))
+        }
+    });
+    let replaced = (drift.next_boot == Some(NextBoot::Other)).then(|| {
+        let change = "replaces another configuration that waits for the next boot";
+        step(Kind::Config, change.to_owned(), Way::NoReboot)
+    });
+    differences.chain(replaced)
+}
+
+fn bootstrap(cluster: &Cluster, request: &Request, node: &Node) -> Option<Step> {
+    let is_due = request.bootstrap && is_first(cluster, node) && cluster.has_no_etcd();
+    let change = || "a new, empty etcd".to_owned();
+    is_due.then(|| step(Kind::Bootstrap, change(), Way::NoReboot))
+}
+
+/// Whether it is the first control plane by name, which two people agree on.
+fn is_first(cluster: &Cluster, node: &Node) -> bool {
+    cluster.control_planes().map(|it| &it.name).min() == Some(&node.name)
+}
+
+fn step(kind: Kind, change: String, way: Way) -> Step {
+    Step {
+        kind,
+        change,
+        origin: None,
+        way,
+    }
+}

@@ -1,0 +1,83 @@
+//! `apply` for nodes in maintenance mode, and the one bootstrap of etcd. Neither needs Kubernetes.
+
+use super::memory::Topic;
+use super::turn::{Flow, Turn};
+use crate::action::Call;
+use crate::cluster::{Etcd, Machine, Node};
+use crate::gate;
+use crate::preview::Kind;
+
+impl Turn<'_> {
+    pub(super) fn form(&mut self) -> Flow {
+        let with = |kind| {
+            let planned = self.planned().into_iter();
+            Vec::from_iter(planned.filter(|it| self.shown.way(&it.name, kind).is_some()))
+        };
+        let (new, founder) = (with(Kind::Install), with(Kind::Bootstrap).pop());
+        for node in &new {
+            self.install_first(node)?;
+        }
+        if let Some(founder) = founder {
+            self.bootstrap(founder)?;
+        }
+        if self.request.bootstrap {
+            for node in self.cluster.control_planes() {
+                self.await_end_of(node, Topic::Boot, self.not_voting(node))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes when the node has booted from its disk, and votes if there is an etcd to join.
+    fn install_first(&mut self, node: &Node) -> Flow {
+        let name = &node.name;
+        let trouble = match &node.machine {
+            Machine::Maintenance { .. } => {
+                if self.memory.has_sent(name, |it| *it == Call::Configure) {
+                    let reason = format!("{name} begins its installation");
+                    self.await_effect(self.request.patience.ready, &reason)?;
+                }
+                self.begin()?;
+                return self.act(node, [Call::Configure]);
+            }
+            Machine::Configured(host) if host.is_going_down() => Some(format!("is {}", host.stage)),
+            Machine::Configured(_) if self.cluster.members().is_empty() => None,
+            _ => self.not_voting(node),
+        };
+        self.await_end_of(node, Topic::Boot, trouble)
+    }
+
+    /// Talos asks only the node that is called: on a second one, it would make a second cluster.
+    fn bootstrap(&mut self, founder: &Node) -> Flow {
+        let name = &founder.name;
+        if !self.cluster.members().is_empty() || self.memory.has_done(name, &Call::Bootstrap) {
+            return Ok(());
+        }
+        for node in self.cluster.control_planes() {
+            if !node
+                .host()
+                .is_some_and(|it| matches!(it.etcd, Etcd::Preparing))
+            {
+                self.memory.restart(name, Topic::Gate);
+                let trouble = self.not_voting(node);
+                return self.await_end_of(node, Topic::Boot, trouble);
+            }
+        }
+        // An etcd with data is preparing too, for a moment of its start.
+        let reason = "no control plane has data of etcd so far";
+        self.pause(name, Topic::Gate, self.request.patience.settle, reason)?;
+        self.begin()?;
+        self.act(founder, [Call::Bootstrap])
+    }
+
+    /// Nodes are not Ready before there is a CNI, so only etcd counts.
+    fn not_voting(&self, node: &Node) -> Option<String> {
+        match node.host() {
+            Some(host) if node.is_control_plane() && matches!(host.etcd, Etcd::Absent) => {
+                Some("has not started etcd".to_owned())
+            }
+            Some(_) => gate::member_trouble(self.cluster, node),
+            None => gate::trouble(self.cluster, node),
+        }
+    }
+}
