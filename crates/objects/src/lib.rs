@@ -68,6 +68,7 @@ pub mod webhook_clients;
 pub mod webhook_rules;
 pub mod workload_rules;
 pub mod workloads;
+pub mod zero_values;
 
 mod cause;
 mod manifests;

@@ -3,12 +3,13 @@
 use serde_json::Value;
 
 use crate::kinds::{self, Kind};
-use crate::{Cause, claims, values::text, workloads};
+use crate::{Cause, claims, values::text, workloads, zero_values};
 
 /// What an API server refuses in a new object of Kubernetes' own kinds with the right fields and types, metadata
 /// aside. Nothing is said about other kinds, nor about versions that no API server has any more.
 pub fn problems(group: &str, kind: &str, mut object: Value) -> Vec<Cause> {
     remove_nulls(&mut object);
+    zero_values::remove(group, &mut object);
     quote_quantities(&mut object);
     let api_version = text(&object["apiVersion"]).to_owned();
     let version = api_version.rsplit('/').next().unwrap_or_default();

@@ -171,6 +171,31 @@ pub fn path_segment(name: &str) -> Vec<String> {
     problems
 }
 
+/// Whether the names of a kind need not be subdomains.
+pub fn is_named_freely(group: &str, kind: &str) -> bool {
+    matches!(
+        (group, kind),
+        // Recorders of events make names of anything; only the new group is strict.
+        ("", "Event")
+            | ("policy", "PodDisruptionBudget")
+            | ("networking.k8s.io", "IPAddress")
+            | (
+                "apiregistration.k8s.io" | "certificates.k8s.io" | "rbac.authorization.k8s.io",
+                _
+            )
+    )
+}
+
+/// Problems of the name of an IPAddress.
+pub fn ip_address(name: &str) -> Vec<String> {
+    let address = name.parse::<std::net::IpAddr>();
+    match address.map(|address| address.to_string()) {
+        Ok(canonical) if canonical == name => Vec::new(),
+        Ok(canonical) => vec![format!("must be in canonical form ({canonical:?})")],
+        Err(_) => vec!["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()],
+    }
+}
+
 /// Problems of a key of labels or annotations: `[prefix/]name`.
 pub fn qualified(key: &str) -> Vec<String> {
     let mut problems = Vec::new();
@@ -218,6 +243,16 @@ mod tests {
     use regex::Regex;
 
     use super::*;
+
+    #[test]
+    fn an_address_is_named_in_its_canonical_form() {
+        assert!(ip_address("fd00::99").is_empty() && ip_address("10.0.0.1").is_empty());
+        assert_eq!(
+            ip_address("fd00:0::99"),
+            ["must be in canonical form (\"fd00::99\")"]
+        );
+        assert_eq!(ip_address("a").len(), 1);
+    }
 
     proptest! {
         #[test]

@@ -59,7 +59,8 @@ fn validate_rule(spec: &Value, rule: &Value, path: &str) -> Vec<Cause> {
             causes.push(Cause::invalid(field("type"), &condition["type"], why));
         }
         let status = &condition["status"];
-        if !status.is_null() && !STATUSES.contains(&text(status)) {
+        // It has no default in the template of a CronJob.
+        if !text(status).is_empty() && !STATUSES.contains(&text(status)) {
             causes.push(Cause::not_supported(field("status"), status, STATUSES));
         }
     }

@@ -24,6 +24,12 @@ const NEEDED: &[(&str, &[&str])] = &[
     ("scaleIO", &["gateway", "system", "volumeName"]),
     ("vsphereVolume", &["volumePath"]),
 ];
+/// References to Secrets that need a name if they are there.
+const SECRETS: [(&str, &str); 3] = [
+    ("cinder", "secretRef"),
+    ("csi", "nodePublishSecretRef"),
+    ("storageos", "secretRef"),
+];
 /// The longest name of a driver, in bytes.
 const LONGEST_DRIVER_NAME: usize = 63;
 /// What a path of the Node may have to be.
@@ -59,6 +65,13 @@ pub fn validate(volume: &Value, path: &str) -> Vec<Cause> {
     if volume["csi"].is_object() {
         let field = format!("{path}.csi.driver");
         causes.extend(driver_name(&volume["csi"]["driver"], &field));
+    }
+    // The references of a PersistentVolume have a namespace, and rules of their own.
+    if volume["name"].is_string() {
+        for (source, secret) in SECRETS {
+            let path = format!("{path}.{source}");
+            causes.extend(missing(&volume[source], &[(secret, &["name"])], &path));
+        }
     }
     causes.extend(iscsi(&volume["iscsi"], &format!("{path}.iscsi")));
     causes.extend(fibre_channel(&volume["fc"], &format!("{path}.fc")));
@@ -192,6 +205,10 @@ mod tests {
             ),
             (iscsi("iqn.2001-04.com.example:a", 0), &[]),
             (iscsi("naa.1", 256), &["iscsi.iqn", "iscsi.lun"]),
+            (
+                json!({"name": "a", "csi": {"driver": "a", "nodePublishSecretRef": {}}}),
+                &["csi.nodePublishSecretRef.name"],
+            ),
             (json!({"fc": {}}), &["fc.targetWWNs"]),
             (json!({"fc": {"targetWWNs": ["a"]}}), &["fc.lun"]),
             (json!({"fc": {"wwids": ["a"]}}), &[]),

@@ -57,8 +57,8 @@ pub fn defaults(kind: &str, object: &mut Value) {
         "ReplicaSet" => json!({"replicas": 1}),
         "ReplicationController" => {
             let labels = spec["template"]["metadata"].get("labels").cloned();
-            if let Some(labels) = labels {
-                set_default(spec, "selector", labels);
+            if let Some(labels) = labels.filter(|_| fields(&spec["selector"]).next().is_none()) {
+                spec["selector"] = labels;
             }
             json!({"replicas": 1})
         }

@@ -195,10 +195,8 @@ fn name(kind: &Kind, metadata: &Value) -> Vec<Cause> {
 fn name_problems(kind: &Kind, name: &str) -> Vec<String> {
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Namespace" | "Service") | ("apps", "StatefulSet") => names::label(name),
-        // Recorders of events make names of anything; only the new group is strict.
-        ("", "Event") | ("rbac.authorization.k8s.io" | "certificates.k8s.io", _) => {
-            names::path_segment(name)
-        }
+        ("networking.k8s.io", "IPAddress") => names::ip_address(name),
+        (group, kind) if names::is_named_freely(group, kind) => names::path_segment(name),
         _ => names::subdomain(name),
     }
 }

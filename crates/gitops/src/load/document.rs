@@ -2,12 +2,13 @@
 //!
 //! A syntax error in one document does not hide the others: parsing goes on with the next one.
 
+mod apostrophes;
 mod extent;
 mod fields;
 
 use std::collections::HashMap;
 
-use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
+use granit_parser::{Event, Options, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use crate::catalogue::{FLX023, LOD002};
 use crate::finding::Finding;
@@ -64,20 +65,16 @@ pub struct Ignore {
 
 /// Parses the documents of a file.
 pub fn parse(file: FileId, text: &str) -> Parsed {
-    let options = granit_parser::options! {
-        emit_unresolved_aliases: true,
-        max_buffered_comment_events: 10_000,
-        flow_nesting_limit: MAX_DEPTH,
-        block_nesting_limit: MAX_DEPTH,
-    };
+    let masked = apostrophes::masked(text, options);
     let mut reader = Reader {
         file,
         text,
+        masked: &masked,
         parsed: Parsed::default(),
         builder: Builder::default(),
         alias_bytes_left: ALIAS_BYTES.max(text.len().saturating_mul(ALIAS_FACTOR)),
     };
-    let mut parser = Parser::new_from_str_with_options(text, options);
+    let mut parser = Parser::new_from_str_with_options(&masked, options());
     loop {
         if reader.parsed.findings.len() >= MAX_FINDINGS {
             reader.give_up();
@@ -98,9 +95,20 @@ pub fn parse(file: FileId, text: &str) -> Parsed {
     reader.parsed
 }
 
+fn options() -> Options {
+    granit_parser::options! {
+        emit_unresolved_aliases: true,
+        max_buffered_comment_events: 10_000,
+        flow_nesting_limit: MAX_DEPTH,
+        block_nesting_limit: MAX_DEPTH,
+    }
+}
+
 struct Reader<'text> {
     file: FileId,
     text: &'text str,
+    /// The text that the parser reads.
+    masked: &'text str,
     parsed: Parsed,
     builder: Builder,
     alias_bytes_left: usize,
@@ -158,7 +166,9 @@ impl Reader<'_> {
             Event::DocumentEnd => self.end_document(&span),
             Event::Comment(text, _) => self.comment(&text, &span),
             Event::Scalar(text, style, anchor, tag) => {
-                let mut text = text.as_ref();
+                let range = start_of(&span)..end_of(&span);
+                let restored = apostrophes::restored(&text, range, self.text, self.masked);
+                let mut text = restored.as_deref().unwrap_or(&text);
                 if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
                     text = block_scalar::without_added_break(text, self.text, end_of(&span));
                 }

@@ -1,14 +1,15 @@
 //! Validation beyond schemas: object names, keys of ConfigMaps and Secrets, selectors of workloads.
 
+use nico_objects::names::is_named_freely;
+
 use crate::kustomize::Object;
 use crate::pattern;
 use crate::yaml::Node;
 
 use super::validate::Problem;
 
-/// The names of nearly all objects. Roles and CertificateSigningRequests may have any name.
+/// The names of nearly all objects.
 const NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
-const NAMED_FREELY: [&str; 2] = ["rbac.authorization.k8s.io", "certificates.k8s.io"];
 
 /// The keys of ConfigMaps and Secrets.
 const KEY: &str = "^[-._a-zA-Z0-9]+$";
@@ -27,7 +28,7 @@ fn fits(text: &str, wanted: &str) -> bool {
 }
 
 fn name(object: &Object) -> Option<Problem> {
-    let is_wrong = !NAMED_FREELY.contains(&object.group()) && !fits(object.name(), NAME);
+    let is_wrong = !is_named_freely(object.group(), object.kind()) && !fits(object.name(), NAME);
     let message = "`metadata.name` may have small letters, digits, `-` and `.`, and begins and ends with a letter or digit";
     is_wrong.then(|| Problem::new(object.name_at(), message))
 }

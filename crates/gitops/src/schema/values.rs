@@ -234,6 +234,34 @@ const PORTS: [(&str, &str, u32); 4] = [
     ("ServicePort", "port", 1),
 ];
 
+/// Type, and a field that its schema requires and the API server does not: the zero value is valid.
+const OPTIONAL: &[(&str, &str)] = &[
+    ("CSIDriver", "spec"),
+    ("CSINode", "spec"),
+    ("CSINodeSpec", "drivers"),
+    ("ControllerRevision", "revision"),
+    ("CustomResourceDefinitionVersion", "served"),
+    ("DeviceClass", "spec"),
+    ("Event", "involvedObject"),
+    ("ForZone", "name"),
+    ("HTTPHeader", "value"),
+    ("ISCSIPersistentVolumeSource", "lun"),
+    ("ISCSIVolumeSource", "lun"),
+    ("LimitRangeSpec", "limits"),
+    ("LocalObjectReference", "name"),
+    ("PodFailurePolicy", "rules"),
+    ("PreferredSchedulingTerm", "preference"),
+    ("ResourceClaim", "spec"),
+    ("ResourceClaimTemplate", "spec"),
+    ("ResourceClaimTemplateSpec", "spec"),
+    ("ResourcePool", "generation"),
+    ("SleepAction", "seconds"),
+    ("Sysctl", "value"),
+    ("TokenRequest", "audience"),
+    ("TypedLocalObjectReference", "kind"),
+    ("TypedLocalObjectReference", "name"),
+];
+
 /// Values of labels.
 const LABEL: &str = "^(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?$";
 
@@ -265,6 +293,9 @@ fn restrict_type(schema: &mut Value, name: &str) {
             field["minimum"] = json!(least);
             field["maximum"] = json!(65535);
         }
+    }
+    if let Some(required) = schema.get_mut("required").and_then(Value::as_array_mut) {
+        required.retain(|field| !OPTIONAL.contains(&(name, field.as_str().unwrap_or_default())));
     }
     let labels = schema.pointer_mut("/properties/labels/additionalProperties");
     if let Some(labels) = labels.filter(|_| name == "ObjectMeta") {

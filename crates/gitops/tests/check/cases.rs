@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use nico_gitops::check::Check;
+use nico_gitops::graph::Clusters;
 use nico_gitops::{Config, config, disk, rules};
 
 use crate::tree;
@@ -79,6 +80,24 @@ fn objects_that_an_api_server_accepts_are_valid() {
         ),
         []
     );
+}
+
+#[test]
+fn none_of_the_valid_objects_is_passed_over() {
+    let objects = include_str!("../kinds/objects.yaml").split("\n---\n");
+    let planted: Vec<_> = (objects.enumerate())
+        .map(|(number, object)| format!("{object}\nplanted{number}: 1\n"))
+        .collect();
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("objects.yaml"), planted.join("---\n")).unwrap();
+    let repository = disk::load(folder.path()).unwrap();
+    assert_eq!(repository.documents.len(), planted.len());
+    let found = rules::check(&repository, &Clusters::of(&repository));
+    for (number, object) in planted.iter().enumerate() {
+        let message = format!("there is no field `planted{number}`");
+        let is_found = found.iter().any(|finding| finding.message == message);
+        assert!(is_found, "no finding about\n{object}");
+    }
 }
 
 #[test]

@@ -1,4 +1,3 @@
-# concepts/workloads/pods/sidecar-containers
 apiVersion: v1
 kind: Pod
 metadata: {name: sidecar, namespace: default}
@@ -9,7 +8,6 @@ spec:
     readinessProbe: {httpGet: {port: 81}}, lifecycle: {preStop: {exec: {command: [flush]}}}}
   containers: [{name: main, image: "app:1"}]
 ---
-# tasks/configure-pod-container/configure-liveness-readiness-startup-probes
 apiVersion: v1
 kind: Pod
 metadata: {name: probes, namespace: default}
@@ -19,14 +17,12 @@ spec:
     livenessProbe: {httpGet: {port: health, scheme: HTTPS, httpHeaders: [{name: Accept, value: ""}]}, terminationGracePeriodSeconds: 5},
     readinessProbe: {exec: {command: [ready]}, successThreshold: 3, initialDelaySeconds: 0}}
 ---
-# concepts/containers/container-lifecycle-hooks
 apiVersion: v1
 kind: Pod
 metadata: {name: hooks, namespace: default}
 spec:
   containers: [{name: main, image: "app:1", lifecycle: {postStart: {httpGet: {port: 80, path: warm}}, preStop: {sleep: {seconds: 0}}}}]
 ---
-# concepts/configuration/manage-resources-containers
 apiVersion: v1
 kind: Pod
 metadata: {name: numbers, namespace: default}
@@ -35,7 +31,6 @@ spec:
   - {name: main, image: "app:1", resources: {requests: {cpu: 0.25, memory: 129e6, ephemeral-storage: 1.5Gi}, limits: {cpu: 2, memory: 268435456, example.com/card: 1}}}
   - {name: small, image: "app:1", resources: {requests: {cpu: .1, memory: 0}, limits: {cpu: ".5", memory: 400m}}}
 ---
-# concepts/configuration/manage-resources-containers
 apiVersion: v1
 kind: Pod
 metadata: {name: shared-budget, namespace: default}
@@ -43,7 +38,6 @@ spec:
   resources: {requests: {cpu: 1}, limits: {cpu: 2, memory: 1Gi}}
   containers: [{name: main, image: "app:1", resources: {limits: {cpu: 500m}}}, {name: other, image: "app:1"}]
 ---
-# tasks/manage-hugepages/scheduling-hugepages
 apiVersion: v1
 kind: Pod
 metadata: {name: huge-pages, namespace: default}
@@ -51,14 +45,12 @@ spec:
   containers: [{name: main, image: "app:1", resources: {limits: {hugepages-2Mi: 8Mi, hugepages-1Gi: 1Gi, memory: 1Gi}}}]
   volumes: [{name: pages, emptyDir: {medium: HugePages-2Mi}}]
 ---
-# tasks/configure-pod-container/resize-container-resources
 apiVersion: v1
 kind: Pod
 metadata: {name: resizable, namespace: default}
 spec:
   containers: [{name: main, image: "app:1", resizePolicy: [{resourceName: cpu, restartPolicy: NotRequired}, {resourceName: memory, restartPolicy: RestartContainer}]}]
 ---
-# concepts/workloads/pods/downward-api
 apiVersion: v1
 kind: Pod
 metadata: {name: downward, namespace: default}
@@ -75,7 +67,6 @@ spec:
   - {name: about, downwardAPI: {items: [{path: all/notes, fieldRef: {fieldPath: metadata.annotations}},
     {path: memory, resourceFieldRef: {containerName: main, resource: requests.memory, divisor: 1Mi}}]}}
 ---
-# tasks/configure-pod-container/configure-pod-configmap
 apiVersion: v1
 kind: Pod
 metadata: {name: variables, namespace: default}
@@ -84,7 +75,6 @@ spec:
   - {name: main, image: "app:1", args: ["$(MODE)"], envFrom: [{prefix: APP_, configMapRef: {name: settings}}, {secretRef: {name: opaque, optional: true}}],
     env: [{name: EMPTY}, {name: "1st:level", value: "$$(MODE)"}, {name: MODE, value: "", valueFrom: {configMapKeyRef: {name: settings, key: .mode}}}]}
 ---
-# concepts/storage/projected-volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: projected, namespace: default}
@@ -100,7 +90,6 @@ spec:
       - downwardAPI: {items: [{path: labels, fieldRef: {fieldPath: metadata.labels}}]}
   - {name: nothing, projected: {}}
 ---
-# concepts/storage/projected-volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: projected-token, namespace: default}
@@ -109,7 +98,6 @@ spec:
   containers: [{name: main, image: "app:1"}]
   volumes: [{name: token, projected: {sources: [{serviceAccountToken: {path: a}}, {serviceAccountToken: {path: b, audience: shop, expirationSeconds: 600}}]}}]
 ---
-# concepts/storage/projected-volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: token-of-default-account, namespace: default}
@@ -117,7 +105,6 @@ spec:
   containers: [{name: main, image: "app:1"}]
   volumes: [{name: token, projected: {sources: [{serviceAccountToken: {path: a}}]}}]
 ---
-# concepts/storage/ephemeral-volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: ephemeral, namespace: default}
@@ -127,7 +114,6 @@ spec:
   - {name: inline, csi: {driver: disk.example.com, volumeAttributes: {size: small}, nodePublishSecretRef: {name: opaque}}}
   - {name: raw, ephemeral: {volumeClaimTemplate: {metadata: {labels: {use: scratch}}, spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}}}
 ---
-# concepts/storage/volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: mounts, namespace: default}
@@ -138,7 +124,6 @@ spec:
     {name: memory, mountPath: /d, subPathExpr: "$(POD)"}]}
   volumes: [{name: host, hostPath: {path: /, type: ""}}, {name: bare}, {name: blank, emptyDir: null}, {name: memory, emptyDir: {medium: Memory, sizeLimit: 1048576}}]
 ---
-# concepts/storage/volumes
 apiVersion: v1
 kind: Pod
 metadata: {name: remote-volumes, namespace: default}
@@ -150,7 +135,6 @@ spec:
   - {name: c, fc: {targetWWNs: [500a000000000001], lun: 0}}
   - {name: d, persistentVolumeClaim: {claimName: chosen, readOnly: true}}
 ---
-# tasks/configure-pod-container/security-context
 apiVersion: v1
 kind: Pod
 metadata: {name: confined, namespace: default}
@@ -161,7 +145,6 @@ spec:
     sysctls: [{name: net/ipv4/ip_local_port_range, value: 2000 60000}]}
   containers: [{name: main, image: "app:1", securityContext: {procMount: Unmasked, capabilities: {drop: [all], add: [NET_RAW]}, appArmorProfile: {type: Localhost, localhostProfile: own}}}]
 ---
-# tasks/configure-pod-container/create-hostprocess-pod
 apiVersion: v1
 kind: Pod
 metadata: {name: windows, namespace: default}
@@ -172,7 +155,6 @@ spec:
   containers: [{name: main, image: "app:1", volumeMounts: [{name: logs, mountPath: 'C:\logs'}]}]
   volumes: [{name: logs, hostPath: {path: 'D:\logs'}}]
 ---
-# concepts/services-networking/dns-pod-service
 apiVersion: v1
 kind: Pod
 metadata: {name: own.dns, namespace: default}
@@ -185,7 +167,6 @@ spec:
   hostAliases: [{ip: "::1", hostnames: [self.test]}]
   containers: [{name: main, image: "app:1"}]
 ---
-# concepts/scheduling-eviction/assign-pod-node
 apiVersion: v1
 kind: Pod
 metadata: {name: affine, namespace: default, labels: {tenant: a}}
@@ -199,7 +180,6 @@ spec:
       - {topologyKey: pool, namespaceSelector: {}, mismatchLabelKeys: [tenant], labelSelector: {matchExpressions: [{key: tenant, operator: Exists}]}}
   containers: [{name: main, image: "app:1"}]
 ---
-# concepts/scheduling-eviction/taint-and-toleration
 apiVersion: v1
 kind: Pod
 metadata: {name: tolerant, namespace: default}
@@ -207,7 +187,6 @@ spec:
   tolerations: [{operator: Exists}, {key: a}, {key: b, value: c, effect: NoExecute, tolerationSeconds: 0}, {key: d, operator: Exists, effect: ""}]
   containers: [{name: main, image: "app:1"}]
 ---
-# concepts/scheduling-eviction/pod-scheduling-readiness
 apiVersion: v1
 kind: Pod
 metadata: {name: gated, namespace: default}
@@ -217,13 +196,11 @@ spec:
   shareProcessNamespace: true
   containers: [{name: main, image: "app:1"}]
 ---
-# concepts/workloads/pods
 apiVersion: v1
 kind: PodTemplate
 metadata: {name: pattern, namespace: default}
 template: {spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/scheduling-eviction/topology-spread-constraints
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: spread, namespace: default}
@@ -237,7 +214,6 @@ spec:
       - {maxSkew: 2, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway, nodeTaintsPolicy: Honor}
       containers: [{name: main, image: "app:1"}]
 ---
-# concepts/workloads/controllers/deployment
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: surging, namespace: default}
@@ -246,7 +222,6 @@ spec:
   selector: {matchLabels: {app: surging}}
   template: {metadata: {labels: {app: surging}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/deployment
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: no-surge, namespace: default}
@@ -255,7 +230,6 @@ spec:
   selector: {matchLabels: {app: no-surge}}
   template: {metadata: {labels: {app: no-surge}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/deployment
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: recreated, namespace: default, creationTimestamp: null}
@@ -268,7 +242,6 @@ spec:
   template: {metadata: {labels: {app: recreated}}, spec: {containers: [{name: main, image: "app:1"}]}}
 status: {}
 ---
-# concepts/workloads/controllers/replicaset
 apiVersion: apps/v1
 kind: ReplicaSet
 metadata: {name: by-expression, namespace: default}
@@ -276,14 +249,12 @@ spec:
   selector: {matchExpressions: [{key: app, operator: In, values: [a, b]}, {key: old, operator: DoesNotExist}]}
   template: {metadata: {labels: {app: a}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/replicationcontroller
 apiVersion: v1
 kind: ReplicationController
 metadata: {name: implied-selector, namespace: default}
 spec:
   template: {metadata: {name: old, labels: {app: old}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/statefulset
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: no-service, namespace: default}
@@ -291,7 +262,6 @@ spec:
   selector: {matchLabels: {app: no-service}}
   template: {metadata: {labels: {app: no-service}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/statefulset
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: partitioned, namespace: default}
@@ -304,7 +274,6 @@ spec:
   selector: {matchLabels: {app: partitioned}}
   template: {metadata: {labels: {app: partitioned}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/statefulset
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: raw-disks, namespace: default}
@@ -317,7 +286,6 @@ spec:
       containers: [{name: main, image: "app:1", volumeDevices: [{name: data, devicePath: /dev/data}]}]
   volumeClaimTemplates: [{metadata: {name: data}, spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
 ---
-# concepts/workloads/controllers/statefulset
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: claim-over-volume, namespace: default}
@@ -330,7 +298,6 @@ spec:
       volumes: [{name: data, emptyDir: {}}]
   volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
 ---
-# tasks/run-application/run-replicated-stateful-application
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: seeded, namespace: default}
@@ -344,7 +311,6 @@ spec:
       containers: [{name: main, image: "app:1"}]
   volumeClaimTemplates: [{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]
 ---
-# tasks/manage-daemon/update-daemon-set
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: overlapping, namespace: default}
@@ -353,7 +319,6 @@ spec:
   selector: {matchLabels: {app: overlapping}}
   template: {metadata: {labels: {app: overlapping}}, spec: {containers: [{name: main, image: "app:1"}]}}
 ---
-# tasks/manage-daemon/update-daemon-set
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: on-host, namespace: default}
@@ -367,14 +332,12 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       containers: [{name: main, image: "app:1", ports: [{containerPort: 53}, {containerPort: 53, hostPort: 53, protocol: UDP}]}]
 ---
-# tasks/manage-daemon/rollback-daemon-set
 apiVersion: apps/v1
 kind: ControllerRevision
 metadata: {name: on-host-1, namespace: default}
 revision: 1
 data: {spec: {}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: queue, namespace: default}
@@ -385,7 +348,6 @@ spec:
   managedBy: example.com/queue
   template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: indexed, namespace: default}
@@ -395,7 +357,6 @@ spec:
   successPolicy: {rules: [{succeededIndexes: "0,4-7", succeededCount: 2}, {succeededCount: 6}]}
   template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: one-index, namespace: default}
@@ -403,7 +364,6 @@ spec:
   completionMode: Indexed
   template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: per-index, namespace: default}
@@ -415,7 +375,6 @@ spec:
   podFailurePolicy: {rules: [{action: FailIndex, onExitCodes: {operator: In, values: [3, 9]}}]}
   template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: failure-policy, namespace: default}
@@ -427,7 +386,6 @@ spec:
     - {action: FailJob, onExitCodes: {containerName: main, operator: NotIn, values: [0, 75]}}
   template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/workloads/controllers/job
 apiVersion: batch/v1
 kind: Job
 metadata: {name: own-selector, namespace: default}
@@ -442,7 +400,6 @@ spec:
       initContainers: [{name: proxy, image: "app:1", restartPolicy: Always}]
       containers: [{name: main, image: "app:1"}]
 ---
-# concepts/workloads/controllers/cron-jobs
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: weekdays, namespace: default}
@@ -453,7 +410,6 @@ spec:
   failedJobsHistoryLimit: 0
   jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}}}
 ---
-# concepts/workloads/controllers/cron-jobs
 apiVersion: batch/v1
 kind: CronJob
 metadata: {name: nightly, namespace: default}
@@ -466,57 +422,48 @@ spec:
       podFailurePolicy: {rules: [{action: Ignore, onPodConditions: [{type: DisruptionTarget}]}]}
       template: {spec: {restartPolicy: Never, containers: [{name: main, image: "app:1"}]}}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: headless, namespace: default}
 spec: {clusterIP: None, publishNotReadyAddresses: true, selector: {app: seeded}}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: alias, namespace: default}
 spec: {type: ExternalName, externalName: db.example.com.}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: no-selector, namespace: default}
 spec: {externalIPs: [192.0.2.7], ports: [{name: longer-than-fifteen-letters, port: 80, targetPort: web, appProtocol: kubernetes.io/h2c}]}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: on-nodes, namespace: default}
 spec: {type: NodePort, ports: [{name: tcp, port: 53, nodePort: 30053}, {name: udp, port: 53, nodePort: 30053, protocol: UDP}]}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: balanced, namespace: default}
 spec: {type: LoadBalancer, loadBalancerClass: example.com/edge, allocateLoadBalancerNodePorts: false, externalTrafficPolicy: Local,
   loadBalancerSourceRanges: [192.0.2.0/24], ports: [{port: 9, protocol: SCTP}]}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: fixed-address, namespace: default}
 spec: {type: LoadBalancer, clusterIP: 10.96.0.20, externalTrafficPolicy: Local, healthCheckNodePort: 30099, ports: [{port: 80}]}
 status: {loadBalancer: {ingress: [{ip: 192.0.2.9}]}}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Service
 metadata: {name: sticky, namespace: default}
 spec: {clusterIP: "", sessionAffinity: ClientIP, internalTrafficPolicy: Local, trafficDistribution: PreferClose, ports: [{port: 80}]}
 ---
-# concepts/services-networking/service
 apiVersion: v1
 kind: Endpoints
 metadata: {name: by-address, namespace: default}
 subsets: [{addresses: [{ip: 192.0.2.1}], notReadyAddresses: [{ip: 192.0.2.2, hostname: b}], ports: [{port: 80}]}]
 ---
-# concepts/services-networking/service
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata: {name: no-selector-1, namespace: default, labels: {kubernetes.io/service-name: no-selector}}
@@ -524,43 +471,36 @@ addressType: IPv6
 ports: [{name: "", port: 80}]
 endpoints: [{addresses: ["2001:db8::1"], conditions: {ready: true}, hints: {forZones: [{name: a}]}}]
 ---
-# concepts/services-networking/service
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata: {name: no-endpoints, namespace: default}
 addressType: IPv4
 ---
-# concepts/services-networking/dual-stack
 apiVersion: v1
 kind: Service
 metadata: {name: dual-preferred, namespace: default}
 spec: {ipFamilyPolicy: PreferDualStack, ipFamilies: [IPv6, IPv4], ports: [{port: 80}]}
 ---
-# concepts/services-networking/dual-stack
 apiVersion: v1
 kind: Service
 metadata: {name: dual-required, namespace: default}
 spec: {ipFamilyPolicy: RequireDualStack, clusterIP: 10.96.0.21, clusterIPs: [10.96.0.21, "fd00::21"], ports: [{port: 80}]}
 ---
-# reference/networking/virtual-ips
 apiVersion: networking.k8s.io/v1
 kind: ServiceCIDR
 metadata: {name: more-addresses}
 spec: {cidrs: [10.97.0.0/24, "fd01::/112"]}
 ---
-# reference/networking/virtual-ips
 apiVersion: networking.k8s.io/v1
 kind: IPAddress
 metadata: {name: "fd00::99"}
 spec: {parentRef: {group: "", resource: services, namespace: default, name: dual-preferred}}
 ---
-# concepts/services-networking/ingress
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {name: to-resource, namespace: default}
 spec: {defaultBackend: {resource: {apiGroup: example.com, kind: Bucket, name: pictures}}}
 ---
-# concepts/services-networking/ingress
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {name: wildcard, namespace: default}
@@ -572,31 +512,26 @@ spec:
   - {http: {paths: [{pathType: ImplementationSpecific, backend: {service: {name: sticky, port: {number: 80}}}}]}}
   - {host: example.org}
 ---
-# concepts/services-networking/ingress
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata: {name: edge}
 spec: {controller: example.com/edge, parameters: {apiGroup: example.com, kind: Edge, name: outer}}
 ---
-# concepts/services-networking/ingress
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata: {name: inner}
 spec: {controller: example.com/edge, parameters: {scope: Namespace, namespace: default, kind: ConfigMap, name: settings}}
 ---
-# concepts/services-networking/network-policies
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: closed, namespace: default}
 spec: {policyTypes: [Ingress, Egress]}
 ---
-# concepts/services-networking/network-policies
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: open, namespace: default}
 spec: {podSelector: {}, ingress: [{}], egress: [{}]}
 ---
-# concepts/services-networking/network-policies
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: ranges, namespace: default}
@@ -605,46 +540,39 @@ spec:
   ingress: [{from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: a}}}], ports: [{port: web}, {protocol: UDP}]}]
   egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0, except: [10.0.0.0/8]}}, {ipBlock: {cidr: "::/0"}}], ports: [{port: 7000, endPort: 7100}]}]
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: shared}
 spec: {capacity: {storage: 1000000000}, accessModes: [ReadWriteMany, ReadOnlyMany], persistentVolumeReclaimPolicy: Recycle, storageClassName: "",
   mountOptions: [nfsvers=4.2], claimRef: {namespace: default, name: chosen}, nfs: {server: 192.0.2.1, path: /a}}
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: driven}
 spec: {capacity: {storage: 1Ti}, accessModes: [ReadWriteOncePod], volumeAttributesClassName: fast,
   csi: {driver: disk.example.com, volumeHandle: "pool/a#1", nodeExpandSecretRef: {namespace: default, name: opaque}}}
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: local}
 spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], volumeMode: Block, local: {path: /dev/sdb},
   nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]}}}
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: chosen, namespace: default}
 spec: {storageClassName: "", volumeName: shared, selector: {matchLabels: {a: b}}, accessModes: [ReadWriteMany], resources: {requests: {storage: 1000}}}
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: cloned, namespace: default}
 spec: {dataSource: {kind: PersistentVolumeClaim, name: chosen}, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ---
-# concepts/storage/persistent-volumes
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: populated, namespace: default}
 spec: {dataSourceRef: {apiGroup: example.com, kind: Archive, name: monday}, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 ---
-# concepts/storage/storage-classes
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: zonal}
@@ -652,45 +580,38 @@ provisioner: kubernetes.io/no-provisioner
 volumeBindingMode: WaitForFirstConsumer
 allowedTopologies: [{matchLabelExpressions: [{key: zone, values: [a, b]}]}]
 ---
-# concepts/storage/volume-attributes-classes
 apiVersion: storage.k8s.io/v1
 kind: VolumeAttributesClass
 metadata: {name: fast}
 driverName: disk.example.com
 parameters: {iops: "900"}
 ---
-# concepts/storage/storage-capacity
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: {name: disk.example.com}
 spec: {storageCapacity: true, volumeLifecycleModes: [Persistent, Ephemeral], fsGroupPolicy: File, tokenRequests: [{audience: ""}]}
 ---
-# concepts/storage/storage-capacity
 apiVersion: storage.k8s.io/v1
 kind: CSIStorageCapacity
 metadata: {name: zone-a, namespace: default}
 storageClassName: zonal
 capacity: 1Ti
 ---
-# concepts/storage/storage-limits
 apiVersion: storage.k8s.io/v1
 kind: CSINode
 metadata: {name: storage-worker}
 spec: {drivers: [{name: disk.example.com, nodeID: a, allocatable: {count: 8}}]}
 ---
-# reference/kubernetes-api/config-and-storage-resources/volume-attachment-v1
 apiVersion: storage.k8s.io/v1
 kind: VolumeAttachment
 metadata: {name: attached}
 spec: {attacher: disk.example.com, nodeName: worker, source: {persistentVolumeName: driven}}
 ---
-# tasks/run-application/horizontal-pod-autoscale-walkthrough
 apiVersion: autoscaling/v1
 kind: HorizontalPodAutoscaler
 metadata: {name: by-cpu, namespace: default}
 spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: surging}, maxReplicas: 1, targetCPUUtilizationPercentage: 150}
 ---
-# tasks/run-application/horizontal-pod-autoscale-walkthrough
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: {name: by-everything, namespace: default}
@@ -704,7 +625,6 @@ spec:
   - {type: Object, object: {metric: {name: hits}, describedObject: {kind: Service, name: sticky}, target: {type: Value, value: 2k}}}
   - {type: External, external: {metric: {name: "queue|depth", selector: {matchLabels: {a: b}}}, target: {type: AverageValue, averageValue: 20}}}
 ---
-# tasks/run-application/horizontal-pod-autoscale
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata: {name: only-up, namespace: default}
@@ -713,65 +633,55 @@ spec:
   maxReplicas: 9
   behavior: {scaleDown: {selectPolicy: Disabled}, scaleUp: {stabilizationWindowSeconds: 0, policies: [{type: Percent, value: 300, periodSeconds: 1800}]}}
 ---
-# tasks/run-application/configure-pdb
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: all-stay, namespace: default}
 spec: {minAvailable: 100%, selector: {}, unhealthyPodEvictionPolicy: AlwaysAllow}
 ---
-# tasks/run-application/configure-pdb
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: none-go, namespace: default}
 spec: {maxUnavailable: 0, selector: {matchLabels: {app: a}}}
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: "shop:Reader", namespace: default}
 rules: [{apiGroups: ["", "*"], resources: [pods/log, "*/scale"], resourceNames: [a], verbs: [get, approve]}]
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "shop:aggregate"}
 aggregationRule: {clusterRoleSelectors: [{matchLabels: {example.com/shop: "true"}}]}
 rules: []
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "shop::health", labels: {example.com/shop: "true"}}
 rules: [{nonResourceURLs: [/livez, "/livez/*"], verbs: ["*"]}]
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {name: "shop:readers", namespace: default}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: "shop:Reader"}
 subjects: [{kind: ServiceAccount, name: robot}, {kind: User, name: Kim@example.com}, {kind: Group, name: "system:serviceaccounts:shop", apiGroup: ""}]
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata: {name: implied-group, namespace: default}
 roleRef: {kind: ClusterRole, name: view}
 ---
-# reference/access-authn-authz/rbac
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: "shop:robots"}
 roleRef: {apiGroup: "", kind: ClusterRole, name: "shop:aggregate"}
 subjects: [{kind: ServiceAccount, name: robot, namespace: default}]
 ---
-# tasks/configure-pod-container/configure-service-account
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: robot, namespace: default}
 automountServiceAccountToken: false
 imagePullSecrets: [{name: registry}]
 ---
-# concepts/configuration/configmap
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: settings, namespace: default}
@@ -779,93 +689,79 @@ immutable: true
 data: {.mode: "", A_b-c.ini: "a=1\n"}
 binaryData: {blob: AAEC}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: opaque, namespace: default}
 data: {a: YQ==, .hidden: "", wrapped: "YWJj\nZGVm\n"}
 stringData: {a: b}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: account-token, namespace: default, annotations: {kubernetes.io/service-account.name: robot}}
 type: kubernetes.io/service-account-token
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: old-registry, namespace: default}
 type: kubernetes.io/dockercfg
 data: {.dockercfg: "e30=\n"}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: registry, namespace: default}
 type: kubernetes.io/dockerconfigjson
 stringData: {.dockerconfigjson: '{"auths": {}}'}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: basic, namespace: default}
 type: kubernetes.io/basic-auth
 stringData: {username: kim}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: ssh, namespace: default}
 type: kubernetes.io/ssh-auth
 stringData: {ssh-privatekey: placeholder}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: tls, namespace: default}
 type: kubernetes.io/tls
 data: {tls.crt: "", tls.key: ""}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: bootstrap-token-aaaaaa, namespace: default}
 type: bootstrap.kubernetes.io/token
 stringData: {token-id: aaaaaa, token-secret: aaaaaaaaaaaaaaaa, usage-bootstrap-signing: "true"}
 ---
-# concepts/configuration/secret
 apiVersion: v1
 kind: Secret
 metadata: {name: own-type, namespace: default}
 type: example.com/licence
 ---
-# concepts/policy/resource-quotas
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: counts, namespace: default}
 spec: {hard: {cpu: 1.5, pods: 1k, services.nodeports: 0, count/jobs.batch: 5, requests.example.com/card: 2, hugepages-2Mi: 1Gi,
   zonal.storageclass.storage.k8s.io/requests.storage: 1Ti}}
 ---
-# concepts/policy/resource-quotas
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: scoped, namespace: default}
 spec: {hard: {pods: 3}, scopes: [BestEffort, NotTerminating], scopeSelector: {matchExpressions: [{scopeName: CrossNamespacePodAffinity, operator: Exists}]}}
 ---
-# concepts/policy/resource-quotas
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: by-priority, namespace: default}
 spec: {scopeSelector: {matchExpressions: [{scopeName: PriorityClass, operator: In, values: [patient]}]}}
 ---
-# concepts/policy/resource-quotas
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: by-attributes, namespace: default}
 spec: {hard: {requests.storage: 9Gi, persistentvolumeclaims: 2}, scopeSelector: {matchExpressions: [{scopeName: VolumeAttributesClass, operator: In, values: [fast]}]}}
 ---
-# concepts/policy/limit-range
 apiVersion: v1
 kind: LimitRange
 metadata: {name: bounds, namespace: default}
@@ -875,31 +771,26 @@ spec:
   - {type: Pod, max: {memory: 4Gi}}
   - {type: PersistentVolumeClaim, min: {storage: 1Gi}}
 ---
-# concepts/overview/working-with-objects/namespaces
 apiVersion: v1
 kind: Namespace
 metadata: {name: 1st-shop, labels: {blank: ""}}
 spec: {finalizers: [kubernetes]}
 ---
-# concepts/architecture/nodes
 apiVersion: v1
 kind: Node
 metadata: {name: worker}
 spec: {podCIDRs: [10.1.0.0/24, "fd02::/64"], taints: [{key: a, effect: NoSchedule}, {key: a, effect: NoExecute}]}
 ---
-# concepts/architecture/leases
 apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata: {name: leader, namespace: default}
 spec: {holderIdentity: a_1, leaseDurationSeconds: 15, renewTime: "2025-01-02T03:04:05.000006Z"}
 ---
-# reference/kubernetes-api/cluster-resources/event-v1
 apiVersion: v1
 kind: Event
 metadata: {name: probes.1, namespace: default}
 involvedObject: {kind: Pod, namespace: default, name: probes}
 ---
-# reference/kubernetes-api/cluster-resources/event-v1
 apiVersion: events.k8s.io/v1
 kind: Event
 metadata: {name: probes.2, namespace: default}
@@ -911,14 +802,12 @@ reason: Started
 reportingController: example.com/shop
 reportingInstance: a
 ---
-# concepts/scheduling-eviction/pod-priority-preemption
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata: {name: patient}
 value: -10
 preemptionPolicy: Never
 ---
-# concepts/containers/runtime-class
 apiVersion: node.k8s.io/v1
 kind: RuntimeClass
 metadata: {name: boxed}
@@ -926,31 +815,26 @@ handler: box
 overhead: {podFixed: {cpu: 0.1, memory: 64Mi}}
 scheduling: {nodeSelector: {box: ""}, tolerations: [{key: box, operator: Exists}]}
 ---
-# concepts/scheduling-eviction/dynamic-resource-allocation
 apiVersion: resource.k8s.io/v1
 kind: DeviceClass
 metadata: {name: cards}
 spec: {selectors: [{cel: {expression: "device.driver == 'card.example.com'"}}]}
 ---
-# concepts/scheduling-eviction/dynamic-resource-allocation
 apiVersion: resource.k8s.io/v1
 kind: ResourceSlice
 metadata: {name: worker-cards}
 spec: {driver: card.example.com, nodeName: worker, pool: {name: worker, generation: 1, resourceSliceCount: 1}, devices: [{name: a}]}
 ---
-# concepts/scheduling-eviction/dynamic-resource-allocation
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaim
 metadata: {name: one-card, namespace: default}
 spec: {devices: {requests: [{name: card, exactly: {deviceClassName: cards}}]}}
 ---
-# concepts/scheduling-eviction/dynamic-resource-allocation
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
 metadata: {name: any-card, namespace: default}
 spec: {spec: {devices: {requests: [{name: card, firstAvailable: [{name: two, deviceClassName: cards, count: 2}, {name: one, deviceClassName: cards}]}]}}}
 ---
-# concepts/scheduling-eviction/dynamic-resource-allocation
 apiVersion: v1
 kind: Pod
 metadata: {name: with-cards, namespace: default}
@@ -958,7 +842,6 @@ spec:
   resourceClaims: [{name: a, resourceClaimName: one-card}, {name: b, resourceClaimTemplateName: any-card}]
   containers: [{name: main, image: "app:1", resources: {claims: [{name: a, request: card}, {name: b}]}}]
 ---
-# reference/access-authn-authz/certificate-signing-requests
 apiVersion: certificates.k8s.io/v1
 kind: CertificateSigningRequest
 metadata: {name: "shop:Kim"}
@@ -968,7 +851,6 @@ spec:
   usages: [client auth]
   request: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUlHTk1FRUNBUUF3RGpFTU1Bb0dBMVVFQXd3RGEybHRNQ293QlFZREsyVndBeUVBZDdNRVQzdDZyUnpXa3VCTgpvbUJUSnI0TDM4NFVLM1hoWGhrNHYzdmZmVGlnQURBRkJnTXJaWEFEUVFEU1FaZ01DMFhhMXc0UnlKbTExbm5WCmZMZ1FOK1h1VXZUUmovOGRRVVduWnhKakx0M3hhSXJNSW9PWDI1TDVnckduRjA5N2k3cG5RZEV4WVhTWjMyME4KLS0tLS1FTkQgQ0VSVElGSUNBVEUgUkVRVUVTVC0tLS0tCg==
 ---
-# concepts/cluster-administration/flow-control
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata: {name: shop-requests}
@@ -979,13 +861,11 @@ spec:
     nonResourceRules: [{verbs: ["*"], nonResourceURLs: [/livez]}]
     resourceRules: [{verbs: [list], apiGroups: [""], resources: ["*"], clusterScope: true}]
 ---
-# concepts/cluster-administration/flow-control
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
 metadata: {name: queued}
 spec: {type: Limited, limited: {nominalConcurrencyShares: 0, limitResponse: {type: Queue, queuing: {}}}}
 ---
-# reference/access-authn-authz/extensible-admission-controllers
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata: {name: injector}
@@ -994,7 +874,6 @@ webhooks:
   clientConfig: {caBundle: Cg==, service: {namespace: default, name: sticky, path: /inject/}},
   rules: [{operations: ["*"], apiGroups: ["*"], apiVersions: ["*"], resources: ["*", pods/exec, "*/status"], scope: "*"}]}
 ---
-# reference/access-authn-authz/extensible-admission-controllers
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata: {name: judge}
@@ -1003,7 +882,6 @@ webhooks:
   clientConfig: {url: "https://judge.invalid:8443/a"},
   matchConditions: [{name: example.com/others, expression: "!authorizer.group('').resource('pods').check('skip').allowed()"}]}
 ---
-# reference/access-authn-authz/validating-admission-policy
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: few-replicas}
@@ -1013,7 +891,6 @@ spec:
   variables: [{name: most, expression: "int(params.data.?most.orValue('3'))"}]
   validations: [{expression: object.spec.replicas <= variables.most, messageExpression: "'at most ' + string(variables.most)", reason: Forbidden}]
 ---
-# reference/access-authn-authz/validating-admission-policy
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: only-audit}
@@ -1021,13 +898,11 @@ spec:
   matchConstraints: {resourceRules: [{operations: [DELETE], apiGroups: [""], apiVersions: [v1], resources: [pods], resourceNames: [a]}]}
   auditAnnotations: [{key: who, valueExpression: string(request.userInfo.username)}]
 ---
-# reference/access-authn-authz/validating-admission-policy
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: few-everywhere}
 spec: {policyName: few-replicas, validationActions: [Warn, Audit], paramRef: {selector: {}, parameterNotFoundAction: Allow}, matchResources: {}}
 ---
-# tasks/extend-kubernetes/custom-resources/custom-resource-definitions
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: shops.example.com}
@@ -1057,7 +932,6 @@ spec:
               notes: {type: object, additionalProperties: true}
               inner: {type: object, x-kubernetes-embedded-resource: true, x-kubernetes-preserve-unknown-fields: true}
 ---
-# tasks/extend-kubernetes/custom-resources/custom-resource-definition-versioning
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: edges.example.com}
@@ -1071,8 +945,83 @@ spec:
   - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {x-kubernetes-preserve-unknown-fields: true}}}
 status: {acceptedNames: {kind: "", plural: ""}, conditions: null, storedVersions: []}
 ---
-# tasks/extend-kubernetes/configure-aggregation-layer
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata: {name: v1.stock.example.com}
 spec: {group: stock.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 10, service: {namespace: default, name: sticky}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata: {name: owner-label}
+spec:
+  matchConstraints: {resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]}
+  reinvocationPolicy: Never
+  mutations: [{patchType: JSONPatch, jsonPatch: {expression: '[JSONPatch{op: "add", path: "/metadata/labels/owner", value: "ops"}]'}}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata: {name: owner-label}
+spec: {policyName: owner-label}
+---
+# Zero values that mean the default, as charts write them.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: zero-values, namespace: default}
+spec:
+  podManagementPolicy: ""
+  updateStrategy: {type: ""}
+  persistentVolumeClaimRetentionPolicy: {whenScaled: ""}
+  selector: {matchLabels: {type: ""}}
+  template:
+    metadata: {labels: {type: ""}}
+    spec:
+      dnsPolicy: ""
+      hostname: ""
+      subdomain: ""
+      nodeName: ""
+      restartPolicy: ""
+      containers:
+      - {name: main, image: "app:1", imagePullPolicy: "", ports: [{containerPort: 80, hostPort: 0, protocol: ""}],
+        livenessProbe: {httpGet: {port: 80, path: "", scheme: ""}, successThreshold: 0}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: zero-values, namespace: default}
+spec: {type: NodePort, clusterIP: 10.96.0.21, clusterIPs: [], externalTrafficPolicy: "", sessionAffinity: "", ports: [{port: 80, nodePort: 0}]}
+---
+apiVersion: v1
+kind: ReplicationController
+metadata: {name: empty-selector, namespace: default}
+spec: {selector: {}, template: {metadata: {labels: {app: a}}, spec: {containers: [{name: main, image: "app:1"}]}}}
+---
+# Without fields that only the schemas require.
+apiVersion: v1
+kind: Pod
+metadata: {name: fewer-fields, namespace: default}
+spec:
+  securityContext: {sysctls: [{name: kernel.shm_rmid_forced}]}
+  imagePullSecrets: [{}]
+  affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1}]}}
+  volumes: [{name: disk, iscsi: {targetPortal: "192.0.2.1:3260", iqn: "iqn.2001-04.com.example:disk"}}]
+  containers: [{name: main, image: "app:1", lifecycle: {preStop: {sleep: {}}}, readinessProbe: {httpGet: {port: 80, httpHeaders: [{name: Accept}]}}}]
+---
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: fewer-fields}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], iscsi: {targetPortal: "192.0.2.1:3260", iqn: "iqn.2001-04.com.example:disk"}}
+---
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata: {name: fewer-fields.example.com}
+---
+# A name that is no subdomain.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: "system:Web", namespace: default}
+spec: {maxUnavailable: 1}
+---
+# An empty source is dropped.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: empty-source, namespace: default}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, dataSource: {}}

@@ -3,6 +3,7 @@
 mod accounts;
 mod applying;
 mod deletions;
+mod kinds;
 mod namespaces;
 mod nodes;
 mod owners;

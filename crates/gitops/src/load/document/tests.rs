@@ -42,6 +42,31 @@ impl Case {
 }
 
 #[test]
+fn an_apostrophe_may_be_escaped_in_double_quotes() {
+    let case = read(
+        r#"a: "\'é\' \\'"
+"b\'": ['\', "\0", "\'\"", x\']
+c: |
+  "\'"
+---
+d: "\'"
+---
+e: "\'\q"
+"#,
+    );
+    let documents: Vec<_> = case.parsed.documents.iter().map(Node::to_json).collect();
+    let expected = serde_json::json!([
+        {"a": "'é' \\'", "b'": ["\\", "\0", "'\"", "x\\'"], "c": "\"\\'\"\n"},
+        {"d": "'"},
+    ]);
+    assert_eq!(serde_json::json!(documents), expected);
+    let first = case.parsed.documents[0].get("a").unwrap();
+    assert_eq!(case.slice(first.at), r#""\'é\' \\'""#);
+    assert_eq!(case.findings().len(), 1);
+    assert!(case.findings()[0].starts_with("FLX023 8:4"));
+}
+
+#[test]
 fn every_node_knows_where_it_stands() {
     let case =
         read("# x\nspec:\n  list: [a, 'b c']\n  text: |\n    one\n    two\n  last: 3 # why\n");
