@@ -1,0 +1,115 @@
+//! Reasons for which a repository cannot be read.
+
+use std::io;
+use std::path::PathBuf;
+
+use nico_talos_config::Origin;
+
+/// A repository cannot be read, or a configuration cannot be made from it. No message has a secret.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// No file declares a cluster.
+    #[error(
+        "there is no talconfig.yaml or topf.yaml in {}, in its folder talos/ or above it; name the folder \
+         with --repository DIR, or finished machine configurations with --rendered DIR",
+        .0.display()
+    )]
+    NotFound(PathBuf),
+    /// Several files declare a cluster.
+    #[error("several files declare a cluster: {}; name one with --repository FILE", .0.join(", "))]
+    Several(Vec<String>),
+    /// A folder has no machine configuration of a node.
+    #[error(
+        "{} has no machine configuration of a node; it needs one YAML file for each, as `talhelper genconfig` \
+         and `topf render` write them",
+        .0.display()
+    )]
+    NothingRendered(PathBuf),
+    /// A file or a folder cannot be read.
+    #[error("cannot read {file}: {reason}")]
+    Unreadable {
+        /// Its name.
+        file: String,
+        /// The answer of the system.
+        reason: io::Error,
+    },
+    /// A file has a mistake.
+    #[error("{origin}: {problem}")]
+    Invalid {
+        /// Its place.
+        origin: Origin,
+        /// The mistake, and what to do.
+        problem: String,
+    },
+    /// A file uses something that the tool may understand, but not this crate.
+    #[error(
+        "{origin}: nico does not understand {what}; if that is no mistake, let talhelper or topf write the \
+         configurations, and pass them with --rendered DIR"
+    )]
+    Unsupported {
+        /// Its place.
+        origin: Origin,
+        /// The field or the construct.
+        what: String,
+    },
+    /// The secrets of the cluster are missing.
+    #[error(
+        "{0} is missing. It has the secrets of the cluster, and new ones would lock you out: restore it, or \
+         recover it with `talosctl gen secrets --from-controlplane-config FILE`"
+    )]
+    NoSecrets(String),
+    /// An encrypted file cannot be decrypted.
+    #[error("cannot decrypt {file}: {problem}")]
+    Encrypted {
+        /// Its name.
+        file: String,
+        /// The reason, and what to do.
+        problem: String,
+    },
+    /// Nothing can be encrypted for the repository.
+    #[error("cannot encrypt for the repository: {0}")]
+    NoRecipients(String),
+    /// Talos would refuse a patch, the secrets or a schematic.
+    #[error("{0}")]
+    Configuration(String),
+    /// The node is of another repository.
+    #[error("the repository has no node {0}")]
+    UnknownNode(String),
+}
+
+impl Error {
+    pub(crate) fn invalid(origin: &Origin, problem: impl Into<String>) -> Self {
+        Self::Invalid {
+            origin: origin.clone(),
+            problem: problem.into(),
+        }
+    }
+
+    pub(crate) fn unsupported(origin: &Origin, what: impl Into<String>) -> Self {
+        Self::Unsupported {
+            origin: origin.clone(),
+            what: what.into(),
+        }
+    }
+
+    /// Removes secret values, which a message has if it quotes a wrong value.
+    pub(crate) fn without(mut self, secrets: &[String]) -> Self {
+        if let Self::Invalid { problem: text, .. }
+        | Self::Unsupported { what: text, .. }
+        | Self::Configuration(text) = &mut self
+        {
+            // Shorter ones are found in the words of any message.
+            for secret in secrets.iter().filter(|secret| secret.len() > 3) {
+                *text = text.replace(secret, "(secret)");
+            }
+        }
+        self
+    }
+}
+
+impl From<nico_talos_config::Error> for Error {
+    fn from(error: nico_talos_config::Error) -> Self {
+        Self::Configuration(error.to_string())
+    }
+}

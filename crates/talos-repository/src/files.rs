@@ -1,0 +1,98 @@
+//! Reading of a repository's files: their names, their encoding, their decryption.
+
+use std::fs;
+use std::path::{Component, Path, PathBuf};
+
+use nico_talos_config::Origin;
+
+use crate::error::Error;
+use crate::search;
+use crate::sops::{self, Decrypted, Keys};
+use crate::yaml::{self, Yaml};
+
+/// The files of a repository, and the warnings about them.
+pub(crate) struct Files {
+    pub(crate) root: PathBuf,
+    /// The folder that paths in the files are relative to.
+    pub(crate) folder: PathBuf,
+    pub(crate) warnings: Vec<String>,
+    keys: Keys,
+}
+
+/// The content of a file.
+pub(crate) enum Content {
+    Plain(String),
+    Decrypted(Decrypted),
+}
+
+impl Files {
+    pub(crate) fn new(root: &Path, folder: &Path, keys: &Keys) -> Self {
+        let own = search::upwards(folder, root).map(|folder| folder.join("age.key"));
+        Self {
+            root: root.to_owned(),
+            folder: folder.to_owned(),
+            warnings: Vec::new(),
+            keys: keys.with_files(own.collect()),
+        }
+    }
+
+    /// The name of a file in messages.
+    pub(crate) fn name(&self, path: &Path) -> String {
+        let mut short = PathBuf::new();
+        for part in path.components() {
+            if part != Component::ParentDir || !short.pop() {
+                short.push(part);
+            }
+        }
+        let relative = short.strip_prefix(&self.root).unwrap_or(&short);
+        relative.display().to_string()
+    }
+
+    /// Adds a warning, unless it is there.
+    pub(crate) fn warn(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    /// The text of a file, with the line ends that it has.
+    pub(crate) fn text(&self, path: &Path) -> Result<String, Error> {
+        let file = self.name(path);
+        match fs::read(path) {
+            Ok(bytes) => yaml::decode(bytes).ok_or_else(|| {
+                let problem = "the file is neither UTF-8 nor UTF-16; save it as UTF-8";
+                Error::invalid(&Origin::new(&file, 0), problem)
+            }),
+            Err(reason) => Err(Error::Unreadable { file, reason }),
+        }
+    }
+
+    /// The content of a file, decrypted if SOPS encrypted it.
+    pub(crate) fn content(&self, path: &Path) -> Result<Content, Error> {
+        let text = self.text(path)?;
+        Ok(match sops::open(&text, &self.name(path), &self.keys)? {
+            Some(decrypted) => Content::Decrypted(decrypted),
+            None => Content::Plain(text),
+        })
+    }
+
+    /// The documents of a file, and the values in them that were encrypted.
+    pub(crate) fn documents(&self, path: &Path) -> Result<(Vec<Yaml>, Vec<String>), Error> {
+        match self.content(path)? {
+            Content::Plain(text) => Ok((yaml::parse(&text, &self.name(path))?, Vec::new())),
+            Content::Decrypted(decrypted) => Ok((decrypted.documents, decrypted.secrets)),
+        }
+    }
+
+    /// The entries of a folder, by name.
+    pub(crate) fn list(&self, folder: &Path) -> Result<Vec<PathBuf>, Error> {
+        let entries = fs::read_dir(folder)
+            .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut paths: Vec<PathBuf> = entries.map_err(|reason| Error::Unreadable {
+            file: folder.display().to_string(),
+            reason,
+        })?;
+        paths.sort();
+        Ok(paths)
+    }
+}

@@ -1,0 +1,141 @@
+//! The machines that a repository declares, and what they have in common.
+
+use nico_talos_config::{Configuration, InstallDisk, Installer, Origin, Role, Schematic, Version};
+
+use crate::error::Error;
+
+/// What all nodes have in common.
+pub(crate) struct Cluster {
+    pub(crate) name: String,
+    /// The URL of Kubernetes' API.
+    pub(crate) endpoint: String,
+    pub(crate) talos: Version,
+    pub(crate) kubernetes: Version,
+}
+
+/// A machine that the repository declares. Installer, disk and network cards are those of its configuration
+/// after all patches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Node {
+    /// Its name in the repository. The machines of a talhelper entry with `ignoreHostname` and several
+    /// addresses are named by their address.
+    pub name: String,
+    /// The host name that its configuration sets; none if that is left to DHCP or to Talos.
+    pub hostname: Option<String>,
+    /// Its IP addresses or DNS names, without a port. Empty if a rendered file has no static address.
+    pub addresses: Vec<String>,
+    /// Control plane or worker.
+    pub role: Role,
+    /// The image to install. It always has a version.
+    pub installer: Installer,
+    /// The extensions of that image, such as `siderolabs/iscsi-tools`; none if only its schematic's id is known.
+    pub extensions: Option<Vec<String>>,
+    /// The disk to install on.
+    pub disk: Option<Disk>,
+    /// The hardware addresses by which its network cards are selected, in lower case; without patterns.
+    pub macs: Vec<String>,
+    /// The place that declares it.
+    pub origin: Origin,
+}
+
+/// The disk to install on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Disk {
+    /// A device, such as `/dev/sda`.
+    Path(String),
+    /// The disk with this serial number, which no other machine has.
+    Serial(String),
+    /// A selection by size, model or pattern, in words.
+    Other(String),
+}
+
+impl Node {
+    /// The node that has this configuration. `schematic` is the one that the repository writes out for it.
+    pub(crate) fn new(
+        name: &str,
+        addresses: Vec<String>,
+        origin: &Origin,
+        configuration: &Configuration,
+        schematic: Option<&Schematic>,
+    ) -> Result<Self, Error> {
+        let missing = |what| Error::invalid(origin, format!("the configuration of {name} {what}"));
+        let role = configuration.role();
+        let role = role.ok_or_else(|| missing("has no machine.type"))?;
+        let installer = configuration
+            .installer()
+            .filter(|installer| installer.version().is_some())
+            .ok_or_else(|| {
+                missing("names no installer image with a version of Talos as its tag; add one")
+            })?;
+        let plain = Schematic::default();
+        let extensions = schematic
+            .into_iter()
+            .chain([&plain])
+            .find(|schematic| installer.schematic() == Some(schematic.id().as_str()))
+            .map(Schematic::extensions);
+        let mut macs = configuration.hardware_addresses();
+        macs.retain(|mac| !mac.contains('*'));
+        Ok(Self {
+            name: name.to_owned(),
+            hostname: configuration.hostname(),
+            addresses,
+            role,
+            installer,
+            extensions,
+            disk: configuration.install_disk().map(disk),
+            macs,
+            origin: origin.clone(),
+        })
+    }
+}
+
+fn disk(disk: InstallDisk) -> Disk {
+    let serial = match &disk {
+        InstallDisk::Path(path) => return Disk::Path(path.clone()),
+        InstallDisk::Selector(fields) => fields.get("serial").map(String::as_str),
+        InstallDisk::Expression(text) => match compared_with(text, "disk.dev_path") {
+            Some(path) => return Disk::Path(path.to_owned()),
+            None => compared_with(text, "disk.serial"),
+        },
+    };
+    match serial.filter(|serial| !serial.is_empty() && !serial.contains('*')) {
+        Some(serial) => Disk::Serial(serial.to_owned()),
+        None => Disk::Other(disk.to_string()),
+    }
+}
+
+/// The value in an expression that is nothing but `field == "value"`.
+fn compared_with<'a>(expression: &'a str, field: &str) -> Option<&'a str> {
+    let rest = expression.trim().strip_prefix(field)?.trim_start();
+    let quoted = rest.strip_prefix("==")?.trim_start();
+    let value = quoted
+        .strip_prefix(['"', '\''])?
+        .strip_suffix(['"', '\''])?;
+    (!value.contains(['"', '\''])).then_some(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_serial_number_identifies_a_disk() {
+        let selector = |key: &str, value: &str| {
+            disk(InstallDisk::Selector([(key.into(), value.into())].into()))
+        };
+        let expression = |text: &str| disk(InstallDisk::Expression(text.into()));
+        assert_eq!(selector("serial", "S1"), Disk::Serial("S1".into()));
+        assert_eq!(expression("disk.serial == 'S1'"), Disk::Serial("S1".into()));
+        assert_eq!(
+            expression(r#"disk.dev_path == "/dev/sda""#),
+            Disk::Path("/dev/sda".into())
+        );
+        for other in [
+            selector("serial", "S*"),
+            selector("model", "S1"),
+            expression("disk.serial == 'a' || disk.serial == 'b'"),
+        ] {
+            assert!(matches!(other, Disk::Other(_)), "{other:?}");
+        }
+    }
+}

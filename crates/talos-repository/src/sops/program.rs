@@ -1,0 +1,87 @@
+//! Decryption by the program `sops`.
+
+use std::io::{ErrorKind, Write as _};
+use std::process::Stdio;
+use std::thread;
+
+use super::keys::Keys;
+use super::values::{is_comment, is_encrypted};
+use crate::yaml::{self, Value, Yaml};
+
+/// Decrypts the documents of `text` in place, and returns the strings and numbers that were encrypted.
+pub(super) fn decrypt(
+    documents: &mut [Yaml],
+    text: &str,
+    keys: &Keys,
+) -> Result<Vec<String>, String> {
+    let output = run(text, keys)?;
+    let unexpected = || "the program sops printed something else than this file".to_owned();
+    let plain = yaml::parse(&output, "").map_err(|_| unexpected())?;
+    let mut secrets = Vec::new();
+    let fits = plain.len() == documents.len()
+        && (documents.iter_mut().zip(&plain)).all(|(ours, plain)| fill(ours, plain, &mut secrets));
+    fits.then_some(secrets).ok_or_else(unexpected)
+}
+
+fn run(text: &str, keys: &Keys) -> Result<String, String> {
+    let mut command = keys.sops();
+    command.args([
+        "--decrypt",
+        "--input-type",
+        "yaml",
+        "--output-type",
+        "yaml",
+        "/dev/stdin",
+    ]);
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command.spawn().map_err(|error| match error.kind() {
+        ErrorKind::NotFound => {
+            "that needs the program sops, which is not in the PATH; install it".to_owned()
+        }
+        _ => format!("that needs the program sops, which cannot be started: {error}"),
+    })?;
+    let input = child.stdin.take();
+    let output = thread::scope(|scope| {
+        // If sops ends before it has read all, its exit code and its message tell why.
+        scope.spawn(|| input.map(|mut input| input.write_all(text.as_bytes())));
+        child.wait_with_output()
+    });
+    let output = output.map_err(|error| format!("the program sops cannot be read: {error}"))?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        let words: Vec<_> = message
+            .split_whitespace()
+            .filter(|word| *word != "|")
+            .collect();
+        return Err(format!("the program sops says: {}", words.join(" ")));
+    }
+    String::from_utf8(output.stdout).map_err(|_| "the program sops printed no text".to_owned())
+}
+
+/// Copies the decrypted values into the encrypted document, which has the right lines. False if they differ in shape.
+fn fill(ours: &mut Yaml, plain: &Yaml, secrets: &mut Vec<String>) -> bool {
+    let was_encrypted = is_encrypted(ours);
+    match (&mut ours.value, &plain.value) {
+        (Value::List(ours), Value::List(plain)) => {
+            ours.retain(|item| !is_comment(item));
+            ours.len() == plain.len()
+                && (ours.iter_mut().zip(plain)).all(|(ours, plain)| fill(ours, plain, secrets))
+        }
+        (Value::Map(ours), Value::Map(plain)) => {
+            ours.len() == plain.len()
+                && (ours.iter_mut().zip(plain))
+                    .all(|(ours, plain)| ours.0 == plain.0 && fill(&mut ours.1, &plain.1, secrets))
+        }
+        (Value::List(_) | Value::Map(_), _) | (_, Value::List(_) | Value::Map(_)) => false,
+        (ours, value) => {
+            if let (true, Value::Text(text, _) | Value::Number(text)) = (was_encrypted, value) {
+                secrets.push(text.clone());
+            }
+            *ours = value.clone();
+            true
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The fields of `talconfig.yaml` that go into the document `v1alpha1`, as small patches.
+
+use nico_talos_config::{Cni, Configuration, Input, Role, Secrets, Version};
+use serde_json::json;
+
+use super::links;
+use crate::error::Error;
+use crate::node::Cluster;
+use crate::template::{self, Context};
+use crate::yaml::{Value, Yaml};
+
+/// The input of Talos' own generation.
+pub(super) fn input(
+    file: &Yaml,
+    cluster: &Cluster,
+    secrets: &Secrets,
+    talos: Version,
+) -> Result<Input, Error> {
+    let mut input = Input::new(
+        &cluster.name,
+        &cluster.endpoint,
+        talos,
+        cluster.kubernetes,
+        secrets.clone(),
+    );
+    // talhelper takes these for an IPv6 endpoint, too.
+    input.pod_subnets = vec!["10.244.0.0/16".to_owned()];
+    input.service_subnets = vec!["10.96.0.0/12".to_owned()];
+    input.allow_scheduling_on_control_planes =
+        file.flag("allowSchedulingOnControlPlanes")? || file.flag("allowSchedulingOnMasters")?;
+    if let Some(cni) = file.get("cniConfig") {
+        let name = cni.only("name urls flannel")?.required("name")?;
+        input.cni = Some(match name.text()? {
+            "flannel" => Cni::Flannel,
+            "none" => Cni::None,
+            "custom" => Cni::Custom(Vec::new()),
+            _ => return Err(name.invalid("the name of a CNI is `flannel`, `custom` or `none`")),
+        });
+    }
+    Ok(input)
+}
+
+/// The patches for the top of the file. Some repeat what was generated, so that it has a line.
+pub(super) fn of_cluster(file: &Yaml, role: Role) -> Result<Vec<Yaml>, Error> {
+    let mut values = vec![
+        ("endpoint", "cluster.controlPlane.endpoint"),
+        ("domain", "cluster.network.dnsDomain"),
+        ("cniConfig", "cluster.network.cni"),
+    ];
+    let mut lists = vec![
+        ("clusterPodNets", "cluster.network.podSubnets"),
+        ("clusterSvcNets", "cluster.network.serviceSubnets"),
+        ("additionalMachineCertSans", "machine.certSANs"),
+        ("inlineManifests", "cluster.inlineManifests"),
+    ];
+    if role == Role::ControlPlane {
+        values.push(("clusterName", "cluster.clusterName"));
+        lists.push(("additionalApiServerCertSans", "cluster.apiServer.certSANs"));
+    }
+    moved(file, &values, &lists)
+}
+
+/// The patches for the fields of a node, but for its labels.
+pub(super) fn of_node(node: &Yaml, has_documents: bool) -> Result<Vec<Yaml>, Error> {
+    let mut values = vec![
+        ("installDisk", "machine.install.disk"),
+        ("installDiskSelector", "machine.install.diskSelector"),
+    ];
+    let mut lists = vec![
+        ("machineDisks", "machine.disks"),
+        ("kernelModules", "machine.kernel.modules"),
+        ("machineFiles", "machine.files"),
+        ("certSANs", "machine.certSANs"),
+    ];
+    let mut parts = Vec::new();
+    if let Some(selector) = node.get("installDiskSelector") {
+        selector.only("size name model serial modalias uuid wwid type busPath")?;
+    }
+    if !has_documents {
+        node.list("networkInterfaces")?
+            .iter()
+            .try_for_each(links::check)?;
+        lists.push(("nameservers", "machine.network.nameservers"));
+        lists.push(("networkInterfaces", "machine.network.interfaces"));
+        if !node.flag("ignoreHostname")? {
+            values.push(("hostname", "machine.network.hostname"));
+        }
+        if let (true, Some(field)) = (
+            node.flag("disableSearchDomain")?,
+            node.get("disableSearchDomain"),
+        ) {
+            parts.push(
+                field
+                    .with(Value::Bool(true))
+                    .under("machine.network.disableSearchDomain"),
+            );
+        }
+        // Later versions, and machines that boot a UKI, take the arguments from the image alone.
+        let boots_uki = node
+            .get("machineSpec")
+            .map_or(Ok(false), |spec| spec.flag("useUKI"))?;
+        let customization = node
+            .get("schematic")
+            .and_then(|all| all.get("customization"));
+        if let Some(customization) = customization.filter(|_| !boots_uki) {
+            parts.extend(moved(
+                customization,
+                &[],
+                &[("extraKernelArgs", "machine.install.extraKernelArgs")],
+            )?);
+        }
+    }
+    parts.extend(moved(node, &values, &lists)?);
+    Ok(parts)
+}
+
+/// Patches that put single values and lists at other paths.
+fn moved(
+    owner: &Yaml,
+    values: &[(&str, &str)],
+    lists: &[(&str, &str)],
+) -> Result<Vec<Yaml>, Error> {
+    let mut parts = Vec::new();
+    for (key, path) in values {
+        parts.extend(owner.get(key).map(|value| value.under(path)));
+    }
+    for (key, path) in lists {
+        parts.extend(Yaml::list_of(owner.list(key)?.to_vec()).map(|list| list.under(path)));
+    }
+    Ok(parts)
+}
+
+/// The patches for labels, annotations and taints. They replace the generated ones.
+pub(super) fn labels(node: &Yaml, context: &mut Context<'_>) -> Result<Vec<Yaml>, Error> {
+    let mut parts = Vec::new();
+    for key in ["nodeLabels", "nodeAnnotations", "nodeTaints"] {
+        let Some(map) = node.get(key) else {
+            continue;
+        };
+        let path = format!("machine.{key}");
+        if key == "nodeLabels" && context.data["MachineConfig"]["MachineNodeLabels"].is_object() {
+            parts.push(map.with_text("delete").under("$patch").under(&path));
+        }
+        for (name, value) in map.fields()? {
+            let mut text = map.text_of(name)?.unwrap_or_default().to_owned();
+            if key != "nodeTaints" {
+                text = template::expand(&text, &value.origin, context)?.text;
+            }
+            let label = value.with_fields(vec![(name, Some(value.with_text(text)))]);
+            parts.push(label.under(&path));
+        }
+    }
+    Ok(parts)
+}
+
+/// The part of a configuration that templates can use, with the names of Talos' Go types.
+pub(super) fn for_templates(configuration: &Configuration) -> serde_json::Value {
+    let documents = configuration.documents();
+    let main = documents
+        .iter()
+        .find(|document| document.get("machine").is_some());
+    let main = main.unwrap_or(&serde_json::Value::Null);
+    let (machine, cluster) = (&main["machine"], &main["cluster"]);
+    let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
+    json!({
+        "MachineConfig": {
+            "MachineType": machine["type"],
+            "MachineNodeLabels": machine["nodeLabels"],
+            "MachineInstall": {
+                "InstallImage": text(&machine["install"]["image"]),
+                "InstallDisk": text(&machine["install"]["disk"]),
+            },
+            "MachineNetwork": {"NetworkHostname": text(&machine["network"]["hostname"])},
+        },
+        "ClusterConfig": {
+            "ClusterName": text(&cluster["clusterName"]),
+            "ClusterNetwork": {
+                "DNSDomain": cluster["network"]["dnsDomain"],
+                "PodSubnet": cluster["network"]["podSubnets"],
+                "ServiceSubnet": cluster["network"]["serviceSubnets"],
+            },
+        },
+    })
+}

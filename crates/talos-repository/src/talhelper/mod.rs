@@ -1,0 +1,346 @@
+//! `talconfig.yaml`, and the configurations that talhelper 3.1 makes of it.
+//!
+//! The order is that of `pkg/generate/config.go` in budimanjojo/talhelper: Talos' own generation, the fields of the
+//! node, its documents, the patches of its group, its own, the global ones, and last the extra manifests.
+
+mod documents;
+mod entry;
+mod fields;
+mod links;
+mod patches;
+mod variables;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use nico_talos_config::{Configuration, Role, Schematic, Secrets, Series, Version, generate};
+use serde_json::json;
+
+use crate::error::Error;
+use crate::files::Files;
+use crate::node::{Cluster, Node};
+use crate::template::{self, Context};
+use crate::yaml::{self, Value, Yaml};
+use patches::Source;
+use variables::Variables;
+
+const FIELDS: &str = "clusterName talosVersion kubernetesVersion endpoint domain allowSchedulingOnMasters \
+    allowSchedulingOnControlPlanes additionalMachineCertSans additionalApiServerCertSans inlineManifests \
+    clusterPodNets clusterSvcNets cniConfig patches nodes imageFactory controlPlane worker";
+
+const SECRETS: [&str; 4] = [
+    "talsecret.sops.yaml",
+    "talsecret.sops.yml",
+    "talsecret.yaml",
+    "talsecret.yml",
+];
+
+const INSTALLER: &str =
+    "{{.RegistryURL}}/{{.Mode}}-installer{{if .Secureboot}}-secureboot{{end}}/{{.ID}}:{{.Version}}";
+
+/// From this version on, the network is configured in documents of its own.
+const NETWORK_DOCUMENTS: Series = Series::new(1, 12);
+
+/// The newest form of configuration that talhelper writes. Later versions of Talos still take it.
+const NEWEST_FORM: Version = Version::new(1, 13, 0);
+
+pub(crate) struct Talhelper {
+    pub(crate) cluster: Cluster,
+    pub(crate) secrets: Secrets,
+    pub(crate) secrets_file: PathBuf,
+    /// `talconfig.yaml`, with variables substituted and file contents read.
+    file: Yaml,
+    /// The key of clusters from before Talos 1.3, which talhelper keeps beside the newer one.
+    aescbc: Option<Yaml>,
+    variables: Variables,
+    /// Secret texts in `file` and in the entries.
+    hidden: Vec<String>,
+    entries: Vec<Entry>,
+    patches: Vec<Source>,
+}
+
+/// An entry of `nodes`.
+struct Entry {
+    role: Role,
+    fields: Yaml,
+    schematic: Option<Schematic>,
+    installer: Yaml,
+    patches: Vec<Source>,
+    manifests: Vec<Source>,
+}
+
+impl Talhelper {
+    pub(crate) fn read(
+        files: &mut Files,
+        path: &Path,
+        environment: BTreeMap<String, String>,
+    ) -> Result<Self, Error> {
+        let variables = Variables::read(files, environment)?;
+        let mut hidden = Vec::new();
+        let text = variables.in_file(&files.text(path)?, &files.name(path), &mut hidden)?;
+        let known = hidden.clone();
+        Self::parse(files, &text, &files.name(path), variables, hidden)
+            .map_err(|error| error.without(&known))
+    }
+
+    fn parse(
+        files: &mut Files,
+        text: &str,
+        name: &str,
+        variables: Variables,
+        mut hidden: Vec<String>,
+    ) -> Result<Self, Error> {
+        let mut file = Yaml::single(yaml::parse(text, name)?, name)?;
+        file.only(FIELDS)?;
+        for group in ["controlPlane", "worker"]
+            .iter()
+            .filter_map(|group| file.get(group))
+        {
+            group.only(entry::SHARED)?;
+        }
+        let cluster = Cluster {
+            name: file.required("clusterName")?.text()?.to_owned(),
+            endpoint: file.required("endpoint")?.text()?.to_owned(),
+            talos: file.version("talosVersion")?,
+            kubernetes: file.version("kubernetesVersion")?,
+        };
+        let mut read_contents = |owner: &mut Yaml, list: &str, key: &str, files: &Files| {
+            let items = owner.list(list)?.iter();
+            let items =
+                items.map(|item| patches::with_content(item, key, files, &variables, &mut hidden));
+            let items = Yaml::list_of(items.collect::<Result<_, _>>()?);
+            if let (Some(items), Value::Map(fields)) = (items, &mut owner.value) {
+                fields.retain(|(name, _)| name != list);
+                fields.push((list.to_owned(), items));
+            }
+            Ok::<(), Error>(())
+        };
+        read_contents(&mut file, "inlineManifests", "contents", files)?;
+        let mut entries = Vec::new();
+        for node in file.list("nodes")? {
+            let (role, mut fields) = entry::complete(node, &file)?;
+            read_contents(&mut fields, "machineFiles", "content", files)?;
+            let schematic = fields.get("schematic").map(|schematic| {
+                Schematic::parse(&yaml::write(std::slice::from_ref(schematic)), name)
+            });
+            let schematic = schematic.transpose()?;
+            entries.push(Entry {
+                role,
+                installer: installer(&file, &fields, schematic.as_ref(), cluster.talos)?,
+                schematic,
+                patches: sources(&fields, "patches", files)?,
+                manifests: sources(&fields, "extraManifests", files)?,
+                fields,
+            });
+        }
+        if entries.is_empty() {
+            return Err(file.invalid("`nodes` is missing or empty; add the machines"));
+        }
+        let (secrets_file, secrets) = secrets(files, &variables)?;
+        let aescbc = secrets
+            .get("secrets")
+            .and_then(|all| all.get("aescbcencryptionsecret"));
+        hidden.extend(aescbc.and_then(Yaml::scalar).map(str::to_owned));
+        Ok(Self {
+            cluster,
+            secrets: Secrets::from_value(&secrets.to_json(), &files.name(&secrets_file))?,
+            secrets_file,
+            aescbc: aescbc.cloned(),
+            patches: sources(&file, "patches", files)?,
+            file,
+            variables,
+            hidden,
+            entries,
+        })
+    }
+
+    /// The nodes, each with the index of its entry.
+    pub(crate) fn nodes(&self) -> Result<Vec<(Node, usize)>, Error> {
+        let mut nodes = Vec::new();
+        for (index, entry) in self.entries.iter().enumerate() {
+            let fields = &entry.fields;
+            let name = fields.required("hostname")?.text()?;
+            let list = fields
+                .required("ipAddress")?
+                .text()?
+                .split(',')
+                .map(str::trim);
+            let addresses: Vec<_> = list
+                .filter(|one| !one.is_empty())
+                .map(str::to_owned)
+                .collect();
+            let configuration = self.configuration(index, self.cluster.talos)?;
+            let node = Node::new(
+                name,
+                addresses,
+                &fields.origin,
+                &configuration,
+                entry.schematic.as_ref(),
+            )?;
+            if node.addresses.len() > 1 && fields.flag("ignoreHostname")? {
+                for address in &node.addresses {
+                    let member = Node {
+                        name: address.clone(),
+                        addresses: vec![address.clone()],
+                        ..node.clone()
+                    };
+                    nodes.push((member, index));
+                }
+            } else {
+                nodes.push((node, index));
+            }
+        }
+        Ok(nodes)
+    }
+
+    pub(crate) fn configuration(
+        &self,
+        index: usize,
+        running: Version,
+    ) -> Result<Configuration, Error> {
+        let mut context = Context {
+            data: serde_json::Value::Null,
+            environment: &self.variables.values,
+            secrets: self.hidden.clone(),
+        };
+        let result = self.generate(&self.entries[index], running, &mut context);
+        let mut configuration = result.map_err(|error| error.without(&context.secrets))?;
+        for secret in context
+            .secrets
+            .iter()
+            .map(|secret| secret.trim())
+            .filter(|secret| !secret.is_empty())
+        {
+            configuration.mark_secret(secret);
+        }
+        Ok(configuration)
+    }
+
+    fn generate(
+        &self,
+        entry: &Entry,
+        running: Version,
+        context: &mut Context<'_>,
+    ) -> Result<Configuration, Error> {
+        let form = if running.series() > NEWEST_FORM.series() {
+            NEWEST_FORM
+        } else {
+            running
+        };
+        let has_documents = form.series() >= NETWORK_DOCUMENTS;
+        let input = fields::input(&self.file, &self.cluster, &self.secrets, form)?;
+        let mut configuration = generate(&input, entry.role);
+        let mut parts = fields::of_cluster(&self.file, entry.role)?;
+        parts.extend(
+            self.aescbc
+                .iter()
+                .map(|key| key.under("cluster.aescbcEncryptionSecret")),
+        );
+        parts.push(entry.installer.under("machine.install.image"));
+        parts.extend(fields::of_node(&entry.fields, has_documents)?);
+        apply(&mut configuration, &parts)?;
+
+        context.data = fields::for_templates(&configuration);
+        let mut parts = fields::labels(&entry.fields, context)?;
+        parts.extend(documents::of_node(&entry.fields)?);
+        if has_documents {
+            parts.extend(documents::of_host(&entry.fields)?);
+            parts.extend(links::documents(entry.fields.list("networkInterfaces")?)?);
+        }
+        apply(&mut configuration, &parts)?;
+
+        let variables = Some(&self.variables);
+        for (sources, variables) in [
+            (&entry.patches, variables),
+            (&self.patches, variables),
+            (&entry.manifests, None),
+        ] {
+            context.data = fields::for_templates(&configuration);
+            for source in sources {
+                if let Some(patch) = source.to_patch(context, variables)? {
+                    configuration.patch(&patch)?;
+                }
+            }
+        }
+        Ok(configuration)
+    }
+}
+
+fn apply(configuration: &mut Configuration, parts: &[Yaml]) -> Result<(), Error> {
+    for part in parts {
+        configuration.patch(&part.to_patch()?)?;
+    }
+    Ok(())
+}
+
+fn sources(owner: &Yaml, key: &str, files: &mut Files) -> Result<Vec<Source>, Error> {
+    let items = owner.list(key)?.iter();
+    items
+        .map(|item| Source::read(item, key == "extraManifests", files))
+        .collect()
+}
+
+fn secrets(files: &Files, variables: &Variables) -> Result<(PathBuf, Yaml), Error> {
+    let mut found: Option<(PathBuf, Yaml)> = None;
+    for path in SECRETS
+        .map(|name| files.folder.join(name))
+        .into_iter()
+        .filter(|path| path.exists())
+    {
+        let mut secrets = Yaml::single(files.documents(&path)?.0, &files.name(&path))?;
+        variables.in_document(&mut secrets, &mut Vec::new())?;
+        match &found {
+            Some((first, known)) if known.to_json() != secrets.to_json() => {
+                return Err(secrets.invalid(format!(
+                    "these are other secrets than those in {}; remove the file that is not the cluster's",
+                    files.name(first)
+                )));
+            }
+            Some(_) => {}
+            None => found = Some((path, secrets)),
+        }
+    }
+    found.ok_or_else(|| Error::NoSecrets(files.name(&files.folder.join(SECRETS[0]))))
+}
+
+/// The installer image of a node, at the place that decides it.
+fn installer(
+    file: &Yaml,
+    node: &Yaml,
+    schematic: Option<&Schematic>,
+    talos: Version,
+) -> Result<Yaml, Error> {
+    let nothing = node.with(Value::Null);
+    let machine = node.get("machineSpec").unwrap_or(&nothing);
+    machine.only("mode arch secureboot useUKI bootMethod imageSuffix")?;
+    let factory = file.get("imageFactory").unwrap_or(&nothing);
+    factory
+        .only("registryURL schematicEndpoint protocol installerURLTmpl ISOURLTmpl ImageURLTmpl")?;
+    if let Some(field) = node.get("talosImageURL") {
+        let image = field.text()?;
+        if image
+            .rsplit('/')
+            .next()
+            .is_some_and(|name| name.contains(':'))
+        {
+            return Err(field
+                .invalid("`talosImageURL` has a tag; remove it, since `talosVersion` is added"));
+        }
+        return Ok(field.with_text(format!("{image}:v{talos}")));
+    }
+    let mut context = Context {
+        data: json!({
+            "RegistryURL": factory.text_of("registryURL")?.unwrap_or("factory.talos.dev"),
+            "ID": schematic.cloned().unwrap_or_default().id(),
+            "Version": format!("v{talos}"),
+            "Mode": machine.text_of("mode")?.unwrap_or("metal"),
+            "Secureboot": machine.flag("secureboot")?,
+        }),
+        environment: &BTreeMap::new(),
+        secrets: Vec::new(),
+    };
+    let default = node.with_text(INSTALLER);
+    let template = factory.get("installerURLTmpl").unwrap_or(&default);
+    let image = template::expand(template.text()?, &template.origin, &mut context)?;
+    Ok(node.get("schematic").unwrap_or(node).with_text(image.text))
+}

@@ -1,0 +1,152 @@
+//! Patches and file contents of talhelper: inline, or `@path`.
+
+use nico_talos_config::{Origin, Patch};
+
+use super::variables::Variables;
+use crate::error::Error;
+use crate::files::{Content, Files};
+use crate::template::{self, Context};
+use crate::yaml::{self, Value, Yaml};
+
+/// A patch before templates and variables, which may differ between nodes.
+pub(super) enum Source {
+    /// The text in `talconfig.yaml`, whose variables are substituted already.
+    Inline(Yaml),
+    /// A file's name and text.
+    Plain(String, String),
+    Decrypted(Vec<Yaml>),
+}
+
+impl Source {
+    /// Reads an item of `patches`. The items of `extraManifests` are paths with or without `@`.
+    pub(super) fn read(item: &Yaml, is_path: bool, files: &mut Files) -> Result<Self, Error> {
+        let text = item.scalar().ok_or_else(|| {
+            item.invalid("a patch must be a string: `- |-` before its text, or `- \"@path\"`")
+        })?;
+        let Some(path) = text.strip_prefix('@').or(is_path.then_some(text)) else {
+            if is_empty(text) {
+                files.warn(format!("{}: the patch is empty", item.origin));
+            }
+            return Ok(Self::Inline(item.clone()));
+        };
+        let (name, content) = referenced(item, path, files)?;
+        Ok(match content {
+            Content::Decrypted(decrypted) => Self::Decrypted(decrypted.documents),
+            Content::Plain(text) => {
+                if is_empty(&text) {
+                    files.warn(format!("{name}: the patch is empty"));
+                }
+                Self::Plain(name, text)
+            }
+        })
+    }
+
+    /// The patch after templates and then, if there are any, variables.
+    pub(super) fn to_patch(
+        &self,
+        context: &mut Context<'_>,
+        variables: Option<&Variables>,
+    ) -> Result<Option<Patch>, Error> {
+        let (text, start, variables) = match self {
+            Self::Inline(item) => (item.text()?, item.origin.clone(), None),
+            Self::Plain(name, text) => (text.as_str(), Origin::new(name, 1), variables),
+            Self::Decrypted(documents) => {
+                let mut documents = documents.clone();
+                for document in &mut documents {
+                    document.walk(&mut |node| expand_secret(node, context))?;
+                    if let Some(variables) = variables {
+                        variables.in_document(document, &mut context.secrets)?;
+                    }
+                }
+                return Ok(patch(&documents)?.map(Patch::secret));
+            }
+        };
+        let expanded = template::expand(text, &start, context)?;
+        let text = match variables {
+            Some(variables) => variables
+                .in_file(&expanded.text, &start.file, &mut context.secrets)
+                .map_err(|error| expanded.located(error))?,
+            None => expanded.text.clone(),
+        };
+        patch(&expanded.parse(&text, &start.file)?)
+    }
+}
+
+fn is_empty(text: &str) -> bool {
+    yaml::parse(text, "").is_ok_and(|documents| documents.is_empty())
+}
+
+fn patch(documents: &[Yaml]) -> Result<Option<Patch>, Error> {
+    (!documents.is_empty())
+        .then(|| yaml::patch(documents))
+        .transpose()
+}
+
+/// Runs the template in a decrypted value. An error does not quote it.
+fn expand_secret(node: &mut Yaml, context: &mut Context<'_>) -> Result<(), Error> {
+    if let Some(text) = node.scalar().filter(|text| text.contains("{{")) {
+        let expanded = template::expand(text, &node.origin, context);
+        let expanded = expanded.map_err(|_| node.unsupported("the template in this value"))?;
+        *node = node.with_text(expanded.text);
+    }
+    Ok(())
+}
+
+fn referenced(item: &Yaml, path: &str, files: &Files) -> Result<(String, Content), Error> {
+    let path = files.folder.join(path.trim());
+    match files.content(&path) {
+        Ok(content) => Ok((files.name(&path), content)),
+        Err(error @ Error::Unreadable { .. }) => Err(item.invalid(error.to_string())),
+        Err(error) => Err(error),
+    }
+}
+
+/// An item of `machineFiles` or `inlineManifests`, with the content of the file that its field `key` may name.
+pub(super) fn with_content(
+    item: &Yaml,
+    key: &str,
+    files: &Files,
+    variables: &Variables,
+    secrets: &mut Vec<String>,
+) -> Result<Yaml, Error> {
+    let mut fields = item.fields()?.to_vec();
+    fields.retain(|(name, _)| name != "skipEnvsubst");
+    for (_, field) in fields.iter_mut().filter(|(name, _)| name == key) {
+        let Some(path) = field.scalar().and_then(|text| text.strip_prefix('@')) else {
+            continue;
+        };
+        let (name, mut text) = match referenced(field, path, files)? {
+            (name, Content::Plain(text)) => (name, text),
+            // SOPS keeps a file that is neither YAML nor JSON in the field `data`.
+            (name, Content::Decrypted(decrypted)) => match decrypted.secrets.as_slice() {
+                [text]
+                    if ![".yaml", ".yml", ".json"]
+                        .iter()
+                        .any(|end| name.ends_with(end)) =>
+                {
+                    secrets.push(text.clone());
+                    (name, text.clone())
+                }
+                _ => {
+                    return Err(
+                        field.unsupported("encrypted YAML or JSON as the content of a file")
+                    );
+                }
+            },
+        };
+        if !item.flag("skipEnvsubst")? {
+            // talhelper parses the content as YAML and prints it anew. Only a single word surely stays as it is.
+            let word = text.trim();
+            let is_word =
+                |letter: char| letter.is_ascii_alphanumeric() || "$_{}./:+=-".contains(letter);
+            if !word.chars().all(is_word) || word.starts_with(['{', '-']) {
+                return Err(field.unsupported(
+                    "content from a file without `skipEnvsubst: true`, which talhelper would reformat",
+                ));
+            }
+            text = variables.in_file(&format!("{word}\n"), &name, secrets)?;
+        }
+        *field = field.with_text(text);
+    }
+    Ok(item.with(Value::Map(fields)))
+}

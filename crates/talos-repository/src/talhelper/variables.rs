@@ -1,0 +1,279 @@
+//! Variables of talhelper: `talenv.yaml`, and their substitution as in a8m/envsubst.
+
+use std::collections::BTreeMap;
+
+use nico_talos_config::Origin;
+
+use crate::error::Error;
+use crate::files::Files;
+use crate::yaml::{self, Value, Yaml};
+
+/// Later files win over earlier ones, and all of them over the environment.
+const FILES: [&str; 4] = [
+    "talenv.yaml",
+    "talenv.sops.yaml",
+    "talenv.yml",
+    "talenv.sops.yml",
+];
+
+pub(super) struct Variables {
+    pub(super) values: BTreeMap<String, String>,
+    /// The names of those that are in the repository as plain text. All others are secret.
+    public: Vec<String>,
+}
+
+impl Variables {
+    pub(super) fn read(
+        files: &Files,
+        environment: BTreeMap<String, String>,
+    ) -> Result<Self, Error> {
+        let mut variables = Self {
+            values: environment,
+            public: Vec::new(),
+        };
+        let paths = FILES.map(|name| files.folder.join(name));
+        for path in paths.iter().filter(|path| path.exists()) {
+            let (documents, secrets) = files.documents(path)?;
+            let mut own = BTreeMap::new();
+            for document in &documents {
+                for (name, node) in document.fields()? {
+                    let (value, is_composed) = definition(name, node, &own)?;
+                    let was_encrypted = secrets
+                        .iter()
+                        .any(|secret| Some(&**secret) == node.scalar());
+                    let is_secret = was_encrypted || is_composed && !secrets.is_empty();
+                    variables.public.retain(|public| public != name);
+                    variables.public.extend((!is_secret).then(|| name.clone()));
+                    own.insert(name.clone(), value);
+                }
+            }
+            variables.values.extend(own);
+        }
+        Ok(variables)
+    }
+
+    /// Substitutes in a YAML file outside of its comments. Secret values that are used are added to `secrets`.
+    pub(super) fn in_file(
+        &self,
+        text: &str,
+        file: &str,
+        secrets: &mut Vec<String>,
+    ) -> Result<String, Error> {
+        let mut result = String::new();
+        for (number, line) in (1..).zip(yaml::without_comments(text).split_inclusive('\n')) {
+            let substituted = self.substitute(line, secrets);
+            result += &substituted
+                .map_err(|problem| Error::invalid(&Origin::new(file, number), problem))?;
+        }
+        Ok(result)
+    }
+
+    /// Substitutes in the keys and values of a decrypted document. An error does not quote them.
+    pub(super) fn in_document(
+        &self,
+        document: &mut Yaml,
+        secrets: &mut Vec<String>,
+    ) -> Result<(), Error> {
+        document.walk(&mut |node| {
+            let failed = |_| {
+                let problem = "this value has a `$` that begins no variable with a value; define the variable in \
+                               talenv.yaml, or write `$$` for a dollar sign";
+                Error::invalid(&node.origin, problem)
+            };
+            match &mut node.value {
+                Value::Text(text, _) if text.contains('$') => {
+                    let text = self.substitute(text, secrets).map_err(failed)?;
+                    // talhelper substitutes in the output of sops, where `${PORT}` has no quotes.
+                    node.value = yaml::plain(&text);
+                }
+                Value::Map(fields) => {
+                    for (key, _) in fields {
+                        *key = self.substitute(key, secrets).map_err(failed)?;
+                    }
+                }
+                _ => {}
+            }
+            Ok(())
+        })
+    }
+
+    fn substitute(&self, text: &str, secrets: &mut Vec<String>) -> Result<String, String> {
+        let mut result = String::new();
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('$') {
+            result += before;
+            rest = if let Some(after) = after.strip_prefix('$') {
+                result.push('$');
+                after
+            } else if let Some(after) = after.strip_prefix('{') {
+                let (inside, after) = after
+                    .split_once('}')
+                    .ok_or("`${` is not closed; write `$$` for a dollar sign")?;
+                result += &self.expression(inside, secrets)?;
+                after
+            } else if let ("" | "_", _) = split_name(after) {
+                result.push('$');
+                after
+            } else {
+                let (name, after) = split_name(after);
+                result += self.value(name, secrets)?;
+                after
+            };
+        }
+        Ok(result + rest)
+    }
+
+    /// `NAME`, or `NAME:-default` and its relatives.
+    fn expression(&self, inside: &str, secrets: &mut Vec<String>) -> Result<String, String> {
+        let (name, rest) = split_name(inside);
+        let value = self.values.get(name);
+        let operators = [":-", ":=", ":+", "-", "=", "+"];
+        let operator = operators
+            .into_iter()
+            .find(|operator| rest.starts_with(operator));
+        let takes_other = match operator {
+            _ if name.is_empty() => return Err("`${` is followed by no name".to_owned()),
+            None if rest.is_empty() => false,
+            Some(":-" | ":=") => value.is_none_or(String::is_empty),
+            Some("-" | "=") => value.is_none(),
+            Some(_) if value.is_none() => return Ok(String::new()),
+            Some(_) => true,
+            None => {
+                return Err(format!(
+                    "after `${{{name}` may only come `}}`, or a default with `:-`, `:=`, `:+`, `-`, `=` or `+`"
+                ));
+            }
+        };
+        match &rest[operator.map_or(0, str::len)..] {
+            other if takes_other && !other.is_empty() => self.substitute(other, secrets),
+            _ => self.value(name, secrets).map(str::to_owned),
+        }
+    }
+
+    fn value(&self, name: &str, secrets: &mut Vec<String>) -> Result<&str, String> {
+        match self.values.get(name) {
+            None => Err(format!(
+                "the variable `{name}` is not set; define it in talenv.yaml, talenv.sops.yaml or the \
+                 environment, or write `$$` for a dollar sign"
+            )),
+            Some(value) if value.is_empty() => {
+                Err(format!("the variable `{name}` is empty; give it a value"))
+            }
+            Some(value) => {
+                if !self.public.iter().any(|public| public == name) {
+                    secrets.push(value.clone());
+                }
+                Ok(value)
+            }
+        }
+    }
+}
+
+fn split_name(text: &str) -> (&str, &str) {
+    let end = text.find(|letter: char| letter != '_' && !letter.is_alphanumeric());
+    text.split_at(end.unwrap_or(text.len()))
+}
+
+/// The value of a variable, and whether others went into it. talhelper reads the file with joho/godotenv, which
+/// replaces `$NAME` in capitals with an earlier variable, and with nothing if there is none.
+fn definition(
+    name: &str,
+    node: &Yaml,
+    earlier: &BTreeMap<String, String>,
+) -> Result<(String, bool), Error> {
+    let text = match &node.value {
+        Value::Null => "",
+        Value::Text(text, Some('\'')) => return Ok((text.clone(), false)),
+        _ => node.text()?,
+    };
+    let (mut result, mut rest, mut is_composed) = (String::new(), text, false);
+    while let Some((before, after)) = rest.split_once('$') {
+        let inner = after.strip_prefix('{').unwrap_or(after);
+        let is_name = |letter: char| matches!(letter, 'A'..='Z' | '0'..='9' | '_');
+        let (other, tail) =
+            inner.split_at(inner.find(|letter| !is_name(letter)).unwrap_or(inner.len()));
+        if other.is_empty() || before.ends_with('\\') {
+            result.extend([before.strip_suffix('\\').unwrap_or(before), "$"]);
+            rest = after;
+            continue;
+        }
+        let value = earlier.get(other).ok_or_else(|| {
+            node.unsupported(format!(
+                "the `$` in the value of `{name}`, which talhelper would drop with the capitals after it"
+            ))
+        })?;
+        result.extend([before, value]);
+        rest = tail.strip_prefix('}').unwrap_or(tail);
+        is_composed = true;
+    }
+    Ok((result + rest, is_composed))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn substitute(text: &str) -> (Result<String, String>, Vec<String>) {
+        let values = [("A", "a"), ("EMPTY", ""), ("SECRET", "s")];
+        let variables = Variables {
+            values: values
+                .map(|(name, value)| (name.into(), value.into()))
+                .into(),
+            public: vec!["A".into()],
+        };
+        let mut secrets = Vec::new();
+        let result = variables.in_file(text, "a.yaml", &mut secrets);
+        (result.map_err(|error| error.to_string()), secrets)
+    }
+
+    #[test]
+    fn variables_are_substituted_as_by_envsubst() {
+        for (text, expected) in [
+            ("${A}-$A.$$A $$$A", "a-a.$A $a"),
+            ("$$patch: ^x$ $(b) $_", "$patch: ^x$ $(b) $_"),
+            ("${A:-x} ${B:-x} ${EMPTY:=x} ${B-x} ${B=$A}", "a x x x a"),
+            ("${A:+x}${B:+y}${EMPTY+z}", "xz"),
+            ("a: 1 # ${B}", "a: 1 "),
+        ] {
+            assert_eq!(substitute(text).0.as_deref(), Ok(expected));
+        }
+    }
+
+    #[test]
+    fn a_variable_without_a_value_is_an_error() {
+        for (text, expected) in [
+            ("$patch", "`patch` is not set"),
+            ("${B:-}", "`B` is not set"),
+            ("${EMPTY}", "`EMPTY` is empty"),
+            ("${EMPTY-x}", "`EMPTY` is empty"),
+            ("${A", "not closed"),
+            ("${A%x}", "may only come"),
+        ] {
+            let error = substitute(&format!("a:\n  {text}")).0.unwrap_err();
+            assert!(
+                error.starts_with("a.yaml:2: ") && error.contains(expected),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_variables_that_are_used_and_not_public_are_secret() {
+        assert_eq!(substitute("$A").1, [""; 0]);
+        assert_eq!(substitute("$A $SECRET").1, ["s"]);
+    }
+
+    #[test]
+    fn a_definition_can_use_earlier_ones() {
+        let earlier = [("A".to_owned(), "a".to_owned())].into();
+        let define = |text: &str| {
+            let node = yaml::parse(text, "talenv.yaml").unwrap().remove(0);
+            definition("B", &node, &earlier)
+                .ok()
+                .map(|(value, _)| value)
+        };
+        assert_eq!(define("x${A}y$A.$b\\$A").as_deref(), Some("xaya.$b$A"));
+        assert_eq!(define("'$A'").as_deref(), Some("$A"));
+        assert_eq!(define("pa$SWORD"), None);
+    }
+}

@@ -1,0 +1,199 @@
+//! The syntax tree of a Go template.
+
+use std::vec;
+
+use serde_json::Value;
+
+use super::Failure;
+use super::tokens::{self, Piece, Token};
+
+/// The limit for blocks in blocks, and for parentheses in parentheses.
+const MAX_DEPTH: usize = 64;
+
+pub(super) enum Part {
+    /// Text, and its first line.
+    Text(String, usize),
+    Action(Pipeline),
+    /// A block, its body, and what follows `else`.
+    Block(Block, Pipeline, Vec<Part>, Vec<Part>),
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Block {
+    If,
+    With,
+    Range,
+}
+
+/// `$a := command | command`.
+pub(super) struct Pipeline {
+    pub(super) line: usize,
+    pub(super) variables: Vec<String>,
+    /// True for `=`, false for `:=`.
+    pub(super) is_assignment: bool,
+    pub(super) commands: Vec<Vec<Term>>,
+}
+
+pub(super) enum Term {
+    Literal(Value),
+    Function(String),
+    Field(Base, Vec<String>),
+}
+
+pub(super) enum Base {
+    Dot,
+    Variable(String),
+    Group(Box<Pipeline>),
+}
+
+/// The reason why a list of parts ends.
+enum End {
+    Template,
+    Block(usize),
+    /// `else`, and the tokens after it.
+    Else(Vec<Token>, usize),
+}
+
+pub(super) fn parse(template: &str, first_line: usize) -> Result<Vec<Part>, Failure> {
+    let mut pieces = tokens::split(template, first_line)?.into_iter();
+    match parts(&mut pieces, 0)? {
+        (parts, End::Template) => Ok(parts),
+        (_, End::Block(line) | End::Else(_, line)) => Err(Failure(
+            line,
+            "`end` or `else` outside of a block".to_owned(),
+        )),
+    }
+}
+
+fn parts(pieces: &mut vec::IntoIter<Piece>, depth: usize) -> Result<(Vec<Part>, End), Failure> {
+    let mut parts = Vec::new();
+    while let Some(piece) = pieces.next() {
+        parts.push(match piece {
+            Piece::Text(text, line) => Part::Text(text, line),
+            Piece::Action(mut tokens, line) => match keyword(&tokens) {
+                "end" if tokens.len() == 1 => return Ok((parts, End::Block(line))),
+                "else" => return Ok((parts, End::Else(tokens.split_off(1), line))),
+                "if" | "with" | "range" => block(&tokens, line, pieces, depth + 1)?,
+                word @ ("define" | "template" | "block" | "break" | "continue") => {
+                    return Err(Failure(line, format!("`{word}`")));
+                }
+                _ => Part::Action(pipeline(&tokens, line)?),
+            },
+        });
+    }
+    Ok((parts, End::Template))
+}
+
+fn keyword(tokens: &[Token]) -> &str {
+    match tokens.first() {
+        Some(Token::Word(word)) => word,
+        _ => "",
+    }
+}
+
+fn block(
+    tokens: &[Token],
+    line: usize,
+    pieces: &mut vec::IntoIter<Piece>,
+    depth: usize,
+) -> Result<Part, Failure> {
+    let kind = match keyword(tokens) {
+        _ if depth > MAX_DEPTH => return Err(Failure(line, "blocks so deeply nested".to_owned())),
+        "if" => Block::If,
+        "with" => Block::With,
+        "range" => Block::Range,
+        _ => return Err(Failure(line, "the words after `else`".to_owned())),
+    };
+    let condition = pipeline(&tokens[1..], line)?;
+    let unclosed = || Failure(line, format!("`{}` without `end`", keyword(tokens)));
+    let (body, end) = parts(pieces, depth)?;
+    let otherwise = match end {
+        End::Template => return Err(unclosed()),
+        End::Block(_) => Vec::new(),
+        End::Else(tokens, _) if tokens.is_empty() => match parts(pieces, depth)? {
+            (otherwise, End::Block(_)) => otherwise,
+            _ => return Err(unclosed()),
+        },
+        End::Else(tokens, line) => vec![block(&tokens, line, pieces, depth + 1)?],
+    };
+    Ok(Part::Block(kind, condition, body, otherwise))
+}
+
+fn pipeline(tokens: &[Token], line: usize) -> Result<Pipeline, Failure> {
+    let (variables, sign, rest) = match tokens {
+        [
+            Token::Word(one),
+            Token::Sign(sign @ (":=" | "=")),
+            rest @ ..,
+        ] => (vec![one.clone()], *sign, rest),
+        [
+            Token::Word(one),
+            Token::Sign(","),
+            Token::Word(two),
+            Token::Sign(sign @ (":=" | "=")),
+            rest @ ..,
+        ] => (vec![one.clone(), two.clone()], *sign, rest),
+        _ => (Vec::new(), "", tokens),
+    };
+    match commands(&mut rest.iter(), line, 0)? {
+        (pipeline, None) => Ok(Pipeline {
+            variables,
+            is_assignment: sign == "=",
+            ..pipeline
+        }),
+        (_, Some(_)) => Err(Failure(line, "`)` without `(`".to_owned())),
+    }
+}
+
+/// The commands up to the end of the tokens, or up to a `)`, whose fields are returned.
+fn commands<'a>(
+    tokens: &mut std::slice::Iter<'a, Token>,
+    line: usize,
+    depth: usize,
+) -> Result<(Pipeline, Option<&'a str>), Failure> {
+    let failure = |what: &str| Failure(line, what.to_owned());
+    let (mut all, mut command, mut closed) = (Vec::new(), Vec::new(), None);
+    while let Some(token) = tokens.next() {
+        match token {
+            Token::Literal(value) => command.push(Term::Literal(value.clone())),
+            Token::Word(word) => command.push(term(word)),
+            Token::Sign("|") => all.push(std::mem::take(&mut command)),
+            Token::Sign("(") if depth < MAX_DEPTH => {
+                let (inner, fields) = commands(tokens, line, depth + 1)?;
+                let fields = fields.ok_or_else(|| failure("`(` without `)`"))?;
+                command.push(Term::Field(Base::Group(Box::new(inner)), path(fields)));
+            }
+            Token::Sign(sign) => return Err(failure(&format!("`{sign}` at this place"))),
+            Token::Close(fields) => {
+                closed = Some(fields.as_str());
+                break;
+            }
+        }
+    }
+    all.push(command);
+    if all.iter().any(Vec::is_empty) {
+        return Err(failure("an empty command"));
+    }
+    let pipeline = Pipeline {
+        line,
+        variables: Vec::new(),
+        is_assignment: false,
+        commands: all,
+    };
+    Ok((pipeline, closed))
+}
+
+fn term(word: &str) -> Term {
+    match word.split_once('.').unwrap_or((word, "")) {
+        ("", fields) => Term::Field(Base::Dot, path(fields)),
+        (name, fields) if name.starts_with('$') => {
+            Term::Field(Base::Variable(name.to_owned()), path(fields))
+        }
+        _ => Term::Function(word.to_owned()),
+    }
+}
+
+fn path(fields: &str) -> Vec<String> {
+    let keys = fields.split('.').filter(|key| !key.is_empty());
+    keys.map(str::to_owned).collect()
+}

@@ -1,0 +1,198 @@
+use serde_json::json;
+
+use super::*;
+
+fn run(template: &str) -> Result<(Expanded, Vec<String>), String> {
+    let mut context = Context {
+        data: json!({
+            "Name": "k8s-1", "Mtu": 1500, "Off": false, "None": [], "List": ["a", "b"],
+            "Map": {"z": 1, "a": "<"}, "Password": "hunter2",
+        }),
+        environment: &[("TOKEN".to_owned(), "t0ken".to_owned())].into(),
+        secrets: vec!["hunter2".to_owned()],
+    };
+    let expanded = expand(template, &Origin::new("a.tpl", 1), &mut context);
+    Ok((
+        expanded.map_err(|error| error.to_string())?,
+        context.secrets,
+    ))
+}
+
+/// Also run through helm, which has Go's engine and sprig, where it is installed.
+const CASES: &[(&str, &str)] = &[
+    ("{{ .Name }}/{{.Mtu}} {{ $.Off }}", "k8s-1/1500 false"),
+    (
+        "a \n {{- 1 -}} \n b {{-1}}{{/* }} */}}{{- /* c */ -}} c",
+        "a1b -1c",
+    ),
+    (
+        "{{ if .Off }}1{{ else if eq .Name `x` \"k8s-1\" }}2{{ else }}3{{ end }}",
+        "2",
+    ),
+    ("{{ range .List }}{{ . }}{{ $.Mtu }}{{ end }}", "a1500b1500"),
+    (
+        "{{ range $i, $x := .List }}{{ $i }}{{ $x }}{{ end }}",
+        "0a1b",
+    ),
+    (
+        "{{ range $k, $v := .Map }}{{ $k }}{{ $v }}{{ end }}",
+        "a<z1",
+    ),
+    ("{{ range .None }}x{{ else }}none{{ end }}", "none"),
+    (
+        "{{ with .Map }}{{ .z }}{{ end }}{{ with .Off }}x{{ end }}",
+        "1",
+    ),
+    (
+        "{{ $a := 1 }}{{ if true }}{{ $a = 2 }}{{ $a := 3 }}{{ end }}{{ $a }}",
+        "2",
+    ),
+    (
+        "{{ and .Off .Missing }} {{ or .Name .Missing }} {{ or .Off 0 }}",
+        "false k8s-1 0",
+    ),
+    (
+        "{{ index .Map \"x\" | default 9 }} {{ index .List 1 }} {{ (index . \"Map\").z }}",
+        "9 b 1",
+    ),
+    (
+        "{{ not (gt .Mtu 1500) }} {{ le .Mtu 1500 }} {{ ne .Name \"}}\" }}",
+        "true true true",
+    ),
+    (
+        "{{ printf \"%s:%d %q%% %v\" .Name .Mtu \"a\" .Off }}",
+        "k8s-1:1500 \"a\"% false",
+    ),
+    (
+        "{{ .Name | upper | replace \"-\" \"_\" | trimPrefix \"K\" | quote }}",
+        "\"8S_1\"",
+    ),
+    (
+        "{{ join \",\" .List | squote }} {{ splitList \"-\" .Name | last }}",
+        "'a,b' 1",
+    ),
+    (
+        "{{ toJson .Map }} {{ len .List }} {{ b64enc .Name }}",
+        r#"{"a":"\u003c","z":1} 2 azhzLTE="#,
+    ),
+    (
+        "{{ \"a\\nb\" | indent 2 }}{{ nindent 1 \"c\" }}",
+        "  a\n  b\n c",
+    ),
+    (
+        "{{ hasKey .Map \"z\" }} {{ has \"c\" .List }} {{ ternary 1 2 (hasPrefix \"k\" .Name) }}",
+        "true false 1",
+    ),
+];
+
+#[test]
+fn templates_give_what_go_gives() {
+    for (template, expected) in CASES {
+        assert_eq!(run(template).unwrap().0.text, *expected, "{template}");
+    }
+}
+
+#[test]
+fn go_agrees_with_the_expected_texts() {
+    let chart = tempfile::tempdir().unwrap();
+    let mut template = "{{ with .Values }}".to_owned();
+    for (index, (case, _)) in CASES.iter().enumerate() {
+        let definition = format!("{{{{ define \"{index}\" }}}}{case}{{{{ end }}}}");
+        template =
+            format!("{definition}{template}\nc{index}: {{{{ include \"{index}\" . | toJson }}}}");
+    }
+    std::fs::create_dir(chart.path().join("templates")).unwrap();
+    for (file, text) in [
+        ("Chart.yaml", "{apiVersion: v2, name: a, version: 1.0.0}"),
+        (
+            "values.yaml",
+            "{Name: k8s-1, 'Off': false, None: [], List: [a, b], Map: {a: <}}",
+        ),
+        ("templates/a.yaml", &(template + "{{ end }}")),
+    ] {
+        std::fs::write(chart.path().join(file), text).unwrap();
+    }
+    let mut helm = std::process::Command::new("helm");
+    // Numbers in a file would be floats to helm.
+    helm.args(["template", "--set", "Mtu=1500,Map.z=1"])
+        .arg(chart.path());
+    let Ok(output) = helm.output() else {
+        return eprintln!("SKIPPED, nothing was tested: helm is not installed");
+    };
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let printed = yaml::parse(&String::from_utf8(output.stdout).unwrap(), "").unwrap();
+    for (index, (case, expected)) in CASES.iter().enumerate() {
+        assert_eq!(
+            printed[0].to_json()[format!("c{index}")],
+            *expected,
+            "{case}"
+        );
+    }
+}
+
+#[test]
+fn anything_else_is_refused_with_its_line() {
+    for (template, expected) in [
+        ("{{ .Name | sha256sum }}", "the function `sha256sum`"),
+        ("{{ .Map.typo }}", "`.Map.typo`, which has no value"),
+        ("{{ define \"a\" }}{{ end }}", "`define`"),
+        ("{{ .List }}", "a list or a mapping"),
+        ("{{ index .Map \"x\" }}", "not set"),
+        ("{{ eq .Mtu \"1500\" }}", "the function `eq`"),
+        ("{{ printf \"%02d\" 1 }}", "the function `printf`"),
+        ("{{ if .Off }}\n", "`if` without `end`"),
+        ("{{ end }}", "outside of a block"),
+        ("{{ .Name", "`{{` without `}}`"),
+        ("{{ (.Name }}", "`(` without `)`"),
+        ("{{ $a }}", "the undeclared `$a`"),
+        ("{{ }}", "an empty command"),
+        ("{{ 'é' }}", "the character `'`"),
+        (&"{{ if 1 }}".repeat(100), "deeply nested"),
+    ] {
+        let error = run(&format!("a:\n{template}")).err().unwrap();
+        assert!(error.starts_with("a.tpl:2: "), "{error}");
+        assert!(
+            error.contains(expected) && error.contains("--rendered DIR"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn values_have_the_lines_of_the_template() {
+    let template =
+        "{{- if .Off }}\nx: 1\n{{- end }}\na:\n{{- range .List }}\n  - {{ . }}\n{{- end }}\nb: 2\n";
+    let (expanded, _) = run(template).unwrap();
+    let document = expanded.parse(&expanded.text, "a.tpl").unwrap().remove(0);
+    let lines: Vec<_> = document
+        .list("a")
+        .unwrap()
+        .iter()
+        .map(|item| item.origin.line)
+        .collect();
+    assert_eq!(lines, [6, 6]);
+    assert_eq!(document.get("b").unwrap().origin.line, 8);
+}
+
+#[test]
+fn what_is_made_of_a_secret_is_secret() {
+    let (_, secrets) = run("{{ b64enc .Password }} {{ env \"TOKEN\" }} {{ upper .Name }}").unwrap();
+    assert_eq!(secrets, ["hunter2", "aHVudGVyMg==", "t0ken"]);
+}
+
+#[test]
+fn a_template_that_is_cut_short_gives_text_or_an_error_with_its_line() {
+    for (template, _) in CASES {
+        for (end, _) in template.char_indices() {
+            for tail in ["", "é}}", " }}"] {
+                if let Err(error) = run(&format!("{}{tail}", &template[..end])) {
+                    assert!(error.starts_with("a.tpl:"), "{error}");
+                }
+            }
+        }
+    }
+}

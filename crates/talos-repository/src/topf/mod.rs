@@ -1,0 +1,329 @@
+//! `topf.yaml`, and the configurations that topf makes of it.
+//!
+//! The order is that of `internal/topf/nodes.go` in postfinance/topf: Talos' own generation, the installer image,
+//! then the patches in `all/`, in the folder of the role, and in `node/HOST/`.
+
+mod sources;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use nico_talos_config::{
+    Configuration, Input, Installer, Role, Schematic, Secrets, Series, Version, generate,
+};
+use serde_json::json;
+
+use crate::error::Error;
+use crate::files::Files;
+use crate::node::{Cluster, Node};
+use crate::template::Context;
+use crate::yaml::{self, Value, Yaml};
+use sources::{Source, documents, is_empty};
+
+const FIELDS: &str = "clusterName clusterEndpoint patchesDir secretsPath nodes";
+const NODE_FIELDS: &str = "host ip role";
+
+/// Fields of the cluster that a node can have too.
+const SHARED: &str = "talosVersion kubernetesVersion schematicId factory platform secureboot data";
+
+/// From this version on, the installation has a document of its own.
+const INSTALL_DOCUMENT: Series = Series::new(1, 14);
+
+pub(crate) struct Topf {
+    pub(crate) cluster: Cluster,
+    pub(crate) secrets: Secrets,
+    pub(crate) secrets_file: PathBuf,
+    file: Yaml,
+    environment: BTreeMap<String, String>,
+    /// The values of `file` that were encrypted.
+    hidden: Vec<String>,
+    entries: Vec<Entry>,
+}
+
+/// An entry of `nodes`.
+struct Entry {
+    fields: Yaml,
+    role: Role,
+    /// The file that `schematicId` names after `@`.
+    schematic: Option<Source>,
+    patches: Vec<Arc<Source>>,
+}
+
+impl Topf {
+    pub(crate) fn read(
+        files: &mut Files,
+        path: &Path,
+        environment: BTreeMap<String, String>,
+    ) -> Result<Self, Error> {
+        let (documents, hidden) = documents(files, path)?;
+        let file = Yaml::single(documents, &files.name(path))?;
+        Self::new(files, file, environment, &hidden).map_err(|error| error.without(&hidden))
+    }
+
+    fn new(
+        files: &mut Files,
+        file: Yaml,
+        environment: BTreeMap<String, String>,
+        hidden: &[String],
+    ) -> Result<Self, Error> {
+        file.only(&format!("{FIELDS} {SHARED}"))?;
+        let cluster = Cluster {
+            name: file.required("clusterName")?.text()?.to_owned(),
+            endpoint: file.required("clusterEndpoint")?.text()?.to_owned(),
+            talos: file.version("talosVersion")?,
+            kubernetes: file.version("kubernetesVersion")?,
+        };
+        let entries = entries(files, &file)?;
+        let secrets_file = files
+            .folder
+            .join(file.text_of("secretsPath")?.unwrap_or("secrets.yaml"));
+        let name = files.name(&secrets_file);
+        if !secrets_file.exists() {
+            return Err(Error::NoSecrets(name));
+        }
+        let secrets = Yaml::single(documents(files, &secrets_file)?.0, &name)?;
+        Ok(Self {
+            cluster,
+            secrets: Secrets::from_value(&secrets.to_json(), &name)?,
+            secrets_file,
+            file,
+            environment,
+            hidden: hidden.to_vec(),
+            entries,
+        })
+    }
+
+    /// The nodes, each with the index of its entry.
+    pub(crate) fn nodes(&self) -> Result<Vec<(Node, usize)>, Error> {
+        let mut nodes = Vec::new();
+        for (index, entry) in self.entries.iter().enumerate() {
+            let fields = &entry.fields;
+            let host = fields.required("host")?.text()?;
+            let addresses = vec![fields.text_of("ip")?.unwrap_or(host).to_owned()];
+            let talos = self.owner(entry, "talosVersion").version("talosVersion")?;
+            let (configuration, schematic) = self.with_schematic(entry, talos)?;
+            nodes.push((
+                Node::new(
+                    host,
+                    addresses,
+                    &fields.origin,
+                    &configuration,
+                    schematic.as_ref(),
+                )?,
+                index,
+            ));
+        }
+        Ok(nodes)
+    }
+
+    pub(crate) fn configuration(
+        &self,
+        index: usize,
+        running: Version,
+    ) -> Result<Configuration, Error> {
+        Ok(self.with_schematic(&self.entries[index], running)?.0)
+    }
+
+    fn with_schematic(
+        &self,
+        entry: &Entry,
+        running: Version,
+    ) -> Result<(Configuration, Option<Schematic>), Error> {
+        let mut context = Context {
+            data: self.data(entry, running)?,
+            environment: &self.environment,
+            secrets: self.hidden.clone(),
+        };
+        let result = self.generate(entry, running, &mut context);
+        let (mut configuration, schematic) =
+            result.map_err(|error| error.without(&context.secrets))?;
+        for secret in context
+            .secrets
+            .iter()
+            .map(|secret| secret.trim())
+            .filter(|secret| !secret.is_empty())
+        {
+            configuration.mark_secret(secret);
+        }
+        Ok((configuration, schematic))
+    }
+
+    fn generate(
+        &self,
+        entry: &Entry,
+        running: Version,
+        context: &mut Context<'_>,
+    ) -> Result<(Configuration, Option<Schematic>), Error> {
+        let setting = |key| self.owner(entry, key).text_of(key);
+        let mut schematic = None;
+        if let Some(source) = &entry.schematic {
+            let documents = source.documents(context)?;
+            let file = documents.first().map_or("", |first| &first.origin.file);
+            schematic = Some(Schematic::parse(&yaml::write(&documents), file)?);
+        }
+        let id = match (&schematic, setting("schematicId")?) {
+            (None, Some(id)) => id.to_owned(),
+            _ => schematic.clone().unwrap_or_default().id(),
+        };
+        let versioned = self.owner(entry, "talosVersion");
+        let installer = Installer::factory(
+            setting("factory")?.unwrap_or(Installer::FACTORY),
+            setting("platform")?.unwrap_or("metal"),
+            entry.fields.flag("secureboot")? || self.file.flag("secureboot")?,
+            &id,
+            versioned.version("talosVersion")?,
+        );
+        context.data["SchematicID"] = id.into();
+
+        let kubernetes = self
+            .owner(entry, "kubernetesVersion")
+            .version("kubernetesVersion")?;
+        let cluster = &self.cluster;
+        let input = Input::new(
+            &cluster.name,
+            &cluster.endpoint,
+            running,
+            kubernetes,
+            self.secrets.clone(),
+        );
+        let mut configuration = generate(&input, entry.role);
+        let image = versioned
+            .required("talosVersion")?
+            .with_text(installer.to_string());
+        configuration.patch(&installation(&image, running).to_patch()?)?;
+        for source in &entry.patches {
+            for document in source.documents(context)? {
+                if matches!(&document.value, Value::List(items) if !items.is_empty()) {
+                    return Err(
+                        document.invalid("topf takes no JSON patch; write a strategic merge patch")
+                    );
+                }
+                if !is_empty(&document) {
+                    let patch = document.to_patch()?;
+                    let is_secret = matches!(**source, Source::Documents(_, true));
+                    configuration.patch(&if is_secret { patch.secret() } else { patch })?;
+                }
+            }
+        }
+        Ok((configuration, schematic))
+    }
+
+    /// The node if it has this field, else the cluster.
+    fn owner<'a>(&'a self, entry: &'a Entry, key: &str) -> &'a Yaml {
+        entry.fields.get(key).map_or(&self.file, |_| &entry.fields)
+    }
+
+    /// The input of templates, with the names of topf's Go types.
+    fn data(&self, entry: &Entry, running: Version) -> Result<serde_json::Value, Error> {
+        let text =
+            |owner: &Yaml, key| Ok::<_, Error>(owner.text_of(key)?.unwrap_or_default().to_owned());
+        let data = |owner: &Yaml| owner.get("data").map_or_else(|| json!({}), Yaml::to_json);
+        let node = &entry.fields;
+        Ok(json!({
+            "ClusterName": self.cluster.name,
+            "ClusterEndpoint": self.cluster.endpoint,
+            "KubernetesVersion": text(&self.file, "kubernetesVersion")?,
+            "TalosVersion": text(&self.file, "talosVersion")?,
+            "Data": data(&self.file),
+            "Node": {
+                "Host": text(node, "host")?,
+                "IP": node.text_of("ip")?,
+                "Role": text(node, "role")?,
+                "Data": data(node),
+                "TalosVersion": text(node, "talosVersion")?,
+                "SchematicID": text(node, "schematicId")?,
+                "Factory": text(node, "factory")?,
+                "Platform": text(node, "platform")?,
+                "SecureBoot": node.flag("secureboot")?,
+                "RuntimeData": {"TalosVersion": running.to_string()},
+            },
+        }))
+    }
+}
+
+/// The patch with the installer image. Its document needs a disk, for which topf takes that of `talosctl gen config`.
+fn installation(image: &Yaml, running: Version) -> Yaml {
+    if running.series() < INSTALL_DOCUMENT {
+        return image.under("machine.install.image");
+    }
+    let disk = image
+        .with_text(r#"disk.dev_path == "/dev/sda""#)
+        .under("match");
+    let provisioning = vec![
+        ("diskSelector", Some(disk)),
+        ("wipe", Some(image.with(Value::Bool(false)))),
+    ];
+    image.with_fields(vec![
+        ("apiVersion", Some(image.with_text("v1alpha1"))),
+        ("kind", Some(image.with_text("UnattendedInstallConfig"))),
+        ("installer", Some(image.under("image"))),
+        ("provisioning", Some(image.with_fields(provisioning))),
+    ])
+}
+
+fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
+    let top = files
+        .folder
+        .join(file.text_of("patchesDir")?.unwrap_or_default());
+    if !top.is_dir() {
+        return Err(file
+            .required("patchesDir")?
+            .invalid("`patchesDir` is not a folder"));
+    }
+    let all = sources::in_folder(files, &top.join("all"))?;
+    let control_plane = sources::in_folder(files, &top.join("control-plane"))?;
+    let worker = sources::in_folder(files, &top.join("worker"))?;
+    let (mut entries, mut folders) = (Vec::new(), Vec::new());
+    for node in file.list("nodes")? {
+        let field = node
+            .only(&format!("{NODE_FIELDS} {SHARED}"))?
+            .required("role")?;
+        let (role, of_role) = match field.text()? {
+            "control-plane" => (Role::ControlPlane, &control_plane),
+            "worker" => (Role::Worker, &worker),
+            _ => return Err(field.invalid("`role` must be `control-plane` or `worker`")),
+        };
+        let folder = top.join("node").join(node.required("host")?.text()?);
+        let own = sources::in_folder(files, &folder)?;
+        folders.push(folder);
+        let mut schematic = None;
+        if let Some(field) = node.get("schematicId").or(file.get("schematicId")) {
+            let id = field.text()?;
+            if let Some(path) = id.strip_prefix('@') {
+                schematic = Some(Source::read(files, &files.folder.join(path))?);
+            } else if id.len() != 64 || !id.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+                return Err(
+                    field.invalid("`schematicId` must be 64 hexadecimal digits, or `@` and a file")
+                );
+            }
+        }
+        entries.push(Entry {
+            fields: node.clone(),
+            role,
+            schematic,
+            patches: [&all[..], of_role, &own].concat(),
+        });
+    }
+    if entries.is_empty() {
+        return Err(file.invalid("`nodes` is missing or empty; add the machines"));
+    }
+    let mut others = vec![
+        top.join("patches"),
+        top.join("nodes"),
+        top.join("controlplane"),
+    ];
+    if top.join("node").is_dir() {
+        others.extend(files.list(&top.join("node"))?);
+    }
+    for other in others
+        .iter()
+        .filter(|other| other.is_dir() && !folders.contains(other))
+    {
+        let name = files.name(other);
+        files.warn(format!(
+            "{name}: the folder is for no node; topf reads all, control-plane, worker and node/HOST"
+        ));
+    }
+    Ok(entries)
+}

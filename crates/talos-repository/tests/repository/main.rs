@@ -1,0 +1,14 @@
+//! Small repositories, read and compared with what talhelper, topf, sops, age and talosctl make of them.
+
+#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "these are tests")]
+
+mod encryption;
+mod folder;
+mod lag;
+mod links;
+mod reference;
+mod rendered;
+mod search;
+mod sops;
+mod talhelper;
+mod topf;

@@ -1,0 +1,93 @@
+//! The search for the file that declares the cluster.
+
+use std::fs;
+
+use nico_talos_repository::Tool;
+
+use crate::folder::{Folder, assert_has};
+
+#[test]
+fn the_cluster_is_found_from_anywhere_in_the_repository() {
+    for place in [
+        "talos",
+        "kubernetes/bootstrap/talos",
+        "clusters/main/talos",
+        "talos/main",
+    ] {
+        let folder = Folder::with_node("");
+        fs::rename(folder.path("talos"), folder.path("moved")).unwrap();
+        fs::create_dir_all(folder.path(place)).unwrap();
+        fs::rename(folder.path("moved"), folder.path(place)).unwrap();
+        folder
+            .write("apps/web/a", "")
+            .write("template/config/talos/talconfig.yaml", "");
+        for start in ["", "apps/web", place, &format!("{place}/talconfig.yaml")] {
+            let repository = folder.read_from(start).unwrap();
+            assert_eq!(repository.root, folder.path(""));
+            assert_eq!(
+                repository.nodes[0].origin.to_string(),
+                format!("{place}/talconfig.yaml:6")
+            );
+        }
+    }
+}
+
+#[test]
+fn a_copy_without_git_has_the_same_root() {
+    let folder = Folder::with_node("");
+    fs::remove_dir(folder.path(".git")).unwrap();
+    folder.write("talos/patches/a", "").write("elsewhere/a", "");
+    assert_eq!(
+        folder.read_from("talos/patches").unwrap().root,
+        folder.path("")
+    );
+    assert_has(
+        &folder.read_from("elsewhere").unwrap_err(),
+        &["there is no talconfig.yaml"],
+    );
+}
+
+#[test]
+fn of_two_clusters_one_must_be_named() {
+    let folder = Folder::with_node("");
+    folder.write("talos/topf.yaml", "");
+    assert_has(
+        &folder.error(),
+        &["talos/talconfig.yaml, talos/topf.yaml", "--repository"],
+    );
+    assert_eq!(
+        folder.read_from("talos/talconfig.yaml").unwrap().tool(),
+        Tool::Talhelper
+    );
+}
+
+#[test]
+fn the_search_ends_at_the_top_of_the_repository() {
+    let folder = Folder::with_node("");
+    folder.write("other/.git/HEAD", "");
+    assert_has(
+        &folder.read_from("other").unwrap_err(),
+        &["there is no", "--rendered DIR"],
+    );
+    assert_has(
+        &folder.read_from("typo").unwrap_err(),
+        &["cannot read", "typo"],
+    );
+}
+
+#[test]
+fn the_own_talosconfig_is_the_nearest() {
+    let folder = Folder::with_node("");
+    let repository = folder.read();
+    assert_eq!(repository.talosconfig(), None);
+    for name in [
+        "talosconfig",
+        "talos/talosconfig",
+        "talos/clusterconfig/talosconfig",
+    ] {
+        assert_eq!(
+            Some(folder.write(name, "").path(name)),
+            repository.talosconfig()
+        );
+    }
+}
