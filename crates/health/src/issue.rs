@@ -19,6 +19,8 @@ pub enum Severity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Layer {
+    /// The machines and the etcd of a Talos cluster; only where there is a talosconfig.
+    Talos,
     /// The API server, etcd, and what the API server calls.
     ApiServer,
     /// Nodes.
@@ -82,7 +84,8 @@ impl Severity {
 
 impl Layer {
     /// All of them, from the bottom up.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
+        Self::Talos,
         Self::ApiServer,
         Self::Nodes,
         Self::Network,
@@ -96,6 +99,7 @@ impl Layer {
     /// Its name on the command line and in JSON.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Talos => "talos",
             Self::ApiServer => "api-server",
             Self::Nodes => "nodes",
             Self::Network => "network",
@@ -110,6 +114,7 @@ impl Layer {
     /// What it is called in a report for people.
     pub const fn title(self) -> &'static str {
         match self {
+            Self::Talos => "Talos",
             Self::ApiServer => "API server",
             Self::Nodes => "Nodes",
             Self::Network => "Network and DNS",

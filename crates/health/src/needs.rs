@@ -39,6 +39,7 @@ pub fn is_needed(kind: &Kind, layers: &[Layer], world: &World) -> bool {
 /// known whether the layer is healthy.
 pub fn looked_at(layer: Layer, world: &World) -> &'static [&'static str] {
     match layer {
+        Layer::Talos => &["Node"],
         Layer::ApiServer => &["Service", "EndpointSlice", "Pod"],
         Layer::Nodes if has_cordoned_node(world) => &["Pod", "PodDisruptionBudget"],
         Layer::Network => &["Pod", "Deployment", "StatefulSet", "DaemonSet"],
@@ -60,7 +61,7 @@ fn explains(kind: &Kind, layer: Layer, world: &World) -> bool {
         Layer::Platform => is_behind_pods && has_tunnel(world),
         // Flux says in words what it waits for, and that may be anything.
         Layer::Flux => true,
-        Layer::Nico => false,
+        Layer::Talos | Layer::Nico => false,
     }
 }
 

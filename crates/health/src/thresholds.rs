@@ -33,6 +33,8 @@ pub struct Thresholds {
     pub cordoned: Span,
     /// Nodes that run different versions.
     pub upgrade_window: Span,
+    /// A member of Talos' etcd that does not vote yet.
+    pub etcd_learner: Span,
     /// Nodes whose starts lie this close together started together.
     pub restarted_together: Span,
     /// A Certificate that is not ready.
@@ -93,6 +95,7 @@ impl Default for Thresholds {
             terminating: Span::minutes(10),
             cordoned: Span::minutes(30),
             upgrade_window: Span::hours(24),
+            etcd_learner: Span::minutes(10),
             restarted_together: Span::minutes(30),
             certificate_not_ready: Span::hours(1),
             certificate_warning_days: 30,

@@ -2,11 +2,12 @@
 //!
 //! A few lists in parallel, never one call for each namespace. [`discovery`] knows what is not
 //! served; [`list`] reads the objects of one kind; [`deep`] asks, when it is wanted, what no list
-//! says.
+//! says; [`talos`] asks Talos' own API.
 
 mod deep;
 mod discovery;
 pub mod list;
+pub mod talos;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

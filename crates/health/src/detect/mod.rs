@@ -10,6 +10,7 @@ mod nico;
 mod nodes;
 mod platform;
 mod storage;
+mod talos;
 mod workloads;
 
 use jiff::{SignedDuration, Timestamp};
@@ -60,6 +61,7 @@ pub struct Found {
 /// All detectors, in the order in which they are asked.
 pub fn all() -> Vec<&'static Detector> {
     [
+        talos::DETECTORS,
         api_server::DETECTORS,
         nodes::DETECTORS,
         network::DETECTORS,

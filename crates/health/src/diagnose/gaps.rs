@@ -50,7 +50,8 @@ pub(super) fn of(world: &World, layers: &[Layer]) -> BTreeMap<Layer, Vec<Gap>> {
             }
         }
     }
-    for unread in &world.deep.unread {
+    let of_talos = world.talos.iter().flat_map(|talos| &talos.unread);
+    for unread in world.deep.unread.iter().chain(of_talos) {
         add(unread.layer, unread.what.clone(), unread.why.clone(), false);
     }
     gaps

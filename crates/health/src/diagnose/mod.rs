@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::detect::{self, Context};
+use crate::facts::talos::Reach;
 use crate::issue::{Issue, Layer, ObjectRef, Severity};
 use crate::ongoing;
 use crate::report::{Cause, Gap, LayerReport, Report, ReportedIssue, Status, Summary};
@@ -39,7 +40,10 @@ pub fn diagnose(
     let causes = Causes::of(&issues);
     let asked: Vec<Layer> = Layer::ALL
         .into_iter()
-        .filter(|layer| layers.is_empty() || layers.contains(layer))
+        .filter(|layer| match layers {
+            [] => *layer != Layer::Talos || world.talos.is_some(),
+            named => named.contains(layer),
+        })
         .collect();
     let is_near = |object: &ObjectRef| {
         let home = object.namespace.as_str();
@@ -149,18 +153,21 @@ fn layer_report<'a>(
     let (warnings, critical): (Vec<&Issue>, Vec<&Issue>) =
         issues.partition(|issue| issue.severity == Severity::Warning);
     let (warnings, critical) = (warnings.len(), critical.len());
+    let talos = world.talos.as_ref().filter(|_| layer == Layer::Talos);
+    let machines = talos.iter().flat_map(|talos| &talos.machines);
+    let machines = machines.filter(|one| one.reach != Reach::Hidden).count();
     let objects: usize = world
         .outcomes()
         .filter(|(kind, _, _)| kind.layer == layer && !matches!(kind.name, "Event" | "Lease"))
         .map(|(_, _, count)| count)
         .sum();
     let unknown = gaps.iter().filter(|gap| !gap.is_absent).count();
-    let healthy = objects.saturating_sub(warnings + critical);
+    let healthy = (objects + machines).saturating_sub(warnings + critical);
     let was_read = world
         .outcomes()
         .any(|(kind, outcome, _)| kind.layer == layer && matches!(outcome, Outcome::Known { .. }));
     let status = match (critical, unknown, warnings) {
-        (0, 0, 0) if was_read => Status::Healthy,
+        (0, 0, 0) if was_read || machines > 0 => Status::Healthy,
         (0, 0, 0) => Status::Absent,
         (0, 0, _) => Status::Warning,
         (0, _, _) => Status::Unknown,

@@ -11,4 +11,5 @@ pub mod nico;
 pub mod node;
 pub mod platform;
 pub mod pod;
+pub mod talos;
 pub mod workload;

@@ -85,6 +85,20 @@ pub struct NodeStatus {
     pub conditions: Vec<Condition>,
     /// Its software.
     pub node_info: NodeInfo,
+    /// Where it is reached.
+    #[serde(deserialize_with = "null_is_default")]
+    pub addresses: Vec<NodeAddress>,
+}
+
+/// An address of a Node.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct NodeAddress {
+    /// Such as `InternalIP`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// An IP address or a name.
+    pub address: String,
 }
 
 /// The software of a Node.

@@ -22,6 +22,7 @@ use crate::facts::platform::{
     AcmeStep, Certificate, Claim, ExternalSecret, Issuer, LonghornVolume, SecretStore, StorageClass,
 };
 use crate::facts::pod::Pod;
+use crate::facts::talos::TalosFacts;
 use crate::facts::workload::{DaemonSet, Deployment, DisruptionBudget, Job, StatefulSet};
 use crate::issue::Layer;
 
@@ -109,6 +110,8 @@ macro_rules! kinds {
             pub namespace: Option<String>,
             /// What was asked beside the lists; nothing unless that was wanted.
             pub deep: DeepFacts,
+            /// The answers of Talos; none unless it was asked.
+            pub talos: Option<TalosFacts>,
             $($(#[$doc])* pub $field: Reading<$facts>,)+
         }
 

@@ -1,4 +1,4 @@
-//! Members of etcd that run as Pods. Talos runs etcd outside of Pods: there are none, and nothing is said.
+//! Members of etcd that run as Pods. Talos runs etcd outside of Pods; its own layer looks at those.
 
 use crate::detect::{Context, Detector, Found};
 use crate::issue::{Layer, ObjectRef};

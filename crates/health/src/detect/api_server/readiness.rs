@@ -1,6 +1,6 @@
 //! The API server says that a part of it is not ready.
 
-use crate::detect::{Context, Detector, Found};
+use crate::detect::{Context, Detector, Found, talos};
 use crate::issue::{Layer, ObjectRef};
 
 pub(super) static DETECTOR: Detector = Detector {
@@ -22,6 +22,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         };
         let name = check.split_whitespace().next().unwrap_or(check);
         let object = ObjectRef::new("APIServer", "", name);
-        found.critical(object, format!("the API server is not ready: {check}"));
+        let issue = found.critical(object, format!("the API server is not ready: {check}"));
+        if name.starts_with("etcd") {
+            issue.suspects(talos::behind_etcd());
+        }
     }
 }

@@ -4,6 +4,7 @@ use crate::detect::{Context, Detector, Found};
 use crate::facts::meta::condition;
 use crate::facts::nico::Configuration;
 use crate::facts::node::Node;
+use crate::facts::talos;
 use crate::issue::{Layer, ObjectRef};
 
 pub(super) static DETECTOR: Detector = Detector {
@@ -42,6 +43,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         };
         issue
             .since(since)
+            .suspects([talos::Machine::named(&node.metadata.name)])
             .suspects(machines(context, &node.metadata.name));
         if is_changed {
             issue.fix("wait for the rollout; `nico status` shows where it is");

@@ -1,6 +1,6 @@
 //! Nodes that run different versions for longer than an upgrade takes.
 
-use crate::detect::{Context, Detector, Found};
+use crate::detect::{Context, Detector, Found, talos};
 use crate::facts::meta::condition;
 use crate::facts::node::{Node, NodeInfo};
 use crate::issue::{Layer, ObjectRef};
@@ -22,11 +22,30 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     if is_rolling {
         return;
     }
-    differ(context, found, "kubelet", |info| &info.kubelet_version);
-    differ(context, found, "operating system", |info| &info.os_image);
+    differ(
+        context,
+        found,
+        "kubelet",
+        |info| &info.kubelet_version,
+        None,
+    );
+    let talos = Some(talos::versions());
+    differ(
+        context,
+        found,
+        "operating system",
+        |info| &info.os_image,
+        talos,
+    );
 }
 
-fn differ(context: &Context<'_>, found: &mut Found, what: &str, version: fn(&NodeInfo) -> &String) {
+fn differ(
+    context: &Context<'_>,
+    found: &mut Found,
+    what: &str,
+    version: fn(&NodeInfo) -> &String,
+    suspect: Option<ObjectRef>,
+) {
     let nodes = context
         .world
         .nodes
@@ -66,5 +85,6 @@ fn differ(context: &Context<'_>, found: &mut Found, what: &str, version: fn(&Nod
             object,
             format!("versions of the {what} differ: {}", counts.join(", ")),
         )
-        .since(last);
+        .since(last)
+        .suspects(suspect);
 }

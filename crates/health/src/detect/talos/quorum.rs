@@ -1,0 +1,105 @@
+//! Members of etcd that do not work.
+
+use crate::detect::{Context, Detector, Found};
+use crate::facts::talos::{Machine, Reach, Role};
+use crate::issue::Layer;
+
+pub(super) static DETECTOR: Detector = Detector {
+    id: "talos-etcd-quorum",
+    layer: Layer::Talos,
+    finds: "Voting members of Talos' etcd do not work, or etcd was never bootstrapped.",
+    severity: "warning while the quorum holds, critical without it",
+    fix: "bring the member back before another one goes; remove it (`talosctl etcd remove-member`) only if its machine is gone for good",
+    detect,
+};
+
+/// The voting members.
+struct Votes<'a> {
+    all: usize,
+    /// The names of those that are known not to work, with their machines.
+    lost: Vec<(String, Option<&'a Machine>)>,
+}
+
+fn detect(context: &Context<'_>, found: &mut Found) {
+    if waits_for_bootstrap(context) {
+        let message = "etcd is Preparing on every control plane, as it is before the bootstrap";
+        let fix = "if it stays so, bootstrap one of them, once; from a snapshot if there was data";
+        found.critical(super::etcd(), message).fix(fix);
+        return;
+    }
+    let votes = votes(context);
+    if votes.lost.is_empty() {
+        return;
+    }
+    let names: Vec<&str> = votes.lost.iter().map(|(name, _)| name.as_str()).collect();
+    let message = format!(
+        "{} of {} members of etcd work, {} are needed; not working: {}",
+        votes.all - names.len(),
+        votes.all,
+        votes.quorum(),
+        names.join(", ")
+    );
+    let issue = match votes.has_quorum() {
+        true => found.warning(super::etcd(), message),
+        false => found.critical(super::etcd(), message).fix(
+            "bring members back with their data; if that is impossible, recover etcd from a snapshot",
+        ),
+    };
+    let lost = votes.lost.iter().filter_map(|(_, machine)| *machine);
+    let causes = lost.filter(|machine| !holds_up(context, machine));
+    issue.suspects(causes.map(Machine::reference));
+}
+
+/// Whether etcd as a whole is the reason that a machine is not ready, and not the other way round.
+pub(super) fn holds_up(context: &Context<'_>, machine: &Machine) -> bool {
+    waits_for_bootstrap(context) || (machine.has_etcd("Running") && !votes(context).has_quorum())
+}
+
+/// Only if every control plane says so: one that is not heard may have a cluster.
+fn waits_for_bootstrap(context: &Context<'_>) -> bool {
+    let mut machines = super::machines(context).iter();
+    let is_empty = |one: &Machine| one.role == Role::Worker || one.has_etcd("Preparing");
+    machines.clone().any(|one| one.has_etcd("Preparing")) && machines.all(is_empty)
+}
+
+fn votes<'a>(context: &Context<'a>) -> Votes<'a> {
+    let (machines, members) = (super::machines(context), super::members(context));
+    let mut voters: Vec<(String, Option<&Machine>)> = Vec::new();
+    for member in members.iter().filter(|member| !member.is_learner) {
+        let machine = machines.iter().find(|machine| machine.is_member(member));
+        voters.push((member.title(), machine));
+    }
+    // Without a leader nobody tells the members. An address that nobody could name may be one.
+    if members.is_empty() && machines.iter().any(|machine| machine.etcd.is_some()) {
+        let is_failing = |one: &Machine| one.etcd.as_ref().is_some_and(|etcd| etcd.is_failing);
+        let counts = |machine: &&Machine| match machine.role {
+            Role::ControlPlane => true,
+            Role::Listed => machines.iter().any(is_failing),
+            Role::Worker => false,
+        };
+        let planes = machines.iter().filter(counts);
+        voters.extend(planes.map(|machine| (machine.name.clone(), Some(machine))));
+    }
+    let all = voters.len();
+    voters.retain(|(_, machine)| machine.is_none_or(is_lost));
+    voters.sort_by(|one, other| one.0.cmp(&other.0));
+    Votes { all, lost: voters }
+}
+
+fn is_lost(machine: &Machine) -> bool {
+    match (machine.reach, &machine.etcd) {
+        (Reach::Maintenance | Reach::Foreign | Reach::Silent, _) => true,
+        (_, Some(etcd)) => etcd.state != "Running" || etcd.is_failing,
+        (_, None) => machine.stage.is_some(),
+    }
+}
+
+impl Votes<'_> {
+    fn quorum(&self) -> usize {
+        self.all / 2 + 1
+    }
+
+    fn has_quorum(&self) -> bool {
+        self.all - self.lost.len() >= self.quorum()
+    }
+}
