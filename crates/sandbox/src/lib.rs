@@ -8,7 +8,8 @@
 //! - [`k3s`](k3s()): a stand-in for k3s that refuses, keeps and forgets what the real one does
 //! - [`stack`]: API server and operator as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
-//! - [`netmaker`]: a stand-in for a Netmaker server; it needs no root
+//! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
+//!   no root
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
 
@@ -27,6 +28,7 @@ pub mod proof;
 mod sandbox;
 pub mod stack;
 pub mod state;
+pub mod talos;
 pub mod tools;
 
 pub use command::CommandError;

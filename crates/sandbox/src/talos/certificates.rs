@@ -1,0 +1,134 @@
+//! Certificates of the Talos API, and talosconfigs.
+
+use std::net::Ipv4Addr;
+use std::time::{Duration, SystemTime};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use rcgen::{
+    CertificateParams, DistinguishedName, DnType, DnValue, ExtendedKeyUsagePurpose, Issuer,
+    KeyPair, KeyUsagePurpose,
+};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use x509_parser::asn1_rs::Tag;
+
+use super::model::Authority;
+
+pub(super) type Error = Box<dyn std::error::Error + Send + Sync>;
+
+pub(super) const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// The label under which Talos keeps PKCS#8 of ED25519.
+const ED25519: &str = "ED25519 PRIVATE KEY";
+
+/// A certificate and its key, in PEM as Talos writes it.
+pub(super) struct Identity {
+    pub certificate: String,
+    pub key: String,
+}
+
+impl Identity {
+    pub fn for_tls(&self) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Error> {
+        let key = self.key.replace(ED25519, "PRIVATE KEY");
+        Ok((
+            CertificateDer::from_pem_slice(self.certificate.as_bytes())?,
+            PrivateKeyDer::from_pem_slice(key.as_bytes())?,
+        ))
+    }
+}
+
+pub(super) fn pem(label: &str, der: &[u8]) -> String {
+    let lines: Vec<String> = der
+        .chunks(48)
+        .map(|it| BASE64_STANDARD.encode(it))
+        .collect();
+    let lines = lines.join("\n");
+    format!("-----BEGIN {label}-----\n{lines}\n-----END {label}-----\n")
+}
+
+/// A new key, and its PEM: PKCS#8 of version 1 (RFC 8410), as Go writes it and ring does not.
+pub(super) fn ed25519_key() -> Result<(KeyPair, String), Error> {
+    let head = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+    let der = [&head[..], &rand::random::<[u8; 32]>()].concat();
+    Ok((KeyPair::try_from(der.as_slice())?, pem(ED25519, &der)))
+}
+
+/// For a certificate that is good from a minute ago, and has no subject yet.
+pub(super) fn parameters(names: &[String], life: Duration) -> Result<CertificateParams, Error> {
+    let mut parameters = CertificateParams::new(names)?;
+    let since = SystemTime::UNIX_EPOCH.elapsed()?;
+    let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(since.as_secs());
+    parameters.not_before = now - Duration::from_secs(60);
+    parameters.not_after = now + life.min(100 * YEAR);
+    parameters.distinguished_name = DistinguishedName::new();
+    parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    Ok(parameters)
+}
+
+/// A certificate as a configuration has it: base64 of PEM.
+pub(super) fn decode(certificate: &str) -> Result<CertificateDer<'static>, Error> {
+    let pem = BASE64_STANDARD.decode(certificate)?;
+    Ok(CertificateDer::from_pem_slice(&pem)?)
+}
+
+/// Verifiers compare names byte by byte, so the types of the strings are kept.
+fn issuer(authority: &Authority) -> Result<Issuer<'static, KeyPair>, Error> {
+    let der = decode(&authority.certificate)?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(&der)?;
+    let mut parameters = parameters(&[], YEAR)?;
+    for attribute in certificate.subject().iter_attributes() {
+        let oid: Vec<u64> = attribute.attr_type().iter().into_iter().flatten().collect();
+        let value = match attribute.attr_value().tag() {
+            Tag::PrintableString => DnValue::PrintableString(attribute.as_str()?.try_into()?),
+            _ => DnValue::Utf8String(attribute.as_str()?.to_owned()),
+        };
+        (parameters.distinguished_name).push(DnType::from_oid(&oid), value);
+    }
+    let key = String::from_utf8(BASE64_STANDARD.decode(&authority.key)?)?;
+    let key = KeyPair::from_pem(&key.replace(ED25519, "PRIVATE KEY"))?;
+    Ok(Issuer::new(parameters, key))
+}
+
+fn issue(parameters: &CertificateParams, authority: Option<&Authority>) -> Result<Identity, Error> {
+    let (pair, key) = ed25519_key()?;
+    let certificate = match authority {
+        Some(authority) => parameters.signed_by(&pair, &issuer(authority)?)?,
+        None => parameters.self_signed(&pair)?,
+    };
+    let certificate = certificate.pem();
+    Ok(Identity { certificate, key })
+}
+
+/// The certificate of an apid; in maintenance mode there is no authority.
+pub(super) fn server(authority: Option<&Authority>, names: &[String]) -> Result<Identity, Error> {
+    let mut parameters = parameters(names, YEAR)?;
+    let name = authority.map_or("maintenance-service.talos.dev", |_| "apid");
+    parameters.distinguished_name.push(DnType::CommonName, name);
+    parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    issue(&parameters, authority)
+}
+
+/// The certificate of a client, whose organization is its role.
+pub(super) fn client(authority: &Authority, role: &str, life: Duration) -> Result<Identity, Error> {
+    let mut parameters = parameters(&[], life)?;
+    (parameters.distinguished_name).push(DnType::OrganizationName, role);
+    parameters.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    issue(&parameters, Some(authority))
+}
+
+pub(super) fn talosconfig(
+    name: &str,
+    authority: &Authority,
+    client: &Identity,
+    endpoints: &[Ipv4Addr],
+    nodes: &[Ipv4Addr],
+) -> String {
+    format!(
+        "context: {name}\ncontexts:\n    {name}:\n        endpoints: {endpoints:?}\n        \
+         nodes: {nodes:?}\n        ca: {}\n        crt: {}\n        key: {}\n",
+        authority.certificate,
+        BASE64_STANDARD.encode(&client.certificate),
+        BASE64_STANDARD.encode(&client.key),
+    )
+}

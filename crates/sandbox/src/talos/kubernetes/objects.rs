@@ -1,0 +1,158 @@
+//! The objects that kubelets and Talos write.
+
+use std::net::Ipv4Addr;
+
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use crate::talos::model::{Machine, NodeReport, system_uuid};
+
+pub const CONFIG_VERSION: &str = "talos.dev/config-version";
+pub const MIRROR: &str = "kubernetes.io/config.mirror";
+
+/// A Node as its kubelet registers it.
+pub fn node(name: &str, address: Ipv4Addr) -> Value {
+    let range = format!("10.244.{}.0/24", address.octets()[3]);
+    json!({
+        "apiVersion": "v1",
+        "kind": "Node",
+        "metadata": {"name": name, "labels": {
+            "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
+        }},
+        "spec": {"podCIDR": range, "podCIDRs": [range]},
+    })
+}
+
+/// The status of a Node that was `before`.
+pub fn node_status(report: &NodeReport, address: Ipv4Addr, before: &Value) -> Value {
+    let now = jiff::Timestamp::now().strftime("%FT%TZ").to_string();
+    let (reason, message) = match report.ready {
+        "True" => ("KubeletReady", "kubelet is posting ready status"),
+        "False" => ("KubeletNotReady", "node is shutting down"),
+        _ => ("NodeStatusUnknown", "Kubelet stopped posting node status."),
+    };
+    let was = &before["status"]["conditions"][0];
+    let since = was["lastTransitionTime"].as_str();
+    let since = since
+        .filter(|_| was["status"] == report.ready)
+        .unwrap_or(&now);
+    let capacity = json!({"cpu": "8", "memory": "16284932Ki", "pods": "110"});
+    let uuid = system_uuid(address);
+    json!({"status": {
+        "addresses": [
+            {"type": "InternalIP", "address": address},
+            {"type": "Hostname", "address": report.name},
+        ],
+        "capacity": capacity,
+        "allocatable": capacity,
+        "conditions": [{"type": "Ready", "status": report.ready, "reason": reason,
+            "message": message, "lastHeartbeatTime": now, "lastTransitionTime": since}],
+        "nodeInfo": {
+            "architecture": "amd64", "operatingSystem": "linux", "bootID": report.boot_id,
+            "osImage": format!("Talos ({})", report.talos), "kubeletVersion": report.kubelet,
+            "kubeProxyVersion": "", "kernelVersion": "6.18.0-talos",
+            "containerRuntimeVersion": "containerd://2.2.0",
+            "machineID": uuid.replace('-', ""), "systemUUID": uuid,
+        },
+    }})
+}
+
+/// After `controllers/k8s/control_plane_static_pod.go`, with what the kubelet adds.
+pub fn mirror_pod(node: &Value, component: &str, image: &str, revision: u64) -> Value {
+    let (name, uid) = (&node["metadata"]["name"], &node["metadata"]["uid"]);
+    let hash = Sha256::digest(format!("{name} {image} {revision}"));
+    let hash: String = hash[..16].iter().map(|it| format!("{it:02x}")).collect();
+    let tag = image.split('@').next().and_then(|it| it.rsplit(':').next());
+    json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {
+            "name": format!("{component}-{}", name.as_str().unwrap_or_default()),
+            "labels": {
+                "tier": "control-plane", "k8s-app": component, "component": component,
+                "app.kubernetes.io/name": component, "app.kubernetes.io/version": tag,
+                "app.kubernetes.io/component": "control-plane",
+                "app.kubernetes.io/managed-by": "Talos",
+            },
+            "annotations": {
+                MIRROR: hash, "kubernetes.io/config.hash": hash,
+                "kubernetes.io/config.source": "http", CONFIG_VERSION: revision.to_string(),
+                "talos.dev/secrets-version": "1", "talos.dev/config-file-version": "1",
+            },
+            "ownerReferences": [
+                {"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid, "controller": true},
+            ],
+        },
+        "spec": {
+            "nodeName": name,
+            "hostNetwork": true,
+            "priorityClassName": "system-cluster-critical",
+            "tolerations": [{"operator": "Exists", "effect": "NoExecute"}],
+            "containers": [{"name": component, "image": image,
+                "command": [format!("/usr/local/bin/{component}")]}],
+        },
+    })
+}
+
+fn binding(name: &str, role: &str, subject: &Value) -> Value {
+    json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": name},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role},
+        "subjects": [subject],
+    })
+}
+
+fn proxy(image: &str) -> Vec<Value> {
+    let labels = json!({"tier": "node", "k8s-app": "kube-proxy"});
+    let daemon_set = json!({
+        "apiVersion": "apps/v1",
+        "kind": "DaemonSet",
+        "metadata": {"name": "kube-proxy", "namespace": "kube-system", "labels": labels},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1}},
+            "template": {"metadata": {"labels": labels}, "spec": {
+                "hostNetwork": true,
+                "priorityClassName": "system-cluster-critical",
+                "serviceAccountName": "kube-proxy",
+                "tolerations": [
+                    {"operator": "Exists", "effect": "NoSchedule"},
+                    {"operator": "Exists", "effect": "NoExecute"},
+                ],
+                "containers": [{"name": "kube-proxy", "image": image,
+                    "command": ["/usr/local/bin/kube-proxy"]}],
+            }},
+        },
+    });
+    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount",
+        "metadata": {"name": "kube-proxy", "namespace": "kube-system"}});
+    let subject =
+        json!({"kind": "ServiceAccount", "name": "kube-proxy", "namespace": "kube-system"});
+    vec![
+        account,
+        daemon_set,
+        binding("kube-proxy", "system:node-proxier", &subject),
+    ]
+}
+
+/// The bootstrap manifests of a control plane, by id. There is neither CNI nor CoreDNS.
+pub fn manifests(machine: &Machine) -> Vec<(String, Vec<Value>)> {
+    let Some(configuration) = machine.active().filter(|it| it.is_control_plane()) else {
+        return Vec::new();
+    };
+    let nodes = json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "Group",
+        "name": "system:bootstrappers:nodes"});
+    let bootstrap = binding(
+        "system-bootstrap-node-bootstrapper",
+        "system:node-bootstrapper",
+        &nodes,
+    );
+    let mut manifests = vec![("01-csr-node-bootstrap".to_owned(), vec![bootstrap])];
+    let image = configuration.proxy_image(machine.system.version);
+    manifests.extend(image.map(|image| ("10-kube-proxy".to_owned(), proxy(&image))));
+    let inline = configuration.inline_manifests().into_iter();
+    manifests.extend(inline.map(|(name, objects)| (format!("99-{name}"), objects)));
+    manifests
+}

@@ -1,0 +1,247 @@
+//! A machine configuration as plain YAML, and the settings that a machine takes from it.
+//!
+//! From 1.14 most settings can be in documents of their own, which win here; `validation` refuses
+//! a setting that is in both places.
+
+use serde_json::Value;
+
+use super::version::Version;
+
+/// A component of the control plane.
+pub struct Component {
+    pub name: &'static str,
+    /// Its key in `cluster`.
+    key: &'static str,
+    /// Its document from 1.14.
+    kind: &'static str,
+}
+
+/// The static Pods of a control plane.
+pub const COMPONENTS: [Component; 3] = [
+    Component {
+        name: "kube-apiserver",
+        key: "apiServer",
+        kind: "KubeAPIServerConfig",
+    },
+    Component {
+        name: "kube-controller-manager",
+        key: "controllerManager",
+        kind: "KubeControllerManagerConfig",
+    },
+    Component {
+        name: "kube-scheduler",
+        key: "scheduler",
+        kind: "KubeSchedulerConfig",
+    },
+];
+
+/// The CA of the Talos API, as a configuration has it: base64 of PEM.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Authority {
+    pub certificate: String,
+    pub key: String,
+}
+
+/// The text that was applied, and its documents.
+pub struct Configuration {
+    pub text: String,
+    pub documents: Vec<Value>,
+}
+
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The documents of a YAML text, without the empty ones. Go's parser takes `off` for a string.
+fn documents(yaml: &str) -> Result<Vec<Value>, String> {
+    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
+    let mut documents: Vec<Value> = serde_saphyr::from_multiple_with_options(yaml, options)
+        .map_err(|error| format!("decode error: yaml: {error}"))?;
+    documents.retain(|document| !document.is_null());
+    Ok(documents)
+}
+
+impl Configuration {
+    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+        let text = String::from_utf8(bytes.to_vec())
+            .map_err(|_| "decode error: yaml: invalid leading UTF-8 octet")?;
+        let documents = documents(text.trim_start_matches('\u{feff}'))?;
+        match documents.is_empty() {
+            true => Err("config not found".to_owned()),
+            false => Ok(Self { text, documents }),
+        }
+    }
+
+    /// The document `version: v1alpha1`; null if there is none.
+    pub fn main(&self) -> &Value {
+        self.document("")
+    }
+
+    /// The first document of a kind; null if there is none.
+    pub fn document(&self, kind: &str) -> &Value {
+        let mut documents = self.documents.iter();
+        let found = documents.find(|document| text(&document["kind"]) == kind);
+        found.unwrap_or(&Value::Null)
+    }
+
+    pub fn machine(&self) -> &Value {
+        &self.main()["machine"]
+    }
+
+    pub fn cluster(&self) -> &Value {
+        &self.main()["cluster"]
+    }
+
+    fn either<'a>(&'a self, kind: &str, old: &'a Value) -> &'a Value {
+        Some(self.document(kind))
+            .filter(|document| !document.is_null())
+            .unwrap_or(old)
+    }
+
+    pub fn is_control_plane(&self) -> bool {
+        matches!(text(&self.machine()["type"]), "controlplane" | "init")
+    }
+
+    /// The key is empty on a worker.
+    pub fn authority(&self) -> Authority {
+        Authority {
+            certificate: text(&self.machine()["ca"]["crt"]).to_owned(),
+            key: text(&self.machine()["ca"]["key"]).to_owned(),
+        }
+    }
+
+    /// The further CAs whose clients are let in.
+    pub fn accepted_authorities(&self) -> Vec<String> {
+        let accepted = items(&self.machine()["acceptedCAs"]).iter();
+        accepted.map(|ca| text(&ca["crt"]).to_owned()).collect()
+    }
+
+    /// The further names in the certificate of the API.
+    pub fn certificate_names(&self) -> Vec<String> {
+        let names = items(&self.machine()["certSANs"]).iter();
+        names.map(|name| text(name).to_owned()).collect()
+    }
+
+    /// The token with which a worker asks trustd for its certificate.
+    pub fn machine_token(&self) -> &str {
+        text(&self.machine()["token"])
+    }
+
+    /// The token with which a kubelet joins.
+    pub fn cluster_token(&self) -> &str {
+        text(&self.cluster()["token"])
+    }
+
+    pub fn etcd_authority(&self) -> &str {
+        text(&self.cluster()["etcd"]["ca"]["crt"])
+    }
+
+    pub fn cluster_name(&self) -> &str {
+        text(&self.either("KubeClusterConfig", self.cluster())["clusterName"])
+    }
+
+    pub fn endpoint(&self) -> &str {
+        text(&self.either("KubeClusterConfig", &self.cluster()["controlPlane"])["endpoint"])
+    }
+
+    /// With its domain, if it has one.
+    pub fn hostname(&self) -> Option<&str> {
+        let old = &self.machine()["network"];
+        let names = [self.document("HostnameConfig"), old].map(|place| text(&place["hostname"]));
+        names.into_iter().find(|name| !name.is_empty())
+    }
+
+    pub fn has_discovery(&self) -> bool {
+        self.cluster()["discovery"]["enabled"] == true
+            || !self.document("DiscoveryServiceConfig").is_null()
+    }
+
+    /// The settings whose change restarts the kubelet.
+    pub fn kubelet(&self) -> &Value {
+        self.either("KubeletConfig", &self.machine()["kubelet"])
+    }
+
+    pub fn kubelet_image(&self, talos: Version) -> String {
+        image(self.kubelet(), "ghcr.io/siderolabs/kubelet", talos)
+    }
+
+    /// The settings whose change restarts a component.
+    pub fn component(&self, component: &Component) -> &Value {
+        self.either(component.kind, &self.cluster()[component.key])
+    }
+
+    pub fn component_image(&self, component: &Component, talos: Version) -> String {
+        let repository = format!("registry.k8s.io/{}", component.name);
+        image(self.component(component), &repository, talos)
+    }
+
+    /// None if kube-proxy is turned off.
+    pub fn proxy_image(&self, talos: Version) -> Option<String> {
+        let proxy = self.either("KubeProxyConfig", &self.cluster()["proxy"]);
+        let left_out = proxy.is_null() && !self.document("KubeClusterConfig").is_null();
+        let off = left_out || proxy["disabled"] == true || proxy["enabled"] == false;
+        (!off).then(|| image(proxy, "registry.k8s.io/kube-proxy", talos))
+    }
+
+    /// The names and objects of the manifests that the configuration holds.
+    pub fn inline_manifests(&self) -> Vec<(&str, Vec<Value>)> {
+        let old = items(&self.cluster()["inlineManifests"]).iter();
+        let new = self.documents.iter();
+        let new = new.filter(|document| document["kind"] == "KubeInlineManifestConfig");
+        old.map(|manifest| (manifest, "contents"))
+            .chain(new.map(|manifest| (manifest, "manifest")))
+            .map(|(manifest, key)| {
+                let objects = documents(text(&manifest[key])).unwrap_or_default();
+                (text(&manifest["name"]), objects)
+            })
+            .collect()
+    }
+
+    /// `labels` or `annotations` of the Node, with the key that they had before 1.14.
+    pub fn node_metadata(&self, key: &str, old_key: &str) -> Vec<(String, String)> {
+        let places = [
+            &self.machine()[old_key],
+            &self.document("KubeNodeConfig")[key],
+        ];
+        let entries = places.into_iter().filter_map(Value::as_object).flatten();
+        entries
+            .map(|(key, value)| {
+                let value = value.as_str().map_or_else(|| value.to_string(), Into::into);
+                (key.clone(), value)
+            })
+            .collect()
+    }
+
+    /// Whether the Node has the taint of control planes.
+    pub fn repels_workloads(&self) -> bool {
+        let node = self.document("KubeNodeConfig");
+        let cluster = self.cluster();
+        match node.is_null() {
+            true => {
+                cluster["allowSchedulingOnControlPlanes"] != true
+                    && cluster["allowSchedulingOnMasters"] != true
+            }
+            false => !node["taints"]["node-role.kubernetes.io/control-plane"].is_null(),
+        }
+    }
+
+    /// Empty if it is left to the version that runs.
+    pub fn install_image(&self) -> &str {
+        match self.document("UnattendedInstallConfig") {
+            Value::Null => text(&self.machine()["install"]["image"]),
+            document => text(&document["installer"]["image"]),
+        }
+    }
+}
+
+/// Without an image in the configuration, each Talos takes the newest Kubernetes that it knows.
+fn image(section: &Value, repository: &str, talos: Version) -> String {
+    match text(&section["image"]) {
+        "" => format!("{repository}:v1.{}.0", talos.kubernetes_minors().end()),
+        image => image.to_owned(),
+    }
+}
