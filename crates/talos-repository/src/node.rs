@@ -82,15 +82,15 @@ impl Node {
             role,
             installer,
             extensions,
-            disk: configuration.install_disk().map(disk),
+            disk: configuration.install_disk().as_ref().map(disk),
             macs,
             origin: origin.clone(),
         })
     }
 }
 
-fn disk(disk: InstallDisk) -> Disk {
-    let serial = match &disk {
+fn disk(disk: &InstallDisk) -> Disk {
+    let serial = match disk {
         InstallDisk::Path(path) => return Disk::Path(path.clone()),
         InstallDisk::Selector(fields) => fields.get("serial").map(String::as_str),
         InstallDisk::Expression(text) => match compared_with(text, "disk.dev_path") {
@@ -121,9 +121,9 @@ mod tests {
     #[test]
     fn only_a_whole_serial_number_identifies_a_disk() {
         let selector = |key: &str, value: &str| {
-            disk(InstallDisk::Selector([(key.into(), value.into())].into()))
+            disk(&InstallDisk::Selector([(key.into(), value.into())].into()))
         };
-        let expression = |text: &str| disk(InstallDisk::Expression(text.into()));
+        let expression = |text: &str| disk(&InstallDisk::Expression(text.into()));
         assert_eq!(selector("serial", "S1"), Disk::Serial("S1".into()));
         assert_eq!(expression("disk.serial == 'S1'"), Disk::Serial("S1".into()));
         assert_eq!(

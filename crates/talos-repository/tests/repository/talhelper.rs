@@ -72,7 +72,7 @@ fn nodes_of_the_same_name_keep_their_own_configurations() {
     }
 }
 
-const EVERYTHING: &str = r#"    nodeLabels: {zone: 1, image: '{{ .MachineConfig.MachineInstall.InstallDisk }}', bare: ""}
+const EVERYTHING: &str = r#"    nodeLabels: {zone: 1, disk: '{{ .MachineConfig.MachineInstall.InstallDisk | trimPrefix "/dev/" }}', bare: ""}
     nodeAnnotations: {note: a}
     nodeTaints: {gpu: "true:NoSchedule"}
     nameservers: [192.0.2.53]
@@ -124,7 +124,7 @@ fn each_field_goes_where_talhelper_puts_it() {
     for (path, expected) in [
         (
             "/machine/nodeLabels",
-            json!({"zone": "1", "image": "/dev/sda", "bare": ""}),
+            json!({"zone": "1", "disk": "sda", "bare": ""}),
         ),
         ("/machine/nodeAnnotations", json!({"note": "a"})),
         ("/machine/nodeTaints", json!({"gpu": "true:NoSchedule"})),
