@@ -8,4 +8,5 @@ mod properties;
 mod reconcile;
 mod requests;
 mod scenarios;
+mod talos;
 mod worlds;

@@ -49,8 +49,8 @@ impl Client {
         self.configuration("v1alpha1").await
     }
 
-    /// The configuration of the next boot; none if the node does not show one. It is ahead of the
-    /// active one after a staged change, and behind it during a try. Needs `os:admin`.
+    /// The configuration of the next boot; none if nothing was written since the node booted. It is
+    /// ahead of the active one after a staged change, and behind it during a try. Needs `os:admin`.
     pub async fn persistent_configuration(&self) -> Result<Option<Configuration>, Error> {
         optional(self.configuration("persistent").await)
     }
@@ -137,6 +137,31 @@ impl Client {
         let kind = ("hardware", "SystemInformations.hardware.talos.dev");
         let all = self.list("read the system information", kind).await?;
         Ok(all.first().map(|(_, spec)| SystemInformation::of(spec)))
+    }
+
+    /// The versions of the resources that configure kube-apiserver, kube-controller-manager and
+    /// kube-scheduler. A mirror Pod has the one that it runs in `talos.dev/config-version`.
+    pub async fn control_plane_revisions(&self) -> Result<[Option<String>; 3], Error> {
+        let revision = async |kind: &str, id: &str| {
+            let request = GetRequest {
+                namespace: "controlplane".to_owned(),
+                r#type: format!("{kind}.kubernetes.talos.dev"),
+                id: id.to_owned(),
+            };
+            let read = async {
+                let answer = self.exchange(paths::RESOURCE_GET, vec![request.encode_to_vec()]);
+                let resource = ResourceResponse::decode(&answer.await?[..])?.resource;
+                Ok(resource.and_then(|it| Some(it.metadata?.version)))
+            };
+            let failed = self.failed("read the control plane's configuration");
+            optional(read.await.map_err(failed)).map(Option::flatten)
+        };
+        let revisions = tokio::try_join!(
+            revision("APIServerConfigs", "kube-apiserver"),
+            revision("ControllerManagerConfigs", "kube-controller-manager"),
+            revision("SchedulerConfigs", "kube-scheduler"),
+        )?;
+        Ok(revisions.into())
     }
 
     /// The ids and specs of all resources of any type.

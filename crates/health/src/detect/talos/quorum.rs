@@ -32,13 +32,15 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         return;
     }
     let names: Vec<&str> = votes.lost.iter().map(|(name, _)| name.as_str()).collect();
-    let message = format!(
-        "{} of {} members of etcd work, {} are needed; not working: {}",
-        votes.all - names.len(),
-        votes.all,
-        votes.quorum(),
-        names.join(", ")
-    );
+    let is_counted = !super::members(context).is_empty();
+    let count = match is_counted {
+        true => {
+            let (working, all, quorum) = (votes.all - names.len(), votes.all, votes.quorum());
+            format!("{working} of {all} members of etcd work, {quorum} are needed")
+        }
+        false => "no member of etcd can list the others".to_owned(),
+    };
+    let message = format!("{count}; not working: {}", names.join(", "));
     let issue = match votes.has_quorum() {
         true => found.warning(super::etcd(), message),
         false => found.critical(super::etcd(), message).fix(
@@ -47,7 +49,11 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     };
     let lost = votes.lost.iter().filter_map(|(_, machine)| *machine);
     let causes = lost.filter(|machine| !holds_up(context, machine));
-    issue.suspects(causes.map(Machine::reference));
+    // Without discovery, a control plane that is off is only an address in the talosconfig.
+    let unnamed = super::machines(context).iter().filter(|machine| {
+        !is_counted && machine.role == Role::Listed && machine.reach == Reach::Silent
+    });
+    issue.suspects(causes.chain(unnamed).map(Machine::reference));
 }
 
 /// Whether etcd as a whole is the reason that a machine is not ready, and not the other way round.
@@ -69,15 +75,9 @@ fn votes<'a>(context: &Context<'a>) -> Votes<'a> {
         let machine = machines.iter().find(|machine| machine.is_member(member));
         voters.push((member.title(), machine));
     }
-    // Without a leader nobody tells the members. An address that nobody could name may be one.
+    // Without a leader nobody tells the members. The control planes stand in for them.
     if members.is_empty() && machines.iter().any(|machine| machine.etcd.is_some()) {
-        let is_failing = |one: &Machine| one.etcd.as_ref().is_some_and(|etcd| etcd.is_failing);
-        let counts = |machine: &&Machine| match machine.role {
-            Role::ControlPlane => true,
-            Role::Listed => machines.iter().any(is_failing),
-            Role::Worker => false,
-        };
-        let planes = machines.iter().filter(counts);
+        let planes = machines.iter().filter(|one| one.role == Role::ControlPlane);
         voters.extend(planes.map(|machine| (machine.name.clone(), Some(machine))));
     }
     let all = voters.len();
