@@ -18,6 +18,8 @@ use crate::naming;
 use crate::role::Role;
 use crate::secrets::Secrets;
 
+pub use nico_drain::DrainedPod;
+
 /// Everything that decides what becomes of one cluster.
 #[derive(Clone, Debug)]
 pub struct Observed {
@@ -279,25 +281,6 @@ pub struct Drain {
     pub attempt: String,
     /// Whether this controller cordoned the Node for it, and not somebody else before.
     pub cordoned: bool,
-}
-
-/// A Pod that a drain has to move.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DrainedPod {
-    /// Its namespace.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-    /// Its uid, so that no other is evicted in its place.
-    pub uid: String,
-    /// Whether it is on its way out.
-    pub is_leaving: bool,
-    /// Whether it has `emptyDir` volumes, whose data go with it.
-    pub has_empty_dir: bool,
-    /// Whether a controller makes another one in its place.
-    pub has_controller: bool,
-    /// The PodDisruptionBudget that does not allow another disruption now.
-    pub held_by: Option<String>,
 }
 
 /// Who has a machine.

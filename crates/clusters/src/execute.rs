@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::{Node, Pod, Secret};
+use k8s_openapi::api::core::v1::{Node, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
@@ -459,25 +459,9 @@ impl<'a> Executor<'a> {
         patch_if_there(&nodes, node, patch, task).await
     }
 
-    /// Asks the new cluster to end a Pod. That a budget does not allow it is no failure: the
-    /// next look names the budget and asks again.
     async fn evict(&self, namespace: &str, name: &str, uid: &str) -> Result<(), ExecuteError> {
-        let pods: Api<Pod> = Api::namespaced(self.new_cluster()?, namespace);
-        let eviction = json!({
-            "apiVersion": "policy/v1",
-            "kind": "Eviction",
-            "metadata": {"name": name, "namespace": namespace},
-            "deleteOptions": {"preconditions": {"uid": uid}},
-        });
-        let evicted: Result<Value, kube::Error> = pods
-            .create_subresource("eviction", name, &PostParams::default(), &eviction)
-            .await;
-        match evicted {
-            Err(error) if [404, 409, 429].iter().any(|code| is_status(&error, *code)) => Ok(()),
-            other => other
-                .map(drop)
-                .map_err(doing(format!("evict Pod {namespace}/{name}"))),
-        }
+        let evicted = nico_drain::pods::evict(&self.new_cluster()?, namespace, name, uid).await;
+        evicted.map_err(doing(format!("evict Pod {namespace}/{name}")))
     }
 
     fn new_cluster(&self) -> Result<Client, ExecuteError> {

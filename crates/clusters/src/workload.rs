@@ -4,7 +4,6 @@
 //! - [`contact`]: how long a cluster has answered, or has not
 
 mod etcd;
-mod pods;
 mod view;
 
 use std::collections::HashMap;

@@ -362,7 +362,8 @@ impl Step {
         if pods.is_blocked {
             self.state = State::DrainBlocked;
         }
-        self.moves.extend(pods.evictions(&node.member.machine));
+        self.moves
+            .extend(drain::evictions(&pods, &node.member.machine));
     }
 
     fn go_on_changing(&mut self, situation: &Situation<'_>, node: &Placed<'_>) {

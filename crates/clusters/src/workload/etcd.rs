@@ -7,11 +7,11 @@ use k8s_openapi::jiff::Timestamp;
 use kube::api::{ApiResource, DynamicObject, ListParams};
 use kube::core::GroupVersionKind;
 use kube::{Api, Client, ResourceExt};
+use nico_drain::pods::is_ready;
 use serde_json::{Value, json};
 
 use crate::observed::{Etcd, EtcdMember};
 
-use super::pods::is_ready;
 use super::view::{condition, is_up};
 
 /// The condition in which k3s and RKE2 show the etcd member of a Node.

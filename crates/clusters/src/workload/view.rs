@@ -8,7 +8,7 @@ use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
 
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, etcd, pods};
+use super::{Detail, etcd};
 
 /// Reads what `detail` asks for.
 pub(super) async fn read(client: &Client, detail: Detail) -> Result<View, kube::Error> {
@@ -22,7 +22,10 @@ pub(super) async fn read(client: &Client, detail: Detail) -> Result<View, kube::
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;
         view.voted = etcd::voted(&list);
-        view.draining = pods::to_move(client, &view.nodes).await?;
+        for node in view.nodes.iter().filter(|node| node.drain.is_some()) {
+            let pods = nico_drain::pods::to_move(client, &node.name).await?;
+            view.draining.insert(node.name.clone(), pods);
+        }
     }
     Ok(view)
 }

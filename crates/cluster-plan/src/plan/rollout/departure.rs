@@ -249,7 +249,7 @@ fn go(step: &mut Step, situation: &Situation<'_>, leaving: &Leaving) -> bool {
                 let is_blocked = pods.is_blocked;
                 step.waits_for
                     .push(format!("draining {}: {pods}", member.machine));
-                step.moves.extend(pods.evictions(&member.machine));
+                step.moves.extend(drain::evictions(&pods, &member.machine));
                 return is_blocked;
             }
         }

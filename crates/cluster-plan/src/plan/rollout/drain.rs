@@ -1,64 +1,29 @@
 //! Drains a Node before its machine changes.
 
-use std::fmt;
-
 use nico_api::names::MachineName;
+use nico_drain::{Policy, Remaining};
 
 use crate::action::Action;
-use crate::observed::{DrainedPod, Workload};
+use crate::observed::Workload;
 use crate::role::Role;
 
 use super::super::readiness::Member;
 use super::{Move, Situation};
 
-/// The Pods that are still on a Node.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Remaining {
-    /// Pods to evict now.
-    pub evict: Vec<DrainedPod>,
-    /// The others, with what they wait for.
-    pub waiting: Vec<String>,
-    /// Whether one of them waits for somebody else than itself.
-    pub is_blocked: bool,
-}
-
-impl Remaining {
-    /// Whether the Node is drained.
-    pub fn is_empty(&self) -> bool {
-        self.evict.is_empty() && self.waiting.is_empty()
-    }
-
-    /// Evicts the Pods that may go now.
-    pub(super) fn evictions(
-        &self,
-        machine: &MachineName,
-    ) -> impl Iterator<Item = (MachineName, Move)> {
-        self.evict.iter().map(|pod| {
-            let eviction = Action::EvictPod {
-                machine: machine.clone(),
-                namespace: pod.namespace.clone(),
-                name: pod.name.clone(),
-                uid: pod.uid.clone(),
-            };
-            (machine.clone(), Move::Act(eviction))
-        })
-    }
-}
-
-impl fmt::Display for Remaining {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let evicted = self
-            .evict
-            .iter()
-            .map(|pod| format!("{}/{} is being evicted", pod.namespace, pod.name));
-        let all: Vec<String> = self.waiting.iter().cloned().chain(evicted).collect();
-        const SHOWN: usize = 5;
-        formatter.write_str(&all[..all.len().min(SHOWN)].join("; "))?;
-        match all.len().saturating_sub(SHOWN) {
-            0 => Ok(()),
-            more => write!(formatter, "; and {more} more"),
-        }
-    }
+/// Evicts the Pods that may go now.
+pub(super) fn evictions(
+    pods: &Remaining,
+    machine: &MachineName,
+) -> impl Iterator<Item = (MachineName, Move)> {
+    pods.evict.iter().map(|pod| {
+        let eviction = Action::EvictPod {
+            machine: machine.clone(),
+            namespace: pod.namespace.clone(),
+            name: pod.name.clone(),
+            uid: pod.uid.clone(),
+        };
+        (machine.clone(), Move::Act(eviction))
+    })
 }
 
 /// What begins the drain of a machine; `None` when it is changed without one.
@@ -94,30 +59,13 @@ pub fn remaining(situation: &Situation<'_>, member: &Member) -> Option<Remaining
         return None;
     };
     let node = member.seen.as_ref()?;
-    let mut remaining = Remaining::default();
-    for pod in view.draining.get(&node.name)? {
-        let deletes_data = situation.strategy.drain.delete_empty_dir_data;
-        let name = format!("{}/{}", pod.namespace, pod.name);
-        if pod.is_leaving {
-            remaining.waiting.push(format!("{name} is ending"));
-        } else if !pod.has_controller && !situation.strategy.drain.force {
-            remaining.is_blocked = true;
-            remaining.waiting.push(format!(
-                "{name} would be gone for good, as no controller owns it: delete it, or set rollout.drain.force"
-            ));
-        } else if pod.has_empty_dir && !deletes_data {
-            remaining.is_blocked = true;
-            remaining.waiting.push(format!(
-                "{name} has emptyDir volumes, whose data rollout.drain.deleteEmptyDirData keeps"
-            ));
-        } else if let Some(budget) = &pod.held_by {
-            remaining.is_blocked = true;
-            remaining
-                .waiting
-                .push(format!("{name} is held by PodDisruptionBudget {budget}"));
-        } else {
-            remaining.evict.push(pod.clone());
-        }
-    }
-    Some(remaining)
+    let drain = &situation.strategy.drain;
+    let policy = Policy {
+        force: (drain.force, "rollout.drain.force"),
+        delete_empty_dir_data: (
+            drain.delete_empty_dir_data,
+            "rollout.drain.deleteEmptyDirData",
+        ),
+    };
+    Some(Remaining::of(view.draining.get(&node.name)?, policy))
 }

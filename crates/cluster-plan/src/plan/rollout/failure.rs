@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::nixos_configuration::RebootPolicy;
+use nico_drain::Remaining;
 
 use super::super::marks::Failure;
 use super::super::readiness::{Member, Obstacle};
-use super::drain::Remaining;
 use super::{Placed, Situation, Stage};
 
 /// How much longer a machine may take that may be rebooted: servers test their memory for minutes.

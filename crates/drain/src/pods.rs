@@ -1,17 +1,16 @@
 //! The Pods that a drain has to move, as `kubectl drain` and the eviction API see them.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::api::ListParams;
+use kube::api::{ListParams, PostParams};
 use kube::core::{Selector, SelectorExt};
 use kube::{Api, Client, ResourceExt};
+use serde_json::{Value, json};
 
-use crate::observed::{DrainedPod, Node};
+use crate::rules::DrainedPod;
 
 /// Whether a Pod is ready.
-pub(super) fn is_ready(pod: &Pod) -> bool {
+pub fn is_ready(pod: &Pod) -> bool {
     pod.status
         .as_ref()
         .and_then(|status| status.conditions.as_ref())
@@ -20,34 +19,44 @@ pub(super) fn is_ready(pod: &Pod) -> bool {
         .any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }
 
-/// The Pods to move, for each Node that is being drained.
-pub(super) async fn to_move(
-    client: &Client,
-    nodes: &[Node],
-) -> Result<BTreeMap<String, Vec<DrainedPod>>, kube::Error> {
-    let names: Vec<&String> = nodes
-        .iter()
-        .filter(|node| node.drain.is_some())
-        .map(|node| &node.name)
-        .collect();
-    if names.is_empty() {
-        return Ok(BTreeMap::new());
-    }
+/// The Pods to move from a Node.
+///
+/// # Errors
+/// Those of the API.
+pub async fn to_move(client: &Client, node: &str) -> Result<Vec<DrainedPod>, kube::Error> {
     let budgets: Api<PodDisruptionBudget> = Api::all(client.clone());
     let budgets = budgets.list(&ListParams::default()).await?.items;
-    let pods: Api<Pod> = Api::all(client.clone());
-    let mut draining = BTreeMap::new();
-    for name in names {
-        let of_node = ListParams::default().fields(&format!("spec.nodeName={name}"));
-        let pods = pods.list(&of_node).await?.items;
-        let moved = pods
-            .iter()
-            .filter(|pod| has_to_move(pod))
-            .map(|pod| drained(pod, &budgets))
-            .collect();
-        draining.insert(name.clone(), moved);
+    let of_node = ListParams::default().fields(&format!("spec.nodeName={node}"));
+    let pods = Api::<Pod>::all(client.clone()).list(&of_node).await?;
+    let moved = pods.iter().filter(|pod| has_to_move(pod));
+    Ok(moved.map(|pod| drained(pod, &budgets)).collect())
+}
+
+/// Asks the API to end the Pod of that uid. That a budget does not allow it is no failure: the next
+/// look names the budget and asks again.
+///
+/// # Errors
+/// Those of the API.
+pub async fn evict(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    uid: &str,
+) -> Result<(), kube::Error> {
+    let pods: Api<Pod> = Api::namespaced(client.clone(), namespace);
+    let eviction = json!({
+        "apiVersion": "policy/v1",
+        "kind": "Eviction",
+        "metadata": {"name": name, "namespace": namespace},
+        "deleteOptions": {"preconditions": {"uid": uid}},
+    });
+    let evicted: Result<Value, kube::Error> = pods
+        .create_subresource("eviction", name, &PostParams::default(), &eviction)
+        .await;
+    match evicted {
+        Err(kube::Error::Api(status)) if [404, 409, 429].contains(&status.code) => Ok(()),
+        other => other.map(drop),
     }
-    Ok(draining)
 }
 
 /// Whether a drain has to move the Pod. Mirror Pods and those of DaemonSets would come back, and
@@ -132,7 +141,6 @@ fn allows(budget: &PodDisruptionBudget, pod: &Pod) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::{Value, json};
 
     fn pod(pod: Value) -> Pod {
         serde_json::from_value(pod).unwrap()
