@@ -5,8 +5,9 @@ use nico_talos_api::messages::{self as m, WatchEventType};
 use prost::Message;
 use tonic::Code;
 
+use super::grpc::field;
 use super::kinds::{KINDS, Kind};
-use super::request::{Answer, Answered, Request, one, timestamp};
+use super::request::{Answer, Answered, Request, timestamp};
 use crate::talos::model::{Refusal, World};
 
 /// The resources of one type in one namespace of one machine.
@@ -38,25 +39,28 @@ impl Collection {
         })
     }
 
-    /// A resource without content, as one that is not there is shown.
-    fn bare(&self, id: &str, version: String) -> m::Resource {
-        m::Resource {
-            metadata: Some(m::ResourceMetadata {
-                namespace: self.namespace.clone(),
-                r#type: self.kind.name.to_owned(),
-                id: id.to_owned(),
-                version,
-                owner: String::new(),
-                phase: "running".to_owned(),
-                created: timestamp(self.time),
-                updated: timestamp(self.time),
-            }),
-            spec: Some(m::Spec::default()),
+    /// A resource, encoded. One that is not there is shown without a spec.
+    fn resource(&self, id: &str, version: String, spec: &m::Spec, annotated: bool) -> Vec<u8> {
+        let metadata = m::ResourceMetadata {
+            namespace: self.namespace.clone(),
+            r#type: self.kind.name.to_owned(),
+            id: id.to_owned(),
+            version,
+            owner: String::new(),
+            phase: "running".to_owned(),
+            created: timestamp(self.time),
+            updated: timestamp(self.time),
+        };
+        let mut metadata = metadata.encode_to_vec();
+        if annotated {
+            let annotation = [field(1, "talos.dev/yaml-spec"), field(2, "1")];
+            metadata.extend(field(11, annotation.concat()));
         }
+        [field(1, metadata), field(2, spec.encode_to_vec())].concat()
     }
 
     /// By id. Unless the model counts the version, it rises with each new content that is seen.
-    fn read(&self, world: &mut World, only: Option<&str>) -> Vec<(String, m::Resource)> {
+    fn read(&self, world: &mut World, only: Option<&str>) -> Vec<(String, Vec<u8>)> {
         let mut items = (self.kind.read)(world, self.index);
         items.retain(|item| {
             self.namespace == self.kind.namespace && only.is_none_or(|id| id == item.id)
@@ -74,11 +78,11 @@ impl Collection {
                 }
                 *version
             });
-            let mut resource = self.bare(&item.id, version.to_string());
-            resource.spec = Some(m::Spec {
+            let spec = m::Spec {
                 proto_spec: item.proto,
                 yaml_spec: item.yaml,
-            });
+            };
+            let resource = self.resource(&item.id, version.to_string(), &spec, item.is_quoted);
             (item.id, resource)
         });
         resources.collect()
@@ -95,29 +99,25 @@ pub fn get(call: &mut Request<'_>) -> Answered {
     let collection = Collection::open(call, namespace, &r#type)?;
     let found = collection.read(call.world, Some(&id)).pop();
     let (_, resource) = found.ok_or_else(|| Refusal::new(Code::NotFound, why))?;
-    let resource = Some(resource);
-    one(&m::ResourceResponse { resource })
+    Ok(Answer::Messages(vec![field(1, resource)]))
 }
 
 pub fn list(call: &mut Request<'_>) -> Answered {
     let request: m::ListRequest = call.decode()?;
     let collection = Collection::open(call, request.namespace, &request.r#type)?;
     let resources = collection.read(call.world, None).into_iter();
-    let messages = resources.map(|(_, resource)| {
-        let resource = Some(resource);
-        m::ResourceResponse { resource }.encode_to_vec()
-    });
+    let messages = resources.map(|(_, resource)| field(1, resource));
     Ok(Answer::Messages(messages.collect()))
 }
 
-fn event(kind: WatchEventType, resource: m::Resource, old: Option<m::Resource>) -> Vec<u8> {
-    let event = vec![m::WatchEvent {
-        resource: Some(resource),
+/// A `WatchResponse` with one event.
+fn event(kind: WatchEventType, resource: &[u8], old: Option<Vec<u8>>) -> Vec<u8> {
+    let event = m::WatchEvent {
         event_type: kind.into(),
-        old,
-        error: None,
-    }];
-    m::WatchResponse { event }.encode_to_vec()
+        ..m::WatchEvent::default()
+    };
+    let old = old.map(|old| field(3, old)).unwrap_or_default();
+    field(1, [field(1, resource), event.encode_to_vec(), old].concat())
 }
 
 /// After an empty message, a watch of one resource says at once whether it is there; a watch of all
@@ -129,27 +129,28 @@ pub fn watch(call: &mut Request<'_>) -> Answered {
     let mut known = collection.read(call.world, id.as_deref());
     let mut messages = vec![Vec::new()];
     if id.is_some() || options.bootstrap_contents {
-        let created = |(_, it): &(_, m::Resource)| event(WatchEventType::Created, it.clone(), None);
+        let created = |(_, it): &(_, Vec<u8>)| event(WatchEventType::Created, it, None);
         messages.extend(known.iter().map(created));
     }
-    let tombstone = collection.bare(id.as_deref().unwrap_or_default(), "undefined".to_owned());
+    let (name, version) = (id.as_deref().unwrap_or_default(), "undefined".to_owned());
+    let tombstone = collection.resource(name, version, &m::Spec::default(), false);
     if id.is_some() && known.is_empty() {
-        messages.push(event(WatchEventType::Destroyed, tombstone, None));
+        messages.push(event(WatchEventType::Destroyed, &tombstone, None));
     } else if id.is_none() && options.bootstrap_contents && request.api_version > 0 {
-        messages.push(event(WatchEventType::Bootstrapped, tombstone, None));
+        messages.push(event(WatchEventType::Bootstrapped, &tombstone, None));
     }
     Ok(Answer::Stream(Box::new(move |world: &mut World| {
         let now = collection.read(world, id.as_deref());
         for (id, new) in &now {
             let old = known.iter().position(|(known, _)| known == id);
             match old.map(|position| known.remove(position).1) {
-                None => messages.push(event(WatchEventType::Created, new.clone(), None)),
+                None => messages.push(event(WatchEventType::Created, new, None)),
                 Some(old) if old == *new => {}
-                old => messages.push(event(WatchEventType::Updated, new.clone(), old)),
+                old => messages.push(event(WatchEventType::Updated, new, old)),
             }
         }
         for (_, gone) in std::mem::replace(&mut known, now) {
-            messages.push(event(WatchEventType::Destroyed, gone, None));
+            messages.push(event(WatchEventType::Destroyed, &gone, None));
         }
         (std::mem::take(&mut messages), false)
     })))

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use super::objects::{self, CONFIG_VERSION, MIRROR};
+use super::objects::{self, MIRROR};
 use super::server::{Kubernetes, unless};
 use crate::talos::model::{Configuration, Drain, NodeReport};
 use crate::talos::shared::Shared;
@@ -202,9 +202,8 @@ impl Kubernetes {
             self.api
                 .patch(&path, &node_patch(&node, report, last))
                 .await?;
-            for (component, image, revision) in &report.pods {
-                self.mirror(&objects::mirror_pod(&node, component, image, *revision))
-                    .await?;
+            for pod in &report.pods {
+                self.mirror(&objects::mirror_pod(&node, pod)).await?;
             }
         }
         let status = objects::node_status(report, address, &node);
@@ -216,18 +215,9 @@ impl Kubernetes {
 
     async fn mirror(&self, pod: &Value) -> kube::Result<()> {
         let path = format!("{SYSTEM_PODS}/{}", text(&pod["metadata"]["name"]));
-        let marks = |pod: &Value| {
-            let metadata = &pod["metadata"];
-            let (annotations, owners) = (&metadata["annotations"], &metadata["ownerReferences"]);
-            [
-                &annotations[MIRROR],
-                &annotations[CONFIG_VERSION],
-                &owners[0]["uid"],
-            ]
-            .map(Value::clone)
-        };
+        let hash = |pod: &Value| pod["metadata"]["annotations"][MIRROR].clone();
         match self.api.get(&path).await? {
-            Some(old) if marks(&old) == marks(pod) => return Ok(()),
+            Some(old) if hash(&old) == hash(pod) => return Ok(()),
             Some(_) => self.api.delete(&path).await?,
             None => {}
         }

@@ -10,5 +10,5 @@ mod objects;
 mod server;
 mod workloads;
 
-pub(super) use objects::manifests;
+pub(super) use objects::{manifests, static_pod};
 pub(super) use server::{Api, Kubernetes};

@@ -5,9 +5,8 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::talos::model::{Machine, NodeReport, system_uuid};
+use crate::talos::model::{Machine, NodeReport, StaticPod, system_uuid};
 
-pub const CONFIG_VERSION: &str = "talos.dev/config-version";
 pub const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// A Node as its kubelet registers it.
@@ -57,17 +56,16 @@ pub fn node_status(report: &NodeReport, address: Ipv4Addr, before: &Value) -> Va
     }})
 }
 
-/// After `controllers/k8s/control_plane_static_pod.go`, with what the kubelet adds.
-pub fn mirror_pod(node: &Value, component: &str, image: &str, revision: u64) -> Value {
-    let (name, uid) = (&node["metadata"]["name"], &node["metadata"]["uid"]);
-    let hash = Sha256::digest(format!("{name} {image} {revision}"));
-    let hash: String = hash[..16].iter().map(|it| format!("{it:02x}")).collect();
+/// The Pod that Talos gives the kubelet, after `controllers/k8s/control_plane_static_pod.go`.
+pub fn static_pod(pod: &StaticPod) -> Value {
+    let (component, image) = (pod.component, &pod.image);
     let tag = image.split('@').next().and_then(|it| it.rsplit(':').next());
     json!({
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": {
-            "name": format!("{component}-{}", name.as_str().unwrap_or_default()),
+            "name": component,
+            "namespace": "kube-system",
             "labels": {
                 "tier": "control-plane", "k8s-app": component, "component": component,
                 "app.kubernetes.io/name": component, "app.kubernetes.io/version": tag,
@@ -75,23 +73,35 @@ pub fn mirror_pod(node: &Value, component: &str, image: &str, revision: u64) -> 
                 "app.kubernetes.io/managed-by": "Talos",
             },
             "annotations": {
-                MIRROR: hash, "kubernetes.io/config.hash": hash,
-                "kubernetes.io/config.source": "http", CONFIG_VERSION: revision.to_string(),
+                "talos.dev/config-version": pod.revision.to_string(),
                 "talos.dev/secrets-version": "1", "talos.dev/config-file-version": "1",
             },
-            "ownerReferences": [
-                {"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid, "controller": true},
-            ],
         },
         "spec": {
-            "nodeName": name,
             "hostNetwork": true,
             "priorityClassName": "system-cluster-critical",
-            "tolerations": [{"operator": "Exists", "effect": "NoExecute"}],
-            "containers": [{"name": component, "image": image,
-                "command": [format!("/usr/local/bin/{component}")]}],
+            "containers": [{"name": component, "image": image, "command": pod.command}],
         },
     })
+}
+
+/// The same, with what the kubelet of a Node adds. Its hash changes with the Pod and the Node.
+pub fn mirror_pod(node: &Value, pod: &StaticPod) -> Value {
+    let (name, uid) = (&node["metadata"]["name"], &node["metadata"]["uid"]);
+    let mut mirror = static_pod(pod);
+    let hash = Sha256::digest(format!("{uid}{mirror}"));
+    let hash: String = hash[..16].iter().map(|it| format!("{it:02x}")).collect();
+    let metadata = &mut mirror["metadata"];
+    metadata["name"] = format!("{}-{}", pod.component, name.as_str().unwrap_or_default()).into();
+    metadata["ownerReferences"] =
+        json!([{"apiVersion": "v1", "kind": "Node", "name": name, "uid": uid, "controller": true}]);
+    let annotations = &mut metadata["annotations"];
+    annotations[MIRROR] = hash.as_str().into();
+    annotations["kubernetes.io/config.hash"] = hash.into();
+    annotations["kubernetes.io/config.source"] = "http".into();
+    mirror["spec"]["nodeName"] = name.clone();
+    mirror["spec"]["tolerations"] = json!([{"operator": "Exists", "effect": "NoExecute"}]);
+    mirror
 }
 
 fn binding(name: &str, role: &str, subject: &Value) -> Value {

@@ -56,6 +56,14 @@ pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
+/// The keys and values of a mapping of scalars.
+fn entries(map: &Value) -> impl Iterator<Item = (String, String)> {
+    map.as_object().into_iter().flatten().map(|(key, value)| {
+        let value = value.as_str().map_or_else(|| value.to_string(), Into::into);
+        (key.clone(), value)
+    })
+}
+
 /// The documents of a YAML text, without the empty ones. Go's parser takes `off` for a string.
 fn documents(yaml: &str) -> Result<Vec<Value>, String> {
     let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
@@ -179,6 +187,14 @@ impl Configuration {
         image(self.component(component), &repository, talos)
     }
 
+    /// The program and its `extraArgs`.
+    pub fn component_command(&self, component: &Component) -> Vec<String> {
+        let arguments = entries(&self.component(component)["extraArgs"]);
+        let flags = arguments.map(|(name, value)| format!("--{name}={value}"));
+        let program = format!("/usr/local/bin/{}", component.name);
+        [program].into_iter().chain(flags).collect()
+    }
+
     /// None if kube-proxy is turned off.
     pub fn proxy_image(&self, talos: Version) -> Option<String> {
         let proxy = self.either("KubeProxyConfig", &self.cluster()["proxy"]);
@@ -207,13 +223,7 @@ impl Configuration {
             &self.machine()[old_key],
             &self.document("KubeNodeConfig")[key],
         ];
-        let entries = places.into_iter().filter_map(Value::as_object).flatten();
-        entries
-            .map(|(key, value)| {
-                let value = value.as_str().map_or_else(|| value.to_string(), Into::into);
-                (key.clone(), value)
-            })
-            .collect()
+        places.into_iter().flat_map(entries).collect()
     }
 
     /// Whether the Node has the taint of control planes.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nico_talos_api::messages::{ErrorCode, MachineStage, SequenceAction};
 
-use super::configuration::{Authority, Configuration};
+use super::configuration::{Authority, COMPONENTS, Configuration};
 use super::images::{Store, System};
 use super::record::{Defect, Point};
 
@@ -212,8 +212,19 @@ pub struct NodeReport {
     pub labels: Vec<(String, String)>,
     pub annotations: Vec<(String, String)>,
     pub tainted: bool,
-    /// Component, image and version of its settings.
-    pub pods: Vec<(&'static str, String, u64)>,
+    /// Those that run.
+    pub pods: Vec<StaticPod>,
+}
+
+/// A component of the control plane.
+#[derive(Clone, PartialEq, Eq)]
+pub struct StaticPod {
+    pub component: &'static str,
+    pub image: String,
+    pub command: Vec<String>,
+    /// The version of its settings.
+    pub revision: u64,
+    pub runs: bool,
 }
 
 impl Machine {
@@ -256,6 +267,22 @@ impl Machine {
         );
         let (host, domain) = name.split_once('.').unwrap_or((&name, ""));
         (host.to_owned(), domain.to_owned())
+    }
+
+    /// In the order of `COMPONENTS`; none on a worker.
+    pub fn static_pods(&self) -> Vec<StaticPod> {
+        let Some((boot, configuration)) = self.boot.as_ref().zip(self.active()) else {
+            return Vec::new();
+        };
+        let pods = COMPONENTS.iter().zip(&boot.static_pods);
+        pods.map(|(component, pod)| StaticPod {
+            component: component.name,
+            image: pod.image.clone(),
+            command: configuration.component_command(component),
+            revision: pod.revision,
+            runs: pod.starting == 0,
+        })
+        .collect()
     }
 
     pub fn has(&self, defect: &Defect) -> bool {

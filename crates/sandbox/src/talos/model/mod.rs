@@ -31,10 +31,10 @@ mod validation;
 mod version;
 mod world;
 
-pub(super) use configuration::{Authority, COMPONENTS, Configuration};
+pub(super) use configuration::{Authority, Configuration};
 pub(super) use hardware::{DISKS, mac_address, serial, system_uuid};
 pub(super) use images::{Registry, Store};
-pub(super) use machine::{Api, Boot, Drain, Happening, Machine, NodeReport, Wipe};
+pub(super) use machine::{Api, Boot, Drain, Happening, Machine, NodeReport, StaticPod, Wipe};
 pub use record::{Call, Defect, EtcdState, NodeState, Point, Violation};
 pub(super) use refusal::Refusal;
 pub(super) use status::stage_name;

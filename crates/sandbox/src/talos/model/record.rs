@@ -102,7 +102,7 @@ pub struct NodeState {
     pub up: bool,
     /// The stage as Talos names it: `running`, `maintenance`, `booting`, …; `off` while it is down.
     pub stage: &'static str,
-    /// Whether it runs and has no unmet condition.
+    /// Whether it runs, has no unmet condition, restarts nothing, and its Node is up to date.
     pub ready: bool,
     /// The version of Talos that runs or ran last, as `v1.13.9`.
     pub version: String,

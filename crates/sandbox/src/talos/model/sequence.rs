@@ -18,8 +18,8 @@ enum Outcome {
 }
 
 /// The names of phase and task in the events of a step.
-fn names(sequence: &str, step: &Step) -> Option<(&'static str, Option<&'static str>)> {
-    let (phase, task) = match step {
+fn names(step: &Step) -> Option<(&'static str, &'static str)> {
+    Some(match step {
         Step::Pass(_) | Step::AwaitServices => return None,
         Step::AwaitConfiguration => ("config", "runningMaintenance"),
         Step::InstallFirst => ("install", "install"),
@@ -33,15 +33,10 @@ fn names(sequence: &str, step: &Step) -> Option<(&'static str, Option<&'static s
             whole_disk: true, ..
         }) => ("reset", "resetSystemDisk"),
         Step::Wipe(_) => ("resetSpec", "resetSystemDiskSpec"),
-        Step::StopEverything if matches!(sequence, "reset" | "shutdown") => {
-            ("stopEverything", "stopAllServices")
-        }
-        // At this task talosctl looks away for a second, and would miss the whole of our reboot.
-        Step::StopEverything => return Some(("stopEverything", None)),
+        Step::StopEverything => ("stopEverything", "stopAllServices"),
         Step::End(Power::Off) => ("shutdown", "shutdown"),
         Step::End(_) => ("reboot", "reboot"),
-    };
-    Some((phase, Some(task)))
+    })
 }
 
 /// The steps that take a machine down; Pods are stopped, not drained.
@@ -214,11 +209,11 @@ impl World {
         let Some(step) = sequence.steps.front().cloned() else {
             return false;
         };
-        let (name, actor) = (sequence.name, sequence.actor.clone());
+        let actor = sequence.actor.clone();
         let begins = !std::mem::replace(&mut sequence.announced, true);
-        let (phase, task) = names(name, &step).unzip();
+        let (phase, task) = names(&step).unzip();
         let events = |start| {
-            let task = task.flatten().map(|task| Happening::Task(task, start));
+            let task = task.map(|task| Happening::Task(task, start));
             [phase.map(|phase| Happening::Phase(phase, start)), task]
         };
         for event in events(true).into_iter().flatten().filter(|_| begins) {

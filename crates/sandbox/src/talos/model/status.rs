@@ -4,7 +4,7 @@ use nico_talos_api::messages::MachineStage;
 
 use super::configuration::COMPONENTS;
 use super::etcd::Member;
-use super::machine::{NodeReport, Power};
+use super::machine::{NodeReport, Power, Process};
 use super::record::{Defect, EtcdState, NodeState};
 use super::world::World;
 
@@ -127,16 +127,19 @@ impl World {
         if !services.is_empty() {
             unmet.push(("services", services.join(", ")));
         }
+        // Talos learns of static Pods by asking the kubelet now and then: a restart may pass unseen.
+        let is_missed = |pod: &Process| {
+            pod.starting > 0 && (pod.revision == 1 || machine.missing(&pod.image).is_some())
+        };
         let mut pods = COMPONENTS.iter().zip(&boot.static_pods);
-        if let Some((component, _)) = pods.find(|(_, pod)| pod.starting > 0) {
+        if let Some((component, _)) = pods.find(|(_, pod)| is_missed(pod)) {
             unmet.push((
                 "staticPods",
                 format!("kube-system/{} not ready", component.name),
             ));
         }
-        // Also what is on its way to the API counts, so that a ready node has a Node that is true.
-        let report = self.node_report(index).filter(|it| it.ready == "True");
-        if report.is_none() || report != machine.reported {
+        let report = machine.reported.as_ref();
+        if !report.is_some_and(|it| it.ready == "True" && it.boot_id == machine.boot_id) {
             let name = machine.hostname().0;
             unmet.push((
                 "nodeReady",
@@ -192,7 +195,8 @@ impl World {
         annotations.extend(schematic.map(|id| ("extensions.talos.dev/schematic".into(), id)));
         let tag = kubelet.image.split('@').next().unwrap_or_default();
         let version = tag.rsplit(':').next().and_then(|tag| tag.split('-').next());
-        let pods = COMPONENTS.iter().zip(&boot.static_pods);
+        let mut pods = machine.static_pods();
+        pods.retain(|pod| pod.runs);
         Some(NodeReport {
             name: machine.hostname().0,
             ready: "True",
@@ -202,10 +206,7 @@ impl World {
             labels,
             annotations,
             tainted: boot.control_plane && configuration.repels_workloads(),
-            pods: pods
-                .filter(|(_, pod)| pod.starting == 0)
-                .map(|(component, pod)| (component.name, pod.image.clone(), pod.revision))
-                .collect(),
+            pods,
         })
     }
 
@@ -217,7 +218,10 @@ impl World {
             address: machine.address,
             up: machine.api().is_some(),
             stage: machine.boot.as_ref().map_or("off", |_| stage_name(stage)),
-            ready: stage == MachineStage::Running && self.unmet(index).is_empty(),
+            ready: stage == MachineStage::Running
+                && self.unmet(index).is_empty()
+                && machine.static_pods().iter().all(|pod| pod.runs)
+                && self.node_report(index) == machine.reported,
             version: machine.system.version.tag(),
             schematic: machine.system.schematic.clone(),
             boot_id: machine.boot_id.clone(),
