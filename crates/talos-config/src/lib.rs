@@ -1,8 +1,8 @@
 //! Talos machine configurations: generated, patched and compared. Nothing here does I/O.
 //!
-//! [`generate`] makes the [`Configuration`] of a node from an [`Input`] with the cluster's
+//! [`generate()`] makes the [`Configuration`] of a node from an [`Input`] with the cluster's
 //! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its [`Origin`].
-//! [`compare`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
+//! [`compare()`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
 //! [`Version`], [`compatibility`], [`Installer`] and [`Schematic`] say what a node is to run.
 
 mod compare;

@@ -20,6 +20,12 @@ impl Path {
         self.0.last().map_or("", String::as_str)
     }
 
+    /// True if the other path lies beside this one, or below one that does.
+    pub(crate) fn shares_parent_with(&self, other: &Self) -> bool {
+        let parent = &self.0[..self.0.len().saturating_sub(1)];
+        self != other && other.0.starts_with(parent)
+    }
+
     /// The first key, without the name of a document.
     pub(crate) fn kind(&self) -> &str {
         let first = self.first();

@@ -97,7 +97,7 @@ const NUMBERS: &str = "apiPort arpInterval backendMTU backendPort blockSize comb
     downdelay firewallMark hostID keySize listenPort localAPIServerPort maxPoolPercent metric miimon \
     minLinks mtu other permissions port routeMetric routePriority rx slot tx updelay vlanID vlanId";
 
-/// The fields of the `v1alpha1` document down to the second level. Talos adds none any more.
+/// The fields of the `v1alpha1` document down to the second level. New settings get documents.
 pub(crate) const SECTIONS: [(&str, &str); 3] = [
     ("", "version debug persist machine cluster"),
     (
@@ -179,6 +179,12 @@ pub(crate) fn shape(outer: Shape, path: &Path) -> Shape {
     } else {
         Shape::Fields
     }
+}
+
+pub(crate) fn is_duration(path: &Path) -> bool {
+    let durations =
+        "bootTimeout certLifetime interval persistentKeepaliveInterval sampleInterval timeout";
+    is_among(path.last(), durations) && !path.is_within(FREE) && !path.is_within(TEXTS)
 }
 
 pub(crate) fn is_replaced(path: &Path) -> bool {

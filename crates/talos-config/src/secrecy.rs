@@ -23,7 +23,7 @@ const PLACES: &[&str] = &[
 
 const FIELDS: &str = "auth content contents data environment headers key kubeconfig manifest";
 
-/// Endings of the names of fields, arguments and variables, in lower case.
+/// Endings of the names of fields, arguments and variables, in any case.
 const ENDINGS: &[&str] = &[
     "token",
     "secret",
@@ -39,7 +39,7 @@ const ENDINGS: &[&str] = &[
 
 /// Marks the secrets of a value at a path.
 pub(crate) fn mark(node: &mut Node, path: &Path) {
-    // In a list of Kubernetes' own, `key` is that of a toleration or a selector.
+    // For the kubelet, a `key` is that of a taint.
     let is_secret_field =
         is_among(path.last(), FIELDS) && !path.is_within(&["*.*.extraConfig", "KubeletConfig"]);
     if is_secret_field || is_secret_name(path.last()) || path.is(PLACES) {
@@ -55,8 +55,10 @@ pub(crate) fn mark(node: &mut Node, path: &Path) {
 }
 
 fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    ENDINGS.iter().any(|ending| name.ends_with(ending))
+    ENDINGS.iter().any(|ending| {
+        let start = name.len().saturating_sub(ending.len());
+        name.as_bytes()[start..].eq_ignore_ascii_case(ending.as_bytes())
+    })
 }
 
 /// A private key, a URL with a user, or `NAME=VALUE` of a secret name as in a query or a kernel argument.

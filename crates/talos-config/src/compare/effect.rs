@@ -83,6 +83,7 @@ const READ_AT_BOOT: &[&str] = &[
     "*.encryption",
     "KernelModuleConfig",
     "SecurityProfileConfig.workloadIsolation",
+    "VolumeConfig.mount",
 ];
 
 pub(super) fn of(path: &Path, from: Option<&Node>, to: Option<&Node>, talos: Version) -> Effect {

@@ -61,9 +61,6 @@ const ZERO_BY_DEFAULT: &str = "apiPort blockSize firewallMark keySize listenPort
 /// Fields that say something by being there, even empty.
 const MEANT_WHEN_EMPTY: &str = "nodeID tpm pcrs";
 
-const DURATIONS: &str =
-    "bootTimeout certLifetime interval persistentKeepaliveInterval sampleInterval timeout";
-
 pub(super) struct Form {
     pub(super) leaves: BTreeMap<Path, Leaf>,
     /// The names that selectors of links have got, and those of documents.
@@ -204,7 +201,7 @@ fn respelled(text: &str, path: &Path) -> String {
         "protocol" | "provider" | "bondMode" | "lacpRate" | "xmitHashPolicy" => {
             text.to_ascii_lowercase()
         }
-        key if is_among(key, DURATIONS) => {
+        _ if schema::is_duration(path) => {
             nanoseconds(text).map_or_else(|| text.to_owned(), |count| format!("{count}ns"))
         }
         _ if text.starts_with("-----BEGIN ") && !is_among(path.last(), "content manifest") => {

@@ -83,12 +83,8 @@ pub fn compare(running: &Configuration, wanted: &Configuration, talos: Version) 
             to,
         };
         // That a document comes or goes is plain from its fields.
-        let has_fields = || {
-            changed
-                .iter()
-                .any(|other| other != path && other.first() == path.first())
-        };
-        if path.last() != PRESENCE || change.label() != path.first() || !has_fields() {
+        let has_fields = || changed.iter().any(|other| path.shares_parent_with(other));
+        if !change.is_of_presence() || !has_fields() {
             differences.extend(change.differences(talos));
         }
     }
@@ -112,6 +108,15 @@ impl Change<'_> {
             .flatten()
             .find_map(|leaf| leaf.written.label.clone());
         written.map_or_else(|| self.path.label(), |label| label.to_string())
+    }
+
+    /// True if it names a document or an item as a whole, and not a flag that stands for one.
+    fn is_of_presence(&self) -> bool {
+        let label = self.label();
+        let is_flag = [".enabled", ".disabled", ".dhcp", ".ipv4", ".ipv6"]
+            .iter()
+            .any(|flag| label.ends_with(flag));
+        label == self.path.first() || (self.path.last() == PRESENCE && !is_flag)
     }
 
     fn differences(&self, talos: Version) -> Vec<Difference> {
@@ -156,8 +161,8 @@ impl Change<'_> {
         }
         let node = node.filter(|node| !node.is_null())?;
         Some(match &node.value {
-            Value::Bool(true) if label == self.path.first() => "present".to_owned(),
-            Value::Bool(false) if label == self.path.first() => return None,
+            Value::Bool(true) if self.is_of_presence() => "present".to_owned(),
+            Value::Bool(false) if self.is_of_presence() => return None,
             Value::Bool(value)
                 if label.ends_with(".disabled") && self.path.last() != "disabled" =>
             {

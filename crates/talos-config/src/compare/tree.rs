@@ -2,8 +2,8 @@
 
 use crate::configuration::Configuration;
 use crate::path::{Path, is_among, labelled};
-use crate::secrecy;
 use crate::yaml::{Node, Value};
+use crate::{secrecy, secrets};
 
 /// The key that says that a document is there.
 pub(super) const PRESENCE: &str = "";
@@ -155,5 +155,14 @@ pub(super) fn index(list: &mut Node, field: &str) {
     }
     if list.is_list() {
         list.value = indexed.value;
+    }
+}
+
+/// Decodes the base64 at a path with dots.
+pub(super) fn decode(node: &mut Node, path: &str) {
+    if let Some(node) = node.at_mut(path)
+        && let Some(pem) = node.text().and_then(secrets::decode)
+    {
+        node.value = Value::Text(pem);
     }
 }

@@ -90,6 +90,18 @@ impl Configuration {
         if let (Some(node), None) = (self.at("machine.type"), self.role()) {
             errors.push(node.error("machine.type must be controlplane or worker"));
         }
+        if let Some(arguments) = self.at("machine.install.extraKernelArgs")
+            && !arguments.is_empty()
+            && self
+                .at("machine.install.grubUseUKICmdline")
+                .is_some_and(Node::is_true)
+        {
+            errors.push(arguments.error(
+                "machine.install.extraKernelArgs must not stand beside grubUseUKICmdline, which is \
+                 generated from Talos 1.12 on; move the arguments into the schematic, or set \
+                 machine.install.grubUseUKICmdline to false",
+            ));
+        }
         let path = self.installer_path();
         if let Some(image) = self.at(path).filter(|image| !image.is_empty())
             && image

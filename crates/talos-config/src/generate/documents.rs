@@ -77,11 +77,7 @@ fn machine(documents: &mut Documents, input: &Input) {
         json!({"name": "EPHEMERAL", "mount": {"secure": true}}),
     );
     documents.add("FilesystemTrimConfig", json!({"interval": "168h0m0s"}));
-    if input.talos.is_from(15) {
-        documents.add("DiskSMARTConfig", json!({"interval": "30m0s"}));
-    }
-    let profile = json!({"workloadIsolation": true, "selinuxCategories": input.flag_from(15)});
-    documents.add("SecurityProfileConfig", profile);
+    documents.add("SecurityProfileConfig", json!({"workloadIsolation": true}));
 }
 
 fn node(documents: &mut Documents, input: &Input, role: Role) {

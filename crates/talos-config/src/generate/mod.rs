@@ -17,8 +17,11 @@ use crate::yaml::{Node, Value};
 pub(crate) use input::{CONTROL_PLANE, DISCOVERY_SERVICE, audit_policy, host};
 pub use input::{Cni, Input};
 
-/// The configuration of a node before any patch. A contract before 1.3 is taken for that, one after
-/// [`NEWEST`](crate::compatibility::NEWEST) for the newest.
+/// The configuration of a node before any patch.
+///
+/// A contract before 1.3 is taken for that. The contract of 1.15 is that of August 2026, when it was
+/// equal to 1.14's; Talos has added documents to it since, which a node can do without. Later ones
+/// are taken for it, as Talos runs every older contract.
 pub fn generate(input: &Input, role: Role) -> Configuration {
     let roots = std::iter::once(legacy::document(input, role)).chain(documents::all(input, role));
     let document = |json: Json| {

@@ -86,11 +86,7 @@ fn patches(before: &Node, after: &Node, path: &Path, outer: Shape) -> (Option<No
                 }
             }
         }
-        if shape == Shape::Free && deleting.is_some() {
-            anew
-        } else {
-            (deleting, merging)
-        }
+        (deleting, merging)
     } else if before.is_list() && after.is_list() && after.items().starts_with(before.items()) {
         let added = after.items()[before.items().len()..].to_vec();
         (None, Some(Value::List(added).into()))

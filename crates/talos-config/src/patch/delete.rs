@@ -134,11 +134,6 @@ impl Deletion {
         let (mut path, mut shape) = (document.path(), Shape::Fields);
         let mut node = &mut document.root;
         for (index, key) in self.keys.iter().enumerate() {
-            if shape == Shape::Free {
-                return Err(error(
-                    "lies in a value that Talos passes on as it is, and can only be deleted with all of that",
-                ));
-            }
             path = path.child(key);
             if index + 1 == self.keys.len() && self.item.is_none() {
                 // The field of a struct is there even when it is empty.

@@ -5,6 +5,43 @@ use crate::path::Path;
 use crate::schema::{self, Shape};
 use crate::yaml::{Node, Value};
 
+/// URLs, which Go merges part by part like any struct.
+const URLS: &[&str] = &[
+    "cluster.controlPlane.endpoint",
+    "DiscoveryServiceConfig.endpoint",
+    "KmsgLogConfig.url",
+    "KubeClusterConfig.endpoint",
+    "KubeExternalManifestConfig.url",
+    "KubeServiceAccountConfig.issuer.issuerURL",
+    "SideroLinkConfig.apiUrl",
+];
+
+/// Numbers behind pointers, where 0 is a value like any other.
+const OPTIONAL_NUMBERS: &[&str] = &[
+    "machine.network.kubespan.mtu",
+    "BondConfig",
+    "EthernetConfig",
+    "KubeAPIServerConfig.apiPort",
+    "KubeSpanConfig.mtu",
+    "ZswapConfig",
+];
+
+/// The fields that every patch of a document sets, to nothing if it lacks them: the `Merge` methods
+/// of expressions and sizes do not look whether there is a value.
+///
+/// The selector of `UnattendedInstallConfig` is kept, since Talos refuses the document without it.
+pub(super) fn overwritten(kind: &str) -> &'static [&'static str] {
+    match kind {
+        "VolumeConfig" | "UserVolumeConfig" | "RawVolumeConfig" | "SwapVolumeConfig" => {
+            &["provisioning.diskSelector", "provisioning.minSize"]
+        }
+        "ExistingVolumeConfig" => &["discovery.volumeSelector"],
+        "LinkAliasConfig" => &["selector"],
+        "OOMConfig" => &["triggerExpression", "cgroupRankingExpression"],
+        _ => &[],
+    }
+}
+
 /// Merges the map `right` of a shape into `left`.
 pub(super) fn fields(
     left: &mut Node,
@@ -61,15 +98,41 @@ fn merge(left: &mut Node, right: &Node, path: &Path, outer: Shape) -> Result<(),
             }
         }
         _ if is_zero(right, path) => {}
+        (Value::Text(old), Value::Text(new)) if path.is(URLS) => {
+            let url = right.with(Value::Text(merged_url(old, new)));
+            *left = Node {
+                is_secret: left.is_secret || url.is_secret,
+                ..url
+            };
+        }
         _ => *left = right.clone(),
     }
     Ok(())
 }
 
+/// The new URL, with the path and the query of the old one where it has none.
+fn merged_url(old: &str, new: &str) -> String {
+    fn parts(url: &str) -> [&str; 3] {
+        let (rest, query) = url.split_at(url.find('?').unwrap_or(url.len()));
+        let start = rest.find("://").map_or(0, |index| index + 3);
+        let end = rest[start..]
+            .find('/')
+            .map_or(rest.len(), |index| start + index);
+        [&rest[..end], &rest[end..], query]
+    }
+    let parts = parts(old).into_iter().zip(parts(new));
+    parts
+        .map(|(old, new)| if new.is_empty() { old } else { new })
+        .collect()
+}
+
 /// Go cannot tell these from a field that was left out.
 pub(super) fn is_zero(scalar: &Node, path: &Path) -> bool {
     match &scalar.value {
-        Value::Number(number) => number == "0",
+        Value::Number(number) => {
+            number == "0" && (!path.is_within(OPTIONAL_NUMBERS) || path.is(&["BondConfig.mtu"]))
+        }
+        Value::Text(text) if text == "0s" => schema::is_duration(path),
         Value::Text(text) if path.is(&["NetworkDefaultActionConfig.ingress"]) => text == "accept",
         _ => scalar.text() == Some(""),
     }

@@ -132,7 +132,7 @@ impl Step {
         for deletion in &self.deletions {
             match find(&configuration.documents) {
                 Some(index) if deletion.is_of_document() => {
-                    drop(configuration.documents.remove(index))
+                    drop(configuration.documents.remove(index));
                 }
                 Some(index) => deletion.apply(&mut configuration.documents[index])?,
                 // A patch for Talos 1.14 finds none of its documents while the node runs an older one.
@@ -148,6 +148,16 @@ impl Step {
                 .deletions
                 .extend(deletion.record(&self.document));
         }
+        if let Some(index) = find(&configuration.documents) {
+            for field in merge::overwritten(self.document.kind()) {
+                if configuration.documents[index].root.take(field).is_some() {
+                    let place = self.document.root.origin.clone();
+                    configuration
+                        .deletions
+                        .extend(place.map(|place| (format!("{name}.{field}"), place)));
+                }
+            }
+        }
         if !self.has_values() {
             return Ok(());
         }
@@ -162,7 +172,7 @@ impl Step {
                 )?;
             }
             None if self.document.is_legacy() => {
-                configuration.documents.insert(0, self.document.clone())
+                configuration.documents.insert(0, self.document.clone());
             }
             None => configuration.documents.push(self.document.clone()),
         }

@@ -232,7 +232,7 @@ impl Node {
     pub(crate) fn sort(&mut self) {
         self.visit(&mut |node| {
             node.fields_mut()
-                .sort_by(|left, right| left.0.cmp(&right.0))
+                .sort_by(|left, right| left.0.cmp(&right.0));
         });
     }
 
