@@ -39,7 +39,6 @@ pub fn is_needed(kind: &Kind, layers: &[Layer], world: &World) -> bool {
 /// known whether the layer is healthy.
 pub fn looked_at(layer: Layer, world: &World) -> &'static [&'static str] {
     match layer {
-        Layer::Talos => &["Node"],
         Layer::ApiServer => &["Service", "EndpointSlice", "Pod"],
         Layer::Nodes if has_cordoned_node(world) => &["Pod", "PodDisruptionBudget"],
         Layer::Network => &["Pod", "Deployment", "StatefulSet", "DaemonSet"],
@@ -48,7 +47,7 @@ pub fn looked_at(layer: Layer, world: &World) -> &'static [&'static str] {
         Layer::Platform => &["Deployment", "StatefulSet", "DaemonSet"],
         // Who may read one namespace alone seldom may read Nodes.
         Layer::Workloads if world.namespace.is_none() => &["Node"],
-        Layer::Nodes | Layer::Workloads | Layer::Nico => &[],
+        Layer::Talos | Layer::Nodes | Layer::Workloads | Layer::Nico => &[],
     }
 }
 
@@ -61,7 +60,9 @@ fn explains(kind: &Kind, layer: Layer, world: &World) -> bool {
         Layer::Platform => is_behind_pods && has_tunnel(world),
         // Flux says in words what it waits for, and that may be anything.
         Layer::Flux => true,
-        Layer::Talos | Layer::Nico => false,
+        // Talos is judged without Kubernetes too, and better with it.
+        Layer::Talos => kind.name == "Node",
+        Layer::Nico => false,
     }
 }
 

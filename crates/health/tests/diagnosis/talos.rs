@@ -66,9 +66,19 @@ async fn the_troubles_of_talos_are_named_also_when_kubernetes_is_down() -> Resul
 
     // As behind a firewall: Kubernetes hears the kubelet, and the machine does not answer here.
     cluster.power_off("worker-1").await;
-    let report = look(&found, before).await.expect("it is asked");
+    let report = look(&found, before.clone()).await.expect("it is asked");
     assert_eq!((report.status, lines(&report)), (Status::Unknown, vec![]));
     assert!(gaps(&report)[0].starts_with("TalosMachine worker-1: at 127."));
+    let mut shut_down = before;
+    for condition in &mut shut_down.nodes.items[3].status.conditions {
+        condition.status = "False".to_owned();
+        condition.message = "node is shutting down".to_owned();
+    }
+    let report = look(&found, shut_down).await.expect("it is asked");
+    assert_eq!(
+        lines(&report)[0],
+        "critical talos-not-answering TalosMachine worker-1"
+    );
     assert_eq!(cluster.writes(), [""; 0]);
 
     cluster.power_on("worker-1");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
 use crate::address::Address;
@@ -154,7 +154,7 @@ fn choose(
     if file.get("sops").is_some() {
         return Err("it is encrypted with SOPS; decrypt it first".to_owned());
     }
-    let is_blank = file.is_null() || file.as_object().is_some_and(|map| map.is_empty());
+    let is_blank = file.is_null() || file.as_object().is_some_and(Map::is_empty);
     let contexts = match file.get("contexts") {
         Some(Value::Object(contexts)) if !contexts.is_empty() => contexts,
         Some(Value::Object(_) | Value::Null) => return Ok(None),

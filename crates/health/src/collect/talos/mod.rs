@@ -169,7 +169,9 @@ fn judge(dial: &Dial, place: usize, world: &World) -> Machine {
     let mut nodes = world.nodes.iter();
     let node = nodes.find(|node| dial.name.as_ref() == Some(&node.metadata.name));
     let ready = node.and_then(|node| condition(&node.status.conditions, "Ready"));
-    let is_alive = ready.is_some_and(|ready| ready.status != "Unknown");
+    // The last words of a kubelet stay until its silence is noticed.
+    let is_alive = ready
+        .is_some_and(|ready| ready.status != "Unknown" && !ready.words().contains("shutting down"));
     // Names of objects are never redacted, so an address cannot be one.
     let name = dial.name.clone();
     Machine {
