@@ -1,4 +1,6 @@
-//! `nico sandbox`: NICO with hosts made of Linux namespaces.
+//! `nico sandbox`: NICO with hosts made of Linux namespaces, and stand-ins for what it talks to.
+
+mod talos;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -26,6 +28,8 @@ enum Command {
     Clean,
     /// Serve a stand-in for a Netmaker server, in memory.
     Netmaker(Netmaker),
+    /// Serve a stand-in for a cluster of Talos, and write a repository that describes it.
+    Talos(talos::Arguments),
     /// Run a stand-in for k3s.
     #[command(hide = true, name = "k3s")]
     K3s(K3s),
@@ -79,6 +83,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             .await?),
             Command::Clean => clean(),
             Command::Netmaker(arguments) => netmaker(&arguments).await,
+            Command::Talos(arguments) => talos::run(arguments).await,
             Command::K3s(K3s { release, arguments }) => k3s(&release, &arguments).await,
         }
     })

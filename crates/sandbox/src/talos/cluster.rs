@@ -12,11 +12,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::FaultRule;
+use super::hold::Hold;
 use super::model::{Call, Defect, EtcdState, NodeState, Point, Violation, World};
 use super::options::Options;
 use super::repository;
 use super::secrets::Secrets;
-use super::shared::{Shared, State};
 use super::start::{self, PATIENCE, Running, StartError};
 
 /// A simulated cluster of Talos. It runs in a thread of its own, and ends when it is dropped.
@@ -35,50 +35,6 @@ impl Drop for Thread {
     fn drop(&mut self) {
         self.0.cancel();
         let _ = self.1.take().map(JoinHandle::join);
-    }
-}
-
-/// Keeps a node at a [`Point`] until it is dropped.
-#[must_use = "the node is released when this is dropped"]
-pub struct Hold {
-    shared: Arc<Shared>,
-    index: usize,
-    point: Point,
-}
-
-impl Hold {
-    /// Whether the node has come to the point.
-    pub fn is_reached(&self) -> bool {
-        self.shared.look(|state| self.is_reached_in(state))
-    }
-
-    fn is_reached_in(&self, state: &State) -> bool {
-        let holds = &state.world.machines[self.index].holds;
-        holds.contains(&(self.point.clone(), true))
-    }
-
-    /// Waits until the node has come to the point.
-    pub async fn reached(&self) {
-        let reached = self.shared.until(|state| self.is_reached_in(state));
-        let reached = timeout(PATIENCE, reached).await;
-        assert!(
-            reached.is_ok(),
-            "the node does not come to {:?}",
-            self.point
-        );
-    }
-
-    /// Lets the node go on.
-    pub fn release(self) {}
-}
-
-impl Drop for Hold {
-    fn drop(&mut self) {
-        self.shared.change(|state| {
-            let holds = &mut state.world.machines[self.index].holds;
-            let own = holds.iter().position(|(point, _)| *point == self.point);
-            own.map(|own| holds.remove(own))
-        });
     }
 }
 
@@ -325,13 +281,7 @@ impl Cluster {
         if let Point::BeforeCall(call) | Point::AfterCall(call) = point {
             assert!(super::apid::is_call(call), "there is no call {call:?}");
         }
-        let held = (point.clone(), false);
-        self.change(node, |world, index| world.machines[index].holds.push(held));
-        Hold {
-            shared: self.running.shared.clone(),
-            index: self.index(node),
-            point,
-        }
+        Hold::new(self.running.shared.clone(), self.index(node), point)
     }
 
     /// Cuts the power of a node, and returns when its ports are closed.

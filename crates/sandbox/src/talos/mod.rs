@@ -20,7 +20,7 @@
 //! # }
 //! ```
 //!
-//! - [`Cluster`], [`Options`], `start`: a cluster that runs, and what tests may do to it
+//! - [`Cluster`], [`Options`], [`Hold`], `start`: a cluster that runs, and what tests may do to it
 //! - [`FaultRule`], [`Defect`], [`FaultFile`]: what goes wrong with a call, and with a machine
 //! - `model`: machines and etcd as a state machine
 //! - `shared`, `ports`: the lock around it; its clock, and the ports that follow it
@@ -33,6 +33,7 @@ mod certificates;
 mod cluster;
 mod fault_file;
 mod faults;
+mod hold;
 mod kubernetes;
 mod model;
 mod options;
@@ -42,9 +43,10 @@ mod secrets;
 mod shared;
 mod start;
 
-pub use cluster::{Cluster, Hold};
+pub use cluster::Cluster;
 pub use fault_file::{FaultFile, FaultFileError};
 pub use faults::{Fault, FaultRule};
+pub use hold::Hold;
 pub use model::{Call, Defect, EtcdState, NodeState, Point, Violation};
 pub use options::{Options, PLAIN_SCHEMATIC, STORAGE_SCHEMATIC};
 pub use repository::RepositoryError;

@@ -183,3 +183,21 @@ async fn a_new_bootstrap_begins_with_an_empty_kubernetes() {
     let deployments = get(&cluster.client(), "/apis/apps/v1/deployments").await;
     assert_eq!(deployments["items"], json!([]));
 }
+
+#[tokio::test]
+async fn a_renamed_node_leaves_its_old_node_behind() {
+    let (cluster, _folder) = start(Options::new("1.13", 1, 1)).await;
+    let renamed = cluster
+        .first_configuration("worker-1")
+        .replace("worker-1", "other");
+    let talos = admin(&cluster, "worker-1").await;
+    talos
+        .apply_configuration(renamed.as_bytes(), ApplyMode::NoReboot, false, None)
+        .await
+        .unwrap();
+    cluster.until_ready().await;
+    for (name, ready) in [("worker-1", "Unknown"), ("other", "True")] {
+        let node = get(&cluster.client(), &format!("/api/v1/nodes/{name}")).await;
+        assert_eq!(node["status"]["conditions"][0]["status"], ready, "{name}");
+    }
+}

@@ -246,7 +246,12 @@ async fn talosctl_upgrades_kubernetes() {
     if is_missing() {
         return;
     }
-    let (cluster, _folder) = start(Options::new("1.12", 1, 0)).await;
+    // talosctl waits for ten seconds whenever it finds a Pod not restarted yet.
+    let options = Options {
+        reboot_time: std::time::Duration::ZERO,
+        ..Options::new("1.12", 1, 0)
+    };
+    let (cluster, _folder) = start(options).await;
     let parts = ["waiting for kubelet restart", "kube-proxy:v1.35.2"];
     says(&cluster, "-n cp-1 upgrade-k8s --to 1.35.2", &parts);
     let configuration = cluster.node("cp-1").configuration.unwrap();

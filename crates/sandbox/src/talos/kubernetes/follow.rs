@@ -108,6 +108,11 @@ impl Kubernetes {
                 (machine.address, report, machine.reported.clone(), drains)
             });
             if let Some(report) = report.filter(|report| Some(report) != reported.as_ref()) {
+                // After a new host name, nobody speaks for the old Node any more.
+                if let Some(mut old) = reported.clone().filter(|old| old.name != report.name) {
+                    old.ready = "Unknown";
+                    self.report(address, &old, None).await?;
+                }
                 self.report(address, &report, reported.as_ref()).await?;
                 shared.change(|state| state.world.machines[index].reported = Some(report));
             }

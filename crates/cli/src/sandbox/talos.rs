@@ -1,0 +1,152 @@
+//! `nico sandbox talos`: a simulated cluster of Talos, with a repository that describes it.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use clap::Args;
+use nico_runtime::shutdown::{self, SecondSignal};
+use nico_runtime::telemetry;
+use nico_sandbox::talos::{Cluster, FaultFile, Options, PLAIN_SCHEMATIC, Violation};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::duration::duration;
+use crate::output::Screen;
+
+#[derive(Args)]
+pub(super) struct Arguments {
+    /// Directory for the repository, the talosconfig and the kubeconfig; made if it is missing.
+    #[arg(long, value_name = "DIR", default_value = "talos-sandbox")]
+    directory: PathBuf,
+    /// Version of Talos that the nodes run, from 1.10 to 1.14, with or without its patch.
+    #[arg(long, value_name = "VERSION", default_value = "1.13")]
+    version: String,
+    /// Version of Kubernetes; by default of the last but one minor that this Talos supports.
+    #[arg(long, value_name = "VERSION")]
+    kubernetes: Option<String>,
+    /// Number of control planes.
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
+    control_planes: u8,
+    /// Number of workers.
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(..=200))]
+    workers: u8,
+    /// Id of the schematic that the nodes run; by default the one without extensions.
+    #[arg(long, value_name = "ID")]
+    schematic: Option<String>,
+    /// Begin with empty disks in maintenance mode, instead of as a running cluster.
+    #[arg(long)]
+    maintenance: bool,
+    /// How long a reboot takes.
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
+    reboot_time: Duration,
+    /// File with rules for faults on purpose, in YAML or JSON. It is read at start and at each SIGHUP.
+    #[arg(long, value_name = "FILE")]
+    faults: Option<PathBuf>,
+}
+
+/// How often the record of violations is looked at.
+const LOOK: Duration = Duration::from_millis(250);
+
+pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
+    telemetry::start(telemetry::LogFormat::Text, "warn")?;
+    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
+    let file = arguments.faults.as_deref();
+    let mut faults = file.map(read).transpose()?.unwrap_or_default();
+    let hangup = file.map(|_| signal(SignalKind::hangup())).transpose();
+    let mut hangup = hangup.context("cannot wait for SIGHUP")?;
+    let options = Options {
+        version: arguments.version,
+        kubernetes: arguments.kubernetes,
+        control_planes: arguments.control_planes.into(),
+        workers: arguments.workers.into(),
+        schematic: arguments.schematic.unwrap_or(PLAIN_SCHEMATIC.to_owned()),
+        maintenance: arguments.maintenance,
+        reboot_time: arguments.reboot_time,
+        drain_time: 10 * arguments.reboot_time,
+        ..Options::default()
+    };
+    let cluster = Cluster::start(&arguments.directory, options).await?;
+    let followed = faults.replace(&FaultFile::default(), &cluster).await;
+    followed.context("cannot use the file of --faults")?;
+    let screen = Screen::new();
+    screen.write(&greeting(&cluster, arguments.maintenance))?;
+    let (mut look, mut told) = (tokio::time::interval(LOOK), 0);
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return Ok(()),
+            Some(file) = async { hangup.as_mut()?.recv().await.and(file) } => {
+                match follow(file, &faults, &cluster).await {
+                    Ok(new) => {
+                        faults = new;
+                        screen.say("the rules for faults were read anew")?;
+                    }
+                    Err(error) => tracing::error!("the rules for faults stay as they are: {error:#}"),
+                }
+            }
+            _ = look.tick() => {
+                cluster.clear_calls();
+                for violation in cluster.violations().iter().skip(told) {
+                    screen.say(&describe(violation))?;
+                    told += 1;
+                }
+            }
+        }
+    }
+}
+
+fn read(file: &Path) -> anyhow::Result<FaultFile> {
+    let text = std::fs::read_to_string(file)
+        .with_context(|| format!("cannot read the rules for faults in {}", file.display()))?;
+    FaultFile::parse(&text).with_context(|| format!("cannot use {}", file.display()))
+}
+
+async fn follow(file: &Path, before: &FaultFile, cluster: &Cluster) -> anyhow::Result<FaultFile> {
+    let faults = read(file)?;
+    faults.replace(before, cluster).await?;
+    Ok(faults)
+}
+
+fn describe(violation: &Violation) -> String {
+    match violation {
+        Violation::QuorumLost { node } => format!("{node} was stopped, and etcd lost its quorum"),
+        Violation::RunningSystemOverwritten { node } => {
+            format!("{node} was installed twice without a reboot: its running system is gone")
+        }
+        Violation::RebootWithPods { node, pods } => {
+            format!("{node} was stopped without a drain of {}", pods.join(", "))
+        }
+        Violation::SecondCluster { node } => {
+            format!("{node} was bootstrapped beside a cluster: now there are two")
+        }
+    }
+}
+
+fn greeting(cluster: &Cluster, maintenance: bool) -> String {
+    let nodes = cluster.nodes();
+    let mut text = format!(
+        "serving a stand-in for Talos {}, until Ctrl-C\n\n",
+        nodes[0].version
+    );
+    for node in &nodes {
+        text += &format!("  {:<11} {:<16} {}\n", node.name, node.address, node.stage);
+    }
+    let directory = cluster.directory().display().to_string();
+    let commands = match maintenance {
+        true => format!(
+            "nico talos inventory {}\n  nico talos apply --bootstrap",
+            nodes[0].address
+        ),
+        false => "nico talos status\n  \
+                  # change talos/patches/sysctls.yaml, or a version in talos/talenv.yaml\n  \
+                  nico talos plan"
+            .to_owned(),
+    };
+    format!(
+        "{text}  {:<11} {}\n\nTry, in another terminal:\n\n  cd '{}'\n  \
+         export TALOSCONFIG=\"$PWD/talos/clusterconfig/talosconfig\" KUBECONFIG=\"$PWD/kubeconfig\"\n  \
+         {commands}\n",
+        "VIP",
+        cluster.vip(),
+        directory.replace('\'', "'\\''"),
+    )
+}
