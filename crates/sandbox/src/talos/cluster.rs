@@ -259,7 +259,7 @@ impl Cluster {
     /// Gives a node a defect until it is [cured](Self::cure).
     pub fn add_defect(&self, node: &str, defect: Defect) {
         self.change(node, |world, it| {
-            world.machines[it].defects.push((defect, false))
+            world.machines[it].defects.push((defect, false));
         });
     }
 
@@ -267,7 +267,7 @@ impl Cluster {
     /// state, such as [`Defect::EtcdDown`], stays until it is cured.
     pub fn add_defect_once(&self, node: &str, defect: Defect) {
         self.change(node, |world, it| {
-            world.machines[it].defects.push((defect, true))
+            world.machines[it].defects.push((defect, true));
         });
     }
 

@@ -21,7 +21,7 @@ impl Hold {
         shared.change(|state| {
             state.world.machines[index]
                 .holds
-                .push((point.clone(), false))
+                .push((point.clone(), false));
         });
         Self {
             shared,

@@ -36,7 +36,8 @@ async fn a_sandbox_replaces_its_own_files_and_no_others() {
 #[tokio::test]
 async fn options_that_describe_no_cluster_are_refused_before_anything_is_written() {
     let folder = tempfile::tempdir().unwrap();
-    let changes: [(fn(&mut Options), &str); 4] = [
+    type Change = fn(&mut Options);
+    let changes: [(Change, &str); 4] = [
         (|it| it.version = "1.9".into(), "not simulated"),
         (|it| it.kubernetes = Some("1.37.0".into()), "too new"),
         (|it| it.control_planes = 0, "1 to 9 control planes"),

@@ -107,7 +107,7 @@ impl World {
         match mode {
             ApplyMode::Reboot => self.take_over_and_reboot(index),
             ApplyMode::Staged => {}
-            _ => self.activate(index, new),
+            _ => self.activate(index, &new),
         }
         Ok(answer(mode, details + &reason))
     }
@@ -140,7 +140,7 @@ impl World {
         } else {
             let new = Arc::new(new);
             self.persist(index, new.clone());
-            self.activate(index, new);
+            self.activate(index, &new);
         }
         Ok(answer(ApplyMode::Reboot, details))
     }
@@ -172,7 +172,7 @@ impl World {
     }
 
     /// Makes a configuration the active one, and restarts what it changes.
-    pub(super) fn activate(&mut self, index: usize, new: Arc<Configuration>) {
+    pub(super) fn activate(&mut self, index: usize, new: &Arc<Configuration>) {
         let machine = &mut self.machines[index];
         let talos = machine.system.version;
         let Some(boot) = &mut machine.boot else {
@@ -207,7 +207,7 @@ impl World {
             return false;
         };
         self.machines[index].log("rolling back the configuration");
-        self.activate(index, configuration);
+        self.activate(index, &configuration);
         true
     }
 }

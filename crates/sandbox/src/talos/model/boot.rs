@@ -137,7 +137,7 @@ impl World {
             // An older Talos that cannot read it tries for ever, without any API.
             machine.log(format!("failed to load config from STATE: {why}"));
         } else {
-            self.activate(index, configuration);
+            self.activate(index, &configuration);
             self.begin_boot(index);
         }
     }

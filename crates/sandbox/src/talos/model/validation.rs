@@ -82,7 +82,7 @@ pub fn validate_applied(
         problems.extend(install_disk(configuration, address).err());
     }
     let mut images = vec![("kubelet", configuration.kubelet_image(talos))];
-    for component in COMPONENTS.iter() {
+    for component in &COMPONENTS {
         if configuration.is_control_plane() {
             let image = configuration.component_image(component, talos);
             images.push((component.name, image));
