@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use crate::{
-    Cause, admission, autoscaling, certificates, claims, core_kinds, endpoints, flow_control,
-    ingress_classes, limits, network_policies, networking, nodes, pods, quotas, rbac,
-    runtime_classes, services, status_rules, storage, storage_classes, volume_drivers,
-    webhook_rules, workload_rules, workloads,
+    Cause, admission, autoscaling, certificates, claims, core_kinds, definitions, endpoints,
+    events, flow_control, ingress_classes, limits, network_policies, networking, nodes, pods,
+    quotas, rbac, runtime_classes, services, status_rules, storage, storage_classes,
+    volume_drivers, webhook_rules, workload_rules, workloads,
 };
 
 /// A kind of Kubernetes' own in one of its versions.
@@ -50,12 +50,14 @@ pub fn apply_defaults(kind: Kind<'_>, object: &mut Value) {
         ("apps" | "batch", _) | ("", "ReplicationController") => {
             workloads::defaults(kind.kind, object);
         }
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => definitions::defaults(object),
         ("autoscaling", _) => autoscaling::defaults(kind.version, object),
         _ => {}
     }
 }
 
-/// What is wrong with an object, metadata aside. `old` is what it was before an update.
+/// What is wrong with an object, metadata and the insides of a definition's schemas aside.
+/// `old` is what it was before an update.
 pub fn validate(kind: Kind<'_>, object: &Value, old: Option<&Value>) -> Vec<Cause> {
     match (kind.group, kind.kind) {
         ("", "ConfigMap") => core_kinds::validate_config_map(object),
@@ -91,6 +93,10 @@ pub fn validate(kind: Kind<'_>, object: &Value, old: Option<&Value>) -> Vec<Caus
         ("apps" | "batch", _) | ("", "ReplicationController") => {
             workload_rules::validate(kind.kind, object, old)
         }
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+            definitions::validate(object, old, |_, _| Vec::new())
+        }
+        ("" | "events.k8s.io", "Event") => events::validate(kind.group, object, old),
         ("autoscaling", _) => autoscaling::validate(kind.version, object),
         _ => Vec::new(),
     }
@@ -147,6 +153,9 @@ fn validate_change(
         }
         ("rbac.authorization.k8s.io", _) => {
             rbac::validate_update(object, old).into_iter().collect()
+        }
+        ("apiextensions.k8s.io", "CustomResourceDefinition") if subresource.is_none() => {
+            definitions::validate_stored_versions(object)
         }
         ("apps" | "batch", _) => workload_rules::validate_update(kind.kind, object, old),
         _ => Vec::new(),

@@ -3,7 +3,8 @@
 use serde_json::Value;
 
 use crate::kinds::{self, Kind};
-use crate::{Cause, claims, values::text, workloads, zero_values};
+use crate::values::{remove, text};
+use crate::{Cause, claims, definitions, events, workloads, zero_values};
 
 /// What an API server refuses in a new object of Kubernetes' own kinds with the right fields and types, metadata
 /// aside. Nothing is said about other kinds, nor about versions that no API server has any more.
@@ -21,13 +22,25 @@ pub fn problems(group: &str, kind: &str, mut object: Value) -> Vec<Cause> {
         version,
         kind,
     };
+    let is_definition = (group, kind) == ("apiextensions.k8s.io", "CustomResourceDefinition");
+    if is_definition {
+        // Generators write one, which the server drops. The defaults then name the stored version.
+        remove(&mut object, "status");
+    }
     kinds::apply_defaults(names, &mut object);
     match (group, kind) {
         ("batch", "Job") => workloads::select_own_pods(&mut object),
         ("", "PersistentVolumeClaim") => claims::complete_source(&mut object, None),
         _ => {}
     }
-    kinds::validate(names, &object, None)
+    let causes = kinds::validate(names, &object, None).into_iter();
+    causes
+        .filter_map(|cause| match kind {
+            "Event" => events::as_written(group, &object, cause),
+            _ if is_definition => definitions::as_written(cause),
+            _ => Some(cause),
+        })
+        .collect()
 }
 
 /// Whether objects of a version have the fields that the rules are about.
@@ -271,6 +284,59 @@ mod tests {
             object[field] = wrong;
             assert_ne!(problems(group, kind, object), [], "{kind}");
         }
+    }
+
+    fn definition_problems(versions: &Value) -> Vec<Cause> {
+        let definition = json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "metadata": {"name": "games.example.com"},
+            "spec": {"group": "example.com", "scope": "Cluster", "versions": versions,
+                "names": {"kind": "Game", "plural": "games"}},
+            "status": {"acceptedNames": {"kind": "A B"}, "storedVersions": ["v0"]},
+        });
+        problems(
+            "apiextensions.k8s.io",
+            "CustomResourceDefinition",
+            definition,
+        )
+    }
+
+    #[test]
+    fn a_mistake_in_a_definition_is_told_once_where_it_is_written() {
+        let schema = json!({"openAPIV3Schema": {"type": "object", "not": {"required": ["a"]}}});
+        let right = json!([{"name": "v1", "storage": true, "schema": schema}]);
+        assert_eq!(definition_problems(&right), []);
+        for (part, value, field) in [
+            ("name", json!("V1"), "[0].name"),
+            ("storage", json!(false), ""),
+            (
+                "subresources",
+                json!({"status": {}}),
+                "[0].schema.openAPIV3Schema",
+            ),
+            (
+                "additionalPrinterColumns",
+                json!([{"name": "A", "type": "string", "jsonPath": "a"}]),
+                "[0].additionalPrinterColumns[0].jsonPath",
+            ),
+        ] {
+            let mut versions = right.clone();
+            versions[0][part] = value;
+            let found = definition_problems(&versions);
+            assert_eq!(found.len(), 1, "{found:?}");
+            assert_eq!(found[0].field, format!("spec.versions{field}"));
+            assert!(!found[0].message.contains('{'), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn an_empty_default_tells_two_schemas_apart() {
+        let schema = |color: Value| json!({"openAPIV3Schema": {"properties": {"color": color}}});
+        let versions = json!([
+            {"name": "v1", "schema": schema(json!({"type": "string"}))},
+            {"name": "v2", "schema": schema(json!({"type": "string", "default": ""})),
+                "storage": true, "selectableFields": [{"jsonPath": ".color"}]},
+        ]);
+        assert_eq!(definition_problems(&versions), []);
     }
 
     #[test]

@@ -189,6 +189,10 @@ pub(crate) fn remove(group: &str, value: &mut Value) {
 }
 
 fn is_unset(group: &str, field: &str, value: &Value) -> bool {
+    // In the schema of a definition these hold any value.
+    if group == "apiextensions.k8s.io" && matches!(field, "default" | "example") {
+        return false;
+    }
     match value {
         Value::String(text) if text.is_empty() => {
             let is_pointer = match field {

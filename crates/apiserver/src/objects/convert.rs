@@ -4,23 +4,14 @@
 
 use std::borrow::Cow;
 
+use nico_objects::events;
 use serde_json::{Map, Value};
 
-use crate::registry::Kind;
+use crate::registry::{Kind, Source};
+use crate::types::Type;
 
 use super::values::remove;
 use super::{autoscaling, workloads};
-
-/// Fields of `events.k8s.io/v1` and what core events call them.
-const EVENT_FIELDS: &[(&str, &str)] = &[
-    ("regarding", "involvedObject"),
-    ("note", "message"),
-    ("deprecatedSource", "source"),
-    ("deprecatedFirstTimestamp", "firstTimestamp"),
-    ("deprecatedLastTimestamp", "lastTimestamp"),
-    ("deprecatedCount", "count"),
-    ("reportingController", "reportingComponent"),
-];
 
 fn is_new_event(kind: &Kind) -> bool {
     kind.is("events.k8s.io", "Event")
@@ -44,26 +35,16 @@ pub fn to_storage<'a>(kind: &Kind, object: &'a Value) -> Cow<'a, Value> {
     if !is_new_event(kind) {
         return Cow::Borrowed(object);
     }
-    let mut object = rename(object.clone(), |key| {
-        EVENT_FIELDS
-            .iter()
-            .find(|(new, _)| *new == key)
-            .map(|(_, old)| *old)
-    });
+    let mut object = events::to_core(object.clone());
     object["apiVersion"] = "v1".into();
-    super::events::complete_core(&mut object);
+    complete_core(&mut object);
     Cow::Owned(object)
 }
 
 /// Turns a stored object into one of this kind.
 pub fn from_storage(kind: &Kind, object: Value) -> Value {
     let mut object = if is_new_event(kind) {
-        let mut event = rename(object, |key| {
-            EVENT_FIELDS
-                .iter()
-                .find(|(_, old)| *old == key)
-                .map(|(new, _)| *new)
-        });
+        let mut event = events::from_core(object);
         if let Value::Object(map) = &mut event {
             map.retain(|_, value| value != "");
         }
@@ -74,11 +55,11 @@ pub fn from_storage(kind: &Kind, object: Value) -> Value {
         object
     };
     if kind.is("", "Event") {
-        super::events::complete_core(&mut object);
+        complete_core(&mut object);
     }
     object["apiVersion"] = kind.api_version().into();
     if is_new_event(kind) || is_old_scaler(kind) {
-        super::complete(kind, &mut object);
+        complete(kind, &mut object);
     }
     object
 }
@@ -104,13 +85,60 @@ pub fn drop_annotated_fields(kind: &Kind, metadata: &mut Value) {
     }
 }
 
-fn rename(object: Value, name: impl Fn(&str) -> Option<&'static str>) -> Value {
-    let Value::Object(map) = object else {
-        return object;
-    };
-    let renamed: Map<String, Value> = map
-        .into_iter()
-        .map(|(key, value)| (name(&key).map_or(key, str::to_owned), value))
-        .collect();
-    Value::Object(renamed)
+/// Adds what a built-in type writes even if nobody set it.
+pub fn complete(kind: &Kind, object: &mut Value) {
+    if let Source::BuiltIn(built_in) = &kind.source {
+        built_in.complete(object);
+    }
+}
+
+/// Adds to a core Event what one always has: those of the new API come without it, and so do those that earlier
+/// versions of this server have stored.
+fn complete_core(event: &mut Value) {
+    Type::of::<k8s_openapi::api::core::v1::Event>().complete(event);
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn kind(group: &str) -> std::sync::Arc<Kind> {
+        crate::registry::Registry::new()
+            .find(group, "v1", "events")
+            .unwrap()
+    }
+
+    /// `kubectl get events --sort-by=.lastTimestamp` shows nothing where some Events have the field and some do not.
+    #[test]
+    fn events_have_their_times_in_both_groups_also_where_these_are_null() {
+        let stored = json!({"kind": "Event", "apiVersion": "v1", "metadata": {"name": "e"},
+            "involvedObject": {}, "series": {"count": 2}});
+        for (group, times) in [
+            ("", ["eventTime", "firstTimestamp", "lastTimestamp"]),
+            (
+                "events.k8s.io",
+                [
+                    "eventTime",
+                    "deprecatedFirstTimestamp",
+                    "deprecatedLastTimestamp",
+                ],
+            ),
+        ] {
+            let shown = from_storage(&kind(group), stored.clone());
+            for field in times {
+                assert_eq!(shown.get(field), Some(&Value::Null), "{field}: {shown}");
+            }
+            let series = shown["series"].get("lastObservedTime");
+            assert_eq!(series, Some(&Value::Null), "{shown}");
+        }
+        let event = json!({"metadata": {"name": "e"}, "regarding": {}, "note": "n"});
+        let written = to_storage(&kind("events.k8s.io"), &event).into_owned();
+        assert_eq!(
+            written.get("lastTimestamp"),
+            Some(&Value::Null),
+            "{written}"
+        );
+    }
 }

@@ -1,10 +1,10 @@
 //! Deletion of a CustomResourceDefinition: its objects go first, and its status reports the
 //! progress.
 
+use nico_objects::definitions::is_established;
 use serde_json::{Value, json};
 
 use super::conditions::{condition, set_condition};
-use super::crds::is_established;
 use super::finalizers;
 use super::values::items;
 

@@ -1,65 +1,11 @@
-//! CustomResourceDefinitions: defaults, accepted names, conditions.
+//! CustomResourceDefinitions: accepted names and conditions.
 
+use nico_objects::definitions::{self, Approval, is_established};
 use serde_json::{Value, json};
 
 use super::conditions::{is_true, set_condition};
-use super::crd_names::{self, Approval};
-use super::values::{items, put, remove, set_default, text};
+use super::values::{items, put, set_default, text};
 use super::webhook_clients;
-
-/// Names that follow from others, and the version that was stored if none is named. A webhook for
-/// conversion of which nothing is said is none.
-pub fn defaults(crd: &mut Value) {
-    let names = &mut crd["spec"]["names"];
-    let kind = text(&names["kind"]).to_owned();
-    if !kind.is_empty() {
-        set_default(names, "singular", kind.to_lowercase().into());
-        set_default(names, "listKind", format!("{kind}List").into());
-    }
-    set_default(&mut crd["spec"], "conversion", json!({"strategy": "None"}));
-    let service = "/spec/conversion/webhook/clientConfig/service";
-    if let Some(service) = crd.pointer_mut(service) {
-        set_default(service, "port", 443.into());
-    }
-    let conversion = &mut crd["spec"]["conversion"];
-    let webhook = &conversion["webhook"];
-    if webhook["clientConfig"].is_null() && webhook["conversionReviewVersions"].is_null() {
-        remove(conversion, "webhook");
-    }
-    let stored = stored_versions(crd);
-    if !stored.is_empty() && items(&crd["status"]["storedVersions"]).next().is_none() {
-        crd["status"]["storedVersions"] = stored.into();
-    }
-}
-
-/// A new definition names nothing yet.
-pub fn before_create(crd: &mut Value) {
-    // kube-apiserver writes null for a moment, and `kubectl wait` fails if it looks just then.
-    crd["status"] = json!({"conditions": [], "storedVersions": stored_versions(crd)});
-}
-
-/// Every version that was ever the storage version is remembered.
-pub fn before_update(crd: &mut Value) {
-    for version in stored_versions(crd) {
-        if !items(&crd["status"]["storedVersions"]).any(|known| known == &version) {
-            match crd["status"]
-                .get_mut("storedVersions")
-                .and_then(Value::as_array_mut)
-            {
-                Some(list) => list.push(version),
-                None => crd["status"]["storedVersions"] = json!([version]),
-            }
-        }
-    }
-}
-
-fn stored_versions(crd: &Value) -> Vec<Value> {
-    let storage = items(&crd["spec"]["versions"]).find(|version| version["storage"] == true);
-    storage
-        .map(|version| version["name"].clone())
-        .into_iter()
-        .collect()
-}
 
 /// A field of `spec.names` that says what another definition of the group has already.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,14 +82,9 @@ pub fn names_accepted(crd: &Value) -> bool {
     is_true(&crd["status"], "NamesAccepted")
 }
 
-/// Whether the kinds of a definition are served.
-pub fn is_established(crd: &Value) -> bool {
-    is_true(&crd["status"], "Established")
-}
-
 /// Says in the status whether the community has approved a definition in one of its groups.
 pub fn tell_approval(crd: &mut Value, now: &str) {
-    let Some((state, message)) = crd_names::approval(crd) else {
+    let Some((state, message)) = definitions::approval(crd) else {
         return;
     };
     let (status, reason) = match state {
@@ -210,7 +151,7 @@ mod tests {
             "plural": plural, "singular": plural, "kind": plural, "listKind": plural,
             "shortNames": [short],
         }}});
-        before_create(&mut crd);
+        definitions::before_create(&mut crd);
         crd
     }
 
@@ -262,30 +203,6 @@ mod tests {
         judge_names(&mut crd, &[], "now");
         assert!(names_accepted(&crd) && !is_established(&crd));
         assert_eq!(crd["status"]["conditions"][1]["reason"], "InvalidCABundle");
-    }
-
-    #[test]
-    fn a_webhook_of_which_nothing_is_said_is_none() {
-        let mut crd = definition("firsts", "f");
-        for (webhook, kept) in [
-            (json!({}), false),
-            (json!({"conversionReviewVersions": ["v1"]}), true),
-        ] {
-            crd["spec"]["conversion"] = json!({"strategy": "None", "webhook": webhook});
-            defaults(&mut crd);
-            assert_eq!(crd["spec"]["conversion"].get("webhook").is_some(), kept);
-        }
-    }
-
-    #[test]
-    fn the_storage_version_counts_as_stored_if_none_is_named() {
-        let mut crd = definition("firsts", "f");
-        crd["spec"]["versions"] = json!([{"name": "v1"}, {"name": "v2", "storage": true}]);
-        for (said, expected) in [(json!([]), json!(["v2"])), (json!(["v1"]), json!(["v1"]))] {
-            crd["status"]["storedVersions"] = said;
-            defaults(&mut crd);
-            assert_eq!(crd["status"]["storedVersions"], expected);
-        }
     }
 
     #[test]

@@ -1,35 +1,22 @@
 //! Defaults, validation and server-set fields of every kind.
 
+use nico_apiserver_schema::Schema;
 use nico_objects::values::{put, remove};
 use nico_objects::{
-    certificates, claims, core_kinds, finalizers, kinds, pods, services, storage, workloads,
+    certificates, claims, core_kinds, definitions, finalizers, kinds, pods, services, storage,
+    workloads,
 };
 use serde_json::{Value, json};
 
 use crate::clock::now;
-use crate::registry::{Kind, Source};
+use crate::registry::Kind;
 use crate::status::Cause;
 
-use super::{crd_rules, crds, events};
+use super::convert::{complete, to_storage};
 
 /// Fills in what a version's defaults say. Does nothing the second time.
 pub fn apply_defaults(kind: &Kind, object: &mut Value) {
-    if is_definition(kind) {
-        crds::defaults(object);
-    } else {
-        kinds::apply_defaults(kind.names(), object);
-    }
-}
-
-fn is_definition(kind: &Kind) -> bool {
-    kind.is("apiextensions.k8s.io", "CustomResourceDefinition")
-}
-
-/// Adds what a built-in type writes even if nobody set it.
-pub fn complete(kind: &Kind, object: &mut Value) {
-    if let Source::BuiltIn(built_in) = &kind.source {
-        built_in.complete(object);
-    }
+    kinds::apply_defaults(kind.names(), object);
 }
 
 /// What the server itself puts into a new object, and what it does not take from the client.
@@ -53,7 +40,7 @@ pub fn before_create(kind: &Kind, object: &mut Value) {
         ("apps", "DaemonSet") => workloads::count_first_template(object),
         ("batch", "Job") => workloads::select_own_pods(object),
         ("autoscaling", _) => remove(object, "status"),
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => crds::before_create(object),
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => definitions::before_create(object),
         _ => {}
     }
     complete(kind, object);
@@ -105,7 +92,7 @@ pub fn before_update(kind: &Kind, object: &mut Value, old: &Value, subresource: 
             certificates::before_update(object, old, subresource, &now());
         }
         ("apiextensions.k8s.io", "CustomResourceDefinition") if subresource.is_none() => {
-            crds::before_update(object);
+            definitions::before_update(object);
         }
         _ => {}
     }
@@ -131,13 +118,27 @@ pub fn metadata_without_status(kind: &Kind) -> &'static [&'static str] {
 
 /// What is wrong with an object, metadata aside. `old` is what it was before an update.
 pub fn validate(kind: &Kind, object: &Value, old: Option<&Value>) -> Vec<Cause> {
-    if is_definition(kind) {
-        return crd_rules::validate(object, old);
+    if kind.is("apiextensions.k8s.io", "CustomResourceDefinition") {
+        return definitions::validate(object, old, validate_schema);
     }
-    if kind.is("", "Event") || kind.is("events.k8s.io", "Event") {
-        return events::validate(kind, object, old);
+    if kind.is("events.k8s.io", "Event") {
+        // The values in the messages are those of the stored form.
+        let old = old.map(|old| to_storage(kind, old));
+        return kinds::validate(kind.names(), &to_storage(kind, object), old.as_deref());
     }
     kinds::validate(kind.names(), object, old)
+}
+
+/// Why the schema of a definition is not structural, or its rules do not compile.
+fn validate_schema(schema: &Value, field: &str) -> Vec<Cause> {
+    let problems = Schema::parse(schema).err().into_iter().flatten();
+    problems
+        .map(|problem| {
+            let dot = if problem.field.is_empty() { "" } else { "." };
+            let field = format!("{field}{dot}{}", problem.field);
+            Cause::new(field, problem.reason.as_str(), problem.message)
+        })
+        .collect()
 }
 
 /// What is wrong with a change of the object (none) or of a subresource.
@@ -147,8 +148,5 @@ pub fn validate_update(
     old: &Value,
     subresource: Option<&str>,
 ) -> Vec<Cause> {
-    if is_definition(kind) && subresource.is_none() {
-        return crd_rules::validate_stored_versions(object);
-    }
     kinds::validate_update(kind.names(), object, old, subresource)
 }

@@ -4,13 +4,8 @@
 //! [`nico_objects`].
 
 mod convert;
-mod crd_conversion;
 mod crd_deletion;
-mod crd_names;
-mod crd_rules;
-mod crd_versions;
 mod crds;
-mod events;
 mod kinds;
 mod metadata;
 mod requesters;
@@ -24,19 +19,20 @@ use nico_objects::{
 
 pub use addresses::{NotAssigned, Taken, assign as assign_addresses};
 pub use conditions::{condition, is_true, set_condition};
-pub use convert::{drop_annotated_fields, from_storage, to_storage};
+pub use convert::{complete, drop_annotated_fields, from_storage, to_storage};
 pub use crd_deletion::{
     Deletion, is_deletion_pending, mark_terminating, tell_deletion, waits_for_objects,
 };
-pub use crds::{conflicting_names, is_established, judge_names, names_accepted, tell_approval};
+pub use crds::{conflicting_names, judge_names, names_accepted, tell_approval};
 pub use kinds::{
-    apply_defaults, before_create, before_update, complete, metadata_without_status, validate,
+    apply_defaults, before_create, before_update, metadata_without_status, validate,
     validate_update,
 };
 pub use limits::{SYSTEM_PRIORITIES, give_amounts, is_system_priority};
 pub use metadata::{
     drop_repeated_owners, validate_embedded_metadata, validate_metadata, validate_metadata_update,
 };
+pub use nico_objects::definitions::is_established;
 pub use nico_objects::finalizers;
 pub use requesters::note_requester;
 pub use scale_rules::validate as validate_scale;

@@ -32,7 +32,15 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
     let causes = nico_objects::problems(object.group(), object.kind(), object.node.to_json());
     let causes = causes.into_iter();
     let causes = causes.filter(|cause| cause.field != FOUND_ELSEWHERE);
+    // The name and the annotations of a definition are compared with its `spec`.
+    let metadata = object.node.get("metadata");
+    let is_unclear = |cause: &Cause| {
+        let part = cause.field.strip_prefix("metadata.");
+        let part = part.and_then(|path| metadata?.get(path.split('[').next()?));
+        part.is_some_and(has_unknown)
+    };
     causes
+        .filter(|cause| !is_unclear(cause))
         .map(|Cause { field, message, .. }| {
             Problem::new(place(&object.node, &field), format!("`{field}`: {message}"))
         })
@@ -42,7 +50,7 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
 /// True if a value is unknown that validation looks at.
 fn has_unknown(node: &Node) -> bool {
     let in_field = |field: &Field| match &*field.key {
-        "args" | "command" | "image" => false,
+        "args" | "command" | "description" | "image" => false,
         "env" => {
             let mut fields = field.node.items().iter().flat_map(Node::fields);
             fields.any(|field| &*field.key != "value" && has_unknown(&field.node))

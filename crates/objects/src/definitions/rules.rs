@@ -5,15 +5,17 @@
 
 use serde_json::{Value, json};
 
-use crate::status::Cause;
-use nico_apiserver_schema::Schema;
+use crate::values::{items, text};
+use crate::{Cause, names};
 
-use super::crd_names::{
-    invalid_name, kept_names, missing_names, name_of_object, validate_approval, validate_group,
-    validate_names,
+use super::names::{
+    invalid_name, kept_names, missing_names, name_of_object, one_of, validate_approval,
+    validate_group, validate_names,
 };
-use super::values::{items, text};
-use super::{crd_conversion, crd_versions, names};
+use super::{conversion, versions};
+
+/// The problems of an `openAPIV3Schema`, given with its field.
+pub type SchemaCheck = fn(&Value, &str) -> Vec<Cause>;
 
 /// What a root schema may say if there is a status subresource.
 const ROOT_WITH_STATUS: [&str; 22] = [
@@ -42,7 +44,7 @@ const ROOT_WITH_STATUS: [&str; 22] = [
 ];
 
 /// What is wrong with a definition. Nothing new can be wrong with a `spec` that stays.
-pub fn validate(crd: &Value, old: Option<&Value>) -> Vec<Cause> {
+pub fn validate(crd: &Value, old: Option<&Value>, check_schema: SchemaCheck) -> Vec<Cause> {
     let spec = &crd["spec"];
     let mut causes = validate_names(&crd["status"]["acceptedNames"], "status.acceptedNames");
     if old.is_some_and(|old| old["spec"] == *spec) {
@@ -68,19 +70,10 @@ pub fn validate(crd: &Value, old: Option<&Value>) -> Vec<Cause> {
     causes.extend(missing_names(&spec["names"]));
     causes.extend(validate_names(&spec["names"], "spec.names"));
     causes.extend(validate_versions(spec));
-    causes.extend(validate_schemas(spec));
-    causes.extend(crd_versions::validate(spec));
-    causes.extend(crd_conversion::validate(crd, old));
+    causes.extend(validate_schemas(spec, check_schema));
+    causes.extend(versions::validate(spec));
+    causes.extend(conversion::validate(crd, old));
     causes
-}
-
-/// A required value that must be one of a few.
-pub fn one_of(field: &str, value: &Value, known: &[&str]) -> Option<Cause> {
-    match text(value) {
-        "" => Some(Cause::required(field, "")),
-        found if known.contains(&found) => None,
-        _ => Some(Cause::not_supported(field, value, known)),
-    }
 }
 
 fn validate_versions(spec: &Value) -> Vec<Cause> {
@@ -147,9 +140,9 @@ pub fn validate_stored_versions(crd: &Value) -> Vec<Cause> {
     causes
 }
 
-fn validate_schemas(spec: &Value) -> Vec<Cause> {
+fn validate_schemas(spec: &Value, check_schema: SchemaCheck) -> Vec<Cause> {
     let versions: Vec<&Value> = items(&spec["versions"]).collect();
-    let shared = crd_versions::all_say_the_same(spec, "schema");
+    let shared = versions::all_say_the_same(spec, "schema");
     let any_status = versions.iter().any(|version| has_status(version));
     let mut causes = Vec::new();
     for (index, version) in versions.iter().enumerate() {
@@ -168,7 +161,8 @@ fn validate_schemas(spec: &Value) -> Vec<Cause> {
             let field = format!("spec.versions[{index}].schema.openAPIV3Schema");
             (field, has_status(version))
         };
-        causes.extend(validate_schema(schema, &field, status));
+        causes.extend(validate_root(schema, &field, status));
+        causes.extend(check_schema(schema, &field));
     }
     causes
 }
@@ -177,7 +171,7 @@ fn has_status(version: &Value) -> bool {
     version["subresources"]["status"].is_object()
 }
 
-fn validate_schema(schema: &Value, field: &str, status: bool) -> Vec<Cause> {
+fn validate_root(schema: &Value, field: &str, status: bool) -> Vec<Cause> {
     let mut causes = Vec::new();
     let said = schema.as_object().into_iter().flatten();
     let surplus = said
@@ -191,14 +185,6 @@ fn validate_schema(schema: &Value, field: &str, status: bool) -> Vec<Cause> {
     if schema["nullable"] == true {
         let why = "nullable cannot be true at the root";
         causes.push(Cause::forbidden(format!("{field}.nullable"), why));
-    }
-    if let Err(problems) = Schema::parse(schema) {
-        causes.extend(problems.into_iter().map(|problem| {
-            let reason = problem.reason.as_str();
-            let dot = if problem.field.is_empty() { "" } else { "." };
-            let field = format!("{field}{dot}{}", problem.field);
-            Cause::new(field, reason, problem.message)
-        }));
     }
     causes
 }
@@ -242,7 +228,7 @@ mod tests {
 
     /// The fields and the short reasons of what is wrong.
     fn problems(crd: &Value, old: Option<&Value>) -> Vec<String> {
-        let found = validate(crd, old).into_iter();
+        let found = validate(crd, old, |_, _| Vec::new()).into_iter();
         found
             .map(|cause| format!("{} {}", cause.field, &cause.reason["FieldValue".len()..]))
             .collect()
@@ -335,6 +321,20 @@ mod tests {
         young["status"]["conditions"] = json!([]);
         let changed = with("/spec/scope", json!("Cluster"));
         assert_eq!(problems(&changed, Some(&young)), [""; 0]);
+    }
+
+    #[test]
+    fn problems_of_a_schema_stand_between_those_of_names_and_of_columns() {
+        let mut crd = with("/spec/versions/0/additionalPrinterColumns", json!([{}]));
+        crd["spec"]["names"]["singular"] = "".into();
+        let causes = validate(&crd, None, |_, field| vec![Cause::required(field, "")]);
+        let fields: Vec<&str> = causes.iter().map(|cause| &*cause.field).collect();
+        let wanted = [
+            "spec.names.singular",
+            "spec.validation.openAPIV3Schema",
+            "spec.additionalPrinterColumns[0].name",
+        ];
+        assert_eq!(fields[..3], wanted);
     }
 
     #[test]

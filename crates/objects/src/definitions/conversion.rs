@@ -2,12 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::status::Cause;
+use crate::values::{items, text};
+use crate::{Cause, names, webhook_clients};
 
-use super::crd_rules::one_of;
-use super::crds::is_established;
-use super::values::{items, text};
-use super::{names, webhook_clients};
+use super::names::one_of;
+use super::status::is_established;
 
 /// What is wrong with the conversion between the versions of a definition. `old` is what the definition
 /// was before an update.

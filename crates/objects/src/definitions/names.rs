@@ -3,11 +3,10 @@
 
 use serde_json::Value;
 
-use crate::status::Cause;
+use crate::values::{items, text};
+use crate::{Cause, names};
 
-use super::conditions::is_true;
-use super::names;
-use super::values::{items, text};
+use super::status::is_established;
 
 /// The annotation by which a definition in a group of the community says that it may be there.
 const APPROVAL: &str = "api-approved.kubernetes.io";
@@ -30,7 +29,7 @@ pub enum Approval {
 
 /// What may not change any more: where objects are stored follows from it.
 pub fn kept_names(crd: &Value, old: &Value) -> Vec<Cause> {
-    let established = is_true(&old["status"], "Established");
+    let established = is_established(old);
     [
         ("/spec/scope", established),
         ("/spec/names/kind", established),
@@ -119,6 +118,15 @@ pub fn validate_group(crd: &Value) -> Vec<Cause> {
         causes.push(Cause::invalid("spec.group", &group.into(), why));
     }
     causes
+}
+
+/// A required value that must be one of a few.
+pub fn one_of(field: &str, value: &Value, known: &[&str]) -> Option<Cause> {
+    match text(value) {
+        "" => Some(Cause::required(field, "")),
+        found if known.contains(&found) => None,
+        _ => Some(Cause::not_supported(field, value, known)),
+    }
 }
 
 /// One cause for all that is wrong with a name.

@@ -1,14 +1,9 @@
-//! Validation of Events, which two API groups serve.
+//! Validation and conversion of Events, which two API groups serve.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use crate::registry::Kind;
-use crate::status::Cause;
-use crate::types::Type;
-
-use super::convert;
-use super::names;
-use super::values::text;
+use crate::values::text;
+use crate::{Cause, names};
 
 /// The longest reporter, action or reason, in bytes.
 const WORD_LIMIT: usize = 128;
@@ -31,25 +26,79 @@ const IMMUTABLE: &[&str] = &[
     "reportingInstance",
 ];
 
-/// Adds to a core Event what one always has: those of the new API come without it, and so do those that earlier
-/// versions of this server have stored.
-pub fn complete_core(event: &mut Value) {
-    Type::of::<k8s_openapi::api::core::v1::Event>().complete(event);
+/// Fields of `events.k8s.io/v1` and what core events call them.
+const EVENT_FIELDS: &[(&str, &str)] = &[
+    ("regarding", "involvedObject"),
+    ("note", "message"),
+    ("deprecatedSource", "source"),
+    ("deprecatedFirstTimestamp", "firstTimestamp"),
+    ("deprecatedLastTimestamp", "lastTimestamp"),
+    ("deprecatedCount", "count"),
+    ("reportingController", "reportingComponent"),
+];
+
+/// The field that is wrong if an Event is in another namespace than its object.
+const NAMESPACE: &str = "involvedObject.namespace";
+
+/// Gives the fields of an Event of `events.k8s.io` the names of the core group. Does nothing the second time.
+pub fn to_core(event: Value) -> Value {
+    rename(event, |key| {
+        let found = EVENT_FIELDS.iter().find(|(new, _)| *new == key);
+        found.map(|(_, old)| *old)
+    })
+}
+
+/// Gives the fields of a core Event the names of `events.k8s.io`.
+pub fn from_core(event: Value) -> Value {
+    rename(event, new_name)
+}
+
+fn new_name(key: &str) -> Option<&'static str> {
+    let found = EVENT_FIELDS.iter().find(|(_, old)| *old == key);
+    found.map(|(new, _)| *new)
+}
+
+fn rename(object: Value, name: impl Fn(&str) -> Option<&'static str>) -> Value {
+    let Value::Object(map) = object else {
+        return object;
+    };
+    let renamed: Map<String, Value> = map
+        .into_iter()
+        .map(|(key, value)| (name(&key).map_or(key, str::to_owned), value))
+        .collect();
+    Value::Object(renamed)
 }
 
 /// What is wrong with an Event. Both groups name fields as the core group does; only the new
 /// group is strict, and lets nothing but the series change.
-pub fn validate(kind: &Kind, event: &Value, old: Option<&Value>) -> Vec<Cause> {
-    let event = convert::to_storage(kind, event);
-    let mut causes = validate_about(&event);
-    if kind.group.is_empty() {
-        return causes;
+pub fn validate(group: &str, event: &Value, old: Option<&Value>) -> Vec<Cause> {
+    if group.is_empty() {
+        return validate_about(event);
     }
+    let event = to_core(event.clone());
+    let mut causes = validate_about(&event);
     match old {
         None => causes.extend(validate_new(&event)),
-        Some(old) => causes.extend(validate_change(&event, &convert::to_storage(kind, old))),
+        Some(old) => causes.extend(validate_change(&event, &to_core(old.clone()))),
     }
     causes
+}
+
+/// A problem of a new Event with the field that its manifest has. None if it depends on a namespace that is given
+/// only when the Event is applied.
+pub(crate) fn as_written(group: &str, event: &Value, mut cause: Cause) -> Option<Cause> {
+    if cause.field == NAMESPACE && text(&event["metadata"]["namespace"]).is_empty() {
+        return None;
+    }
+    let first = cause.field.split('.').next().unwrap_or_default();
+    let written = match group {
+        "" => (first == "reportingController").then_some("reportingComponent"),
+        _ => new_name(first),
+    };
+    if let Some(written) = written {
+        cause.field = cause.field.replacen(first, written, 1);
+    }
+    Some(cause)
 }
 
 /// An event lives in the namespace of what it is about (`default` for what has none); with an
@@ -67,11 +116,7 @@ fn validate_about(event: &Value) -> Vec<Cause> {
     };
     if !fits {
         let why = "does not match event.namespace";
-        causes.push(Cause::invalid(
-            "involvedObject.namespace",
-            &about.into(),
-            why,
-        ));
+        causes.push(Cause::invalid(NAMESPACE, &about.into(), why));
     }
     if !timed {
         return causes;
@@ -167,12 +212,6 @@ mod tests {
 
     use super::*;
 
-    fn kind(group: &str) -> std::sync::Arc<Kind> {
-        crate::registry::Registry::new()
-            .find(group, "v1", "events")
-            .unwrap()
-    }
-
     fn fields(causes: &[Cause]) -> Vec<&str> {
         causes.iter().map(|cause| cause.field.as_str()).collect()
     }
@@ -189,76 +228,44 @@ mod tests {
 
     #[test]
     fn events_of_the_new_group_are_complete_and_have_no_old_fields() {
-        let kind = kind("events.k8s.io");
-        assert!(validate(&kind, &event(), None).is_empty());
+        let group = "events.k8s.io";
+        assert!(validate(group, &event(), None).is_empty());
         let mut old = event();
         old["deprecatedCount"] = 2.into();
         old["type"] = "Odd".into();
-        assert_eq!(fields(&validate(&kind, &old, None)), ["type", "count"]);
+        assert_eq!(fields(&validate(group, &old, None)), ["type", "count"]);
         let mut bare = event();
         for field in ["action", "eventTime", "reportingController"] {
-            super::super::values::remove(&mut bare, field);
+            crate::values::remove(&mut bare, field);
         }
-        assert_eq!(fields(&validate(&kind, &bare, None)), ["eventTime"]);
+        assert_eq!(fields(&validate(group, &bare, None)), ["eventTime"]);
     }
 
     #[test]
     fn only_the_series_of_an_event_of_the_new_group_changes() {
-        let kind = kind("events.k8s.io");
+        let group = "events.k8s.io";
         let mut changed = event();
         changed["series"] = json!({"count": 2, "lastObservedTime": "2001-02-03T04:05:07.000000Z"});
-        assert!(validate(&kind, &changed, Some(&event())).is_empty());
+        assert!(validate(group, &changed, Some(&event())).is_empty());
         changed["series"]["count"] = 1.into();
         changed["note"] = "other".into();
-        let causes = validate(&kind, &changed, Some(&event()));
+        let causes = validate(group, &changed, Some(&event()));
         assert_eq!(fields(&causes), ["series.count", "message"]);
-    }
-
-    /// `kubectl get events --sort-by=.lastTimestamp` shows nothing where some Events have the field and some do not.
-    #[test]
-    fn events_have_their_times_in_both_groups_also_where_these_are_null() {
-        let stored = json!({"kind": "Event", "apiVersion": "v1", "metadata": {"name": "e"},
-            "involvedObject": {}, "series": {"count": 2}});
-        for (group, times) in [
-            ("", ["eventTime", "firstTimestamp", "lastTimestamp"]),
-            (
-                "events.k8s.io",
-                [
-                    "eventTime",
-                    "deprecatedFirstTimestamp",
-                    "deprecatedLastTimestamp",
-                ],
-            ),
-        ] {
-            let shown = convert::from_storage(&kind(group), stored.clone());
-            for field in times {
-                assert_eq!(shown.get(field), Some(&Value::Null), "{field}: {shown}");
-            }
-            let series = shown["series"].get("lastObservedTime");
-            assert_eq!(series, Some(&Value::Null), "{shown}");
-        }
-        let written = convert::to_storage(&kind("events.k8s.io"), &event()).into_owned();
-        assert_eq!(
-            written.get("lastTimestamp"),
-            Some(&Value::Null),
-            "{written}"
-        );
     }
 
     #[test]
     fn core_events_with_a_time_need_a_reporter() {
-        let core = kind("");
         let plain = json!({"metadata": {"namespace": "a"}, "involvedObject": {"namespace": "a"}});
-        assert!(validate(&core, &plain, None).is_empty());
+        assert!(validate("", &plain, None).is_empty());
         let mut elsewhere = plain.clone();
         elsewhere["involvedObject"]["namespace"] = "b".into();
         assert_eq!(
-            fields(&validate(&core, &elsewhere, None)),
+            fields(&validate("", &elsewhere, None)),
             ["involvedObject.namespace"]
         );
         let mut timed = plain;
         timed["eventTime"] = "2001-02-03T04:05:06.000007Z".into();
-        let causes = validate(&core, &timed, None);
+        let causes = validate("", &timed, None);
         assert!(fields(&causes).contains(&"reportingInstance"), "{causes:?}");
     }
 }
