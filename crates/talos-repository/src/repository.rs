@@ -56,8 +56,8 @@ enum Source {
 }
 
 impl Repository {
-    /// Reads the `talconfig.yaml` or `topf.yaml` that is in a folder, in its `talos/`, in another usual place, or
-    /// above it in the same repository. `folder` may also be the file itself. Variables that no file defines are
+    /// Reads the `talconfig.yaml` or `topf.yaml` that is in a folder or in its `talos/`, or else in another usual
+    /// place of the same repository. `folder` may also be the file itself. Variables that no file defines are
     /// those of this process.
     ///
     /// # Errors

@@ -16,6 +16,9 @@ const PLACES: [&str; 5] = [
     "kubernetes/*/bootstrap/talos",
 ];
 
+/// The places that count outside of a repository, where other folders have nothing to do with each other.
+const NEAR_PLACES: [&str; 2] = ["talos", "talos/*"];
+
 /// Folders in which `*` finds nothing that is in use.
 const NOT_IN_USE: [&str; 3] = ["template", "templates", "archive"];
 
@@ -44,12 +47,14 @@ pub(crate) fn declaration(start: &Path) -> Result<Declaration, Error> {
 
 fn nearest(start: &Path) -> Result<PathBuf, Error> {
     let top = marked_root(start);
-    for folder in start.ancestors() {
+    for folder in upwards(start, top.unwrap_or(start)) {
         let mut found = declarations_in(folder);
-        // Outside of a repository, the neighbours of a folder have nothing to do with it.
-        if found.is_empty() && (folder == start || top.is_some()) {
-            let places = PLACES.iter().flat_map(|place| expand(folder, place));
-            found = places.flat_map(|place| declarations_in(&place)).collect();
+        if found.is_empty() {
+            let places = places_below(folder, top.is_some());
+            found = places
+                .iter()
+                .flat_map(|place| declarations_in(place))
+                .collect();
             found.sort();
             found.dedup();
         }
@@ -63,11 +68,21 @@ fn nearest(start: &Path) -> Result<PathBuf, Error> {
         if let Some(file) = found.pop() {
             return Ok(file);
         }
-        if Some(folder) == top {
-            break;
-        }
     }
     Err(Error::NotFound(start.to_owned()))
+}
+
+/// The usual places below a folder. In a repository, those of another Git repository within it are left out.
+fn places_below(folder: &Path, is_in_repository: bool) -> Vec<PathBuf> {
+    let expanded = |place: &&str| expand(folder, place);
+    if !is_in_repository {
+        return NEAR_PLACES.iter().flat_map(expanded).collect();
+    }
+    let is_own = |place: &PathBuf| {
+        let mut between = place.ancestors().take_while(|above| *above != folder);
+        !between.any(|above| above.join(".git").exists())
+    };
+    PLACES.iter().flat_map(expanded).filter(is_own).collect()
 }
 
 fn declarations_in(folder: &Path) -> Vec<PathBuf> {

@@ -37,14 +37,56 @@ fn a_copy_without_git_has_the_same_root() {
     let folder = Folder::with_node("");
     fs::remove_dir(folder.path(".git")).unwrap();
     folder.write("talos/patches/a", "").write("elsewhere/a", "");
-    assert_eq!(
-        folder.read_from("talos/patches").unwrap().root,
-        folder.path("")
-    );
-    assert_has(
-        &folder.read_from("elsewhere").unwrap_err(),
-        &["there is no talconfig.yaml"],
-    );
+    assert_eq!(folder.read_from("talos").unwrap().root, folder.path(""));
+    folder.write(".sops.yaml", "");
+    for start in ["talos/patches", "elsewhere"] {
+        assert_eq!(folder.read_from(start).unwrap().root, folder.path(""));
+    }
+}
+
+#[test]
+fn outside_of_a_repository_only_the_folder_and_its_talos_count() {
+    for (place, start, is_found) in [
+        ("", "", true),
+        ("talos", "", true),
+        ("talos/main", "", true),
+        ("x/talos", "", false),
+        ("tmp/x/talos", "", false),
+        ("kubernetes/main/bootstrap/talos", "", false),
+        ("talos", "elsewhere", false),
+        ("", "elsewhere", false),
+    ] {
+        let folder = Folder::new();
+        fs::remove_dir(folder.path(".git")).unwrap();
+        fs::create_dir(folder.path("elsewhere")).unwrap();
+        folder.write(&format!("./{place}/talconfig.yaml"), "");
+        let expected = if is_found {
+            "the file is empty"
+        } else {
+            "there is no talconfig.yaml"
+        };
+        assert_has(&folder.read_from(start).unwrap_err(), &[expected]);
+    }
+}
+
+#[test]
+fn another_repository_within_this_one_does_not_count() {
+    // A submodule has a file `.git`, a clone a folder.
+    for (git, place) in [
+        ("other/.git/HEAD", "other/talos"),
+        ("vendor/other/.git", "vendor/other/talos"),
+        ("talos/other/.git", "talos/other"),
+    ] {
+        let folder = Folder::new();
+        folder.write(&format!("{place}/talconfig.yaml"), "");
+        assert_has(&folder.error(), &["the file is empty"]);
+        folder.write(git, "");
+        assert_has(&folder.error(), &["there is no talconfig.yaml"]);
+        assert_has(
+            &folder.read_from(place).unwrap_err(),
+            &["the file is empty"],
+        );
+    }
 }
 
 #[test]
