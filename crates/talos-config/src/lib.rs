@@ -4,6 +4,7 @@
 //! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its [`Origin`].
 //! [`compare()`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
 //! [`Version`], [`compatibility`], [`Installer`] and [`Schematic`] say what a node is to run.
+//! [`yaml`] is the tree in which all of them are kept.
 
 mod compare;
 pub mod compatibility;
@@ -21,7 +22,7 @@ mod secrecy;
 mod secrets;
 mod selector;
 mod version;
-mod yaml;
+pub mod yaml;
 
 pub use compare::{Difference, Effect, compare, reboot_reasons};
 pub use configuration::{Configuration, InstallDisk};
@@ -31,5 +32,6 @@ pub use image::{Installer, InstallerError};
 pub use patch::Patch;
 pub use role::{Component, Role};
 pub use schematic::Schematic;
+pub use secrecy::redact;
 pub use secrets::{CertificateAuthority, Secrets};
 pub use version::{PreRelease, Series, Version, VersionError};

@@ -64,17 +64,17 @@ const EXTENSIONS: &str = "customization.systemExtensions.officialExtensions";
 impl Schematic {
     /// Reads a schematic. An unknown field is an error, since the id would be wrong.
     pub fn parse(text: &str, file: &str) -> Result<Self, Error> {
-        let mut documents = yaml::read(text, file, 1)?.into_iter();
+        Self::from_documents(yaml::read(text, file, 1)?)
+    }
+
+    /// As [`Self::parse`], for documents that have been read.
+    pub fn from_documents(documents: Vec<Node>) -> Result<Self, Error> {
+        let mut documents = documents.into_iter();
         let first = documents.next().unwrap_or_default();
         match documents.next() {
             Some(second) => Err(second.error("a schematic is one document; remove this one")),
             None => arranged(&first, &SCHEMATIC, "schematic").map(Self),
         }
-    }
-
-    /// Reads a schematic that stands in another file.
-    pub fn from_value(value: &serde_json::Value) -> Result<Self, Error> {
-        arranged(&Node::from_json(value, None), &SCHEMATIC, "schematic").map(Self)
     }
 
     /// A schematic with these official extensions, in this order, and nothing else.

@@ -54,6 +54,17 @@ pub(crate) fn mark(node: &mut Node, path: &Path) {
     }
 }
 
+/// A text with `(secret)` in the place of each secret. Those of up to three bytes stay: they are found in
+/// the words of any message.
+pub fn redact(text: &str, secrets: &[String]) -> String {
+    let mut secrets: Vec<&String> = secrets.iter().filter(|secret| secret.len() > 3).collect();
+    // A secret may contain another one.
+    secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
+    secrets.iter().fold(text.to_owned(), |text, secret| {
+        text.replace(*secret, "(secret)")
+    })
+}
+
 fn is_secret_name(name: &str) -> bool {
     ENDINGS.iter().any(|ending| {
         let start = name.len().saturating_sub(ending.len());
@@ -73,4 +84,16 @@ fn looks_secret(text: &str) -> bool {
         || text
             .match_indices('=')
             .any(|(index, _)| is_secret_name(&text[..index]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_within_another_leaves_nothing_of_the_longer() {
+        let secrets = ["admin", "admin:hunter2", "is"].map(str::to_owned);
+        let text = redact("admin:hunter2 is not admin", &secrets);
+        assert_eq!(text, "(secret) is not (secret)");
+    }
 }

@@ -68,16 +68,6 @@ impl Secrets {
         &self.os
     }
 
-    /// The CA of the Kubernetes API.
-    pub fn kubernetes_ca(&self) -> &CertificateAuthority {
-        &self.kubernetes
-    }
-
-    /// The id under which the nodes discover each other.
-    pub fn cluster_id(&self) -> &str {
-        &self.cluster_id
-    }
-
     fn read(root: &Node, file: &str) -> Result<Self, Error> {
         let whole = Origin::new(file, 0);
         let wrong = |path: &str, problem: &str| {

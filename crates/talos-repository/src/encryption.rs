@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::files::Files;
 use crate::search;
 use crate::sops::{self, Metadata};
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// The names of secrets files, for rendered files that do not tell theirs.
 const SECRETS: [&str; 5] = [
@@ -179,15 +179,12 @@ fn creation_rule<'a>(
 
 /// The field `age`: a list, or a text with commas.
 fn age_recipients(group: &Yaml) -> Result<Vec<String>, Error> {
-    let items = match group.get("age") {
-        Some(Yaml {
-            value: Value::List(items),
-            ..
-        }) => items,
+    let items = match group.field("age") {
+        Some(list) if matches!(list.value, Value::List(_)) => list.items(),
         Some(text) => std::slice::from_ref(text),
         None => &[],
     };
-    let texts: Vec<&str> = items.iter().map(Yaml::text).collect::<Result<_, _>>()?;
+    let texts: Vec<&str> = items.iter().map(Yaml::as_text).collect::<Result<_, _>>()?;
     let all = texts
         .iter()
         .flat_map(|text| text.split([',', '\n']))

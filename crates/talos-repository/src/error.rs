@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use nico_talos_config::Origin;
+use nico_talos_config::{Origin, redact};
 
 /// A repository cannot be read, or a configuration cannot be made from it. No message has a secret.
 #[derive(Debug, thiserror::Error)]
@@ -11,7 +11,7 @@ use nico_talos_config::Origin;
 pub enum Error {
     /// No file declares a cluster.
     #[error(
-        "there is no talconfig.yaml or topf.yaml in {}, in its folder talos/ or above it; name the folder \
+        "there is no talconfig.yaml or topf.yaml in {}, in its folder talos/ or in its repository; name the folder \
          with --repository DIR, or finished machine configurations with --rendered DIR",
         .0.display()
     )]
@@ -99,10 +99,7 @@ impl Error {
         | Self::Unsupported { what: text, .. }
         | Self::Configuration(text) = &mut self
         {
-            // Shorter ones are found in the words of any message.
-            for secret in secrets.iter().filter(|secret| secret.len() > 3) {
-                *text = text.replace(secret, "(secret)");
-            }
+            *text = redact(text, secrets);
         }
         self
     }

@@ -6,9 +6,9 @@ use std::path::{Component, Path, PathBuf};
 use nico_talos_config::Origin;
 
 use crate::error::Error;
-use crate::search;
 use crate::sops::{self, Decrypted, Keys};
 use crate::yaml::{self, Yaml};
+use crate::{encoding, search};
 
 /// The files of a repository, and the warnings about them.
 pub(crate) struct Files {
@@ -59,7 +59,7 @@ impl Files {
     pub(crate) fn text(&self, path: &Path) -> Result<String, Error> {
         let file = self.name(path);
         match fs::read(path) {
-            Ok(bytes) => yaml::decode(bytes).ok_or_else(|| {
+            Ok(bytes) => encoding::decode(bytes).ok_or_else(|| {
                 let problem = "the file is neither UTF-8 nor UTF-16; save it as UTF-8";
                 Error::invalid(&Origin::new(&file, 0), problem)
             }),

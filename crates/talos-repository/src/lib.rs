@@ -7,12 +7,13 @@
 //! | Module | Job |
 //! |---|---|
 //! | `repository`, `node` | the result |
-//! | `search`, `files` | finding and reading files |
+//! | `search`, `files`, `encoding` | finding and reading files |
 //! | `talhelper`, `topf`, `rendered` | the three kinds of input |
 //! | `lag` | comparison with the inputs of the cluster template |
 //! | [`sops`], `encryption` | decryption of files, encryption for the same recipients |
-//! | `yaml`, `template` | YAML with line numbers, Go templates |
+//! | `yaml`, `template` | checked access to YAML, Go templates |
 
+mod encoding;
 mod encryption;
 mod error;
 mod files;

@@ -1,11 +1,11 @@
 //! A folder of finished machine configurations, one for each node.
 
-use nico_talos_config::{Component, Configuration, Origin, Role, Version};
+use nico_talos_config::{Component, Configuration, Origin, Role, Version, yaml};
 
 use crate::error::Error;
 use crate::files::{Content, Files};
 use crate::node::{Cluster, Node};
-use crate::yaml::{self, Yaml};
+use crate::yaml::{Checked as _, Yaml};
 
 pub(crate) struct Rendered {
     pub(crate) cluster: Cluster,
@@ -117,23 +117,20 @@ impl Rendered {
 
 /// None for a patch or any other file.
 fn configuration(content: Content, name: &str) -> Result<Option<Configuration>, Error> {
-    let (documents, text, secrets) = match content {
-        Content::Plain(text) => (yaml::parse(&text, name)?, text, Vec::new()),
-        Content::Decrypted(decrypted) => {
-            let text = yaml::write(&decrypted.documents);
-            (decrypted.documents, text, decrypted.secrets)
-        }
+    let (documents, secrets) = match content {
+        Content::Plain(text) => (yaml::read(&text, name, 1)?, Vec::new()),
+        Content::Decrypted(decrypted) => (decrypted.documents, decrypted.secrets),
     };
     let is_whole = |document: &Yaml| {
-        let machine = document.get("machine");
-        document.get("version").is_some()
-            && machine.is_some_and(|machine| machine.get("token").is_some())
+        let machine = document.field("machine");
+        document.field("version").is_some()
+            && machine.is_some_and(|machine| machine.field("token").is_some())
     };
     if !documents.iter().any(is_whole) {
         return Ok(None);
     }
-    let mut configuration =
-        Configuration::parse(&text, name).map_err(|error| Error::from(error).without(&secrets))?;
+    let mut configuration = Configuration::from_documents(documents, name)
+        .map_err(|error| Error::from(error).without(&secrets))?;
     for secret in &secrets {
         configuration.mark_secret(secret);
     }

@@ -1,4 +1,4 @@
-//! What it takes for a change to act. Paths are those of the one form.
+//! The effect of a change on a node. Paths are those of the one form.
 
 use serde::Serialize;
 

@@ -11,6 +11,7 @@ use std::fmt;
 use crate::document::{Document, LEGACY};
 use crate::error::{Error, Origin};
 use crate::schema;
+use crate::secrecy::redact;
 use crate::version::Version;
 use crate::yaml::{self, Node};
 
@@ -39,8 +40,13 @@ impl Configuration {
 
     /// Reads a whole configuration. `file` is its name in origins and errors.
     pub fn parse(text: &str, file: &str) -> Result<Self, Error> {
+        Self::from_documents(yaml::read(text, file, 1)?, file)
+    }
+
+    /// As [`Self::parse`], for documents that have been read.
+    pub fn from_documents(roots: Vec<Node>, file: &str) -> Result<Self, Error> {
         let mut documents: Vec<Document> = Vec::new();
-        for root in yaml::read(text, file, 1)? {
+        for root in roots {
             if root.any(&|node| node.text_at("$patch") == Some("delete")) {
                 return Err(
                     root.error("a document with `$patch: delete` is a patch, not a configuration")
@@ -133,18 +139,9 @@ impl Configuration {
         document.map(|document| &mut document.root)
     }
 
-    /// A path or a message without the texts that were marked as secret. Very short ones would
-    /// only garble it.
+    /// A path or a message without the texts that were marked as secret.
     pub(crate) fn redacted(&self, text: &str) -> String {
-        let mut secrets: Vec<&String> = self
-            .secret_texts
-            .iter()
-            .filter(|secret| secret.len() > 3)
-            .collect();
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
-        secrets.iter().fold(text.to_owned(), |text, secret| {
-            text.replace(*secret, "(secret)")
-        })
+        redact(text, &self.secret_texts)
     }
 
     /// True if a value is marked as secret, or has a key or a text with a secret in it.

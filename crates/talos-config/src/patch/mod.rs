@@ -43,6 +43,12 @@ impl Patch {
         )
     }
 
+    /// The patch that these documents are. Each value keeps its origin.
+    pub fn from_documents(documents: Vec<Node>) -> Result<Self, Error> {
+        let first = documents.first().and_then(|first| first.origin.clone());
+        Self::read(documents, first.unwrap_or_else(|| Origin::new("", 0)))
+    }
+
     /// A patch whose values all have one origin: an object is a document, an array either the
     /// operations of a JSON patch or several documents.
     pub fn from_value(value: &serde_json::Value, origin: Origin) -> Result<Self, Error> {

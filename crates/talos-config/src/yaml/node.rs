@@ -7,25 +7,61 @@ use crate::error::{Error, Origin};
 
 /// A value, and what is known about it. Equality is that of the values, in any order of keys.
 #[derive(Clone, Default)]
-pub(crate) struct Node {
-    pub(crate) value: Value,
-    pub(crate) origin: Option<Origin>,
+pub struct Node {
+    /// The content.
+    pub value: Value,
+    /// The place of its key, or its own if it has no key; none if it was generated.
+    pub origin: Option<Origin>,
+    /// The way in which a scalar was written.
+    pub style: Style,
     pub(crate) is_secret: bool,
     /// Its path as it was written, which it keeps when a comparison moves it.
     pub(crate) label: Option<Arc<str>>,
 }
 
+/// The content of a [`Node`].
 #[derive(Clone, Default)]
-pub(crate) enum Value {
+pub enum Value {
+    /// `null`, `~` or nothing.
     #[default]
     Null,
+    /// A boolean whose type is settled. The reader gives [`Value::Plain`] instead.
     Bool(bool),
+    /// A number whose type is settled. The reader gives [`Value::Plain`] instead.
     Number(String),
+    /// A string.
     Text(String),
     /// A scalar like `0644` or `true`, whose type is that of its field. It is written as it was read.
     Plain(String),
+    /// A sequence.
     List(Vec<Node>),
+    /// A mapping, in the order in which it was written.
     Map(Vec<(String, Node)>),
+}
+
+/// The way in which a scalar was written, as far as a reader may depend on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Style {
+    /// Within single quotes.
+    SingleQuoted,
+    /// After `|` or `>`, with the line in which its text begins.
+    Block(usize),
+    /// Any other.
+    #[default]
+    Other,
+}
+
+impl Value {
+    /// The value of a scalar without quotes.
+    pub fn unquoted(text: &str) -> Self {
+        if scalar::is_null(text) {
+            Self::Null
+        } else if scalar::has_type(text) || text == "<<" {
+            Self::Plain(text.to_owned())
+        } else {
+            Self::Text(text.to_owned())
+        }
+    }
 }
 
 impl PartialEq for Node {
@@ -72,10 +108,11 @@ impl Node {
     }
 
     /// Another value from the same place.
-    pub(crate) fn with(&self, value: Value) -> Self {
+    pub fn with(&self, value: Value) -> Self {
         Self {
             value,
             origin: self.origin.clone(),
+            style: Style::Other,
             is_secret: self.is_secret,
             label: self.label.clone(),
         }
@@ -85,7 +122,8 @@ impl Node {
         Error::new(self.origin.as_ref(), message)
     }
 
-    pub(crate) fn is_null(&self) -> bool {
+    /// True for null.
+    pub fn is_null(&self) -> bool {
         matches!(self.value, Value::Null)
     }
 
@@ -107,7 +145,7 @@ impl Node {
     }
 
     /// The text of a scalar other than null.
-    pub(crate) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Bool(value) => Some(if *value { "true" } else { "false" }),
             Value::Number(text) | Value::Text(text) | Value::Plain(text) => Some(text),
@@ -115,7 +153,8 @@ impl Node {
         }
     }
 
-    pub(crate) fn items(&self) -> &[Node] {
+    /// The items of a list; none of anything else.
+    pub fn items(&self) -> &[Node] {
         match &self.value {
             Value::List(items) => items,
             _ => &[],
@@ -129,7 +168,8 @@ impl Node {
         }
     }
 
-    pub(crate) fn fields(&self) -> &[(String, Node)] {
+    /// The fields of a map; none of anything else.
+    pub fn fields(&self) -> &[(String, Node)] {
         match &self.value {
             Value::Map(fields) => fields,
             _ => &[],
@@ -148,7 +188,8 @@ impl Node {
         self.items().iter().chain(values).collect()
     }
 
-    pub(crate) fn get(&self, key: &str) -> Option<&Node> {
+    /// The value of a key, even if it is null.
+    pub fn get(&self, key: &str) -> Option<&Node> {
         let field = self.fields().iter().find(|(name, _)| name == key);
         field.map(|(_, value)| value)
     }
@@ -171,7 +212,8 @@ impl Node {
         &mut self.fields_mut()[index].1
     }
 
-    pub(crate) fn remove(&mut self, key: &str) -> Option<Node> {
+    /// Removes a key, and gives its value.
+    pub fn remove(&mut self, key: &str) -> Option<Node> {
         let Value::Map(fields) = &mut self.value else {
             return None;
         };
@@ -213,7 +255,7 @@ impl Node {
     }
 
     /// Visits this value and all below it.
-    pub(crate) fn visit(&mut self, visit: &mut dyn FnMut(&mut Node)) {
+    pub fn visit(&mut self, visit: &mut dyn FnMut(&mut Node)) {
         visit(self);
         for item in self.items_mut() {
             item.visit(visit);
@@ -224,7 +266,7 @@ impl Node {
     }
 
     /// True if the test holds for this value or one below it.
-    pub(crate) fn any(&self, test: &dyn Fn(&Node) -> bool) -> bool {
+    pub fn any(&self, test: &dyn Fn(&Node) -> bool) -> bool {
         test(self) || self.children().iter().any(|child| child.any(test))
     }
 
@@ -268,7 +310,8 @@ impl Node {
         }
     }
 
-    pub(crate) fn to_json(&self) -> serde_json::Value {
+    /// The value as JSON, with the types that scalars have where no field prescribes one.
+    pub fn to_json(&self) -> serde_json::Value {
         use serde_json::Value as Json;
         match &self.value {
             Value::Null => Json::Null,

@@ -2,10 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use granit_parser::{Event, Parser, ScalarStyle, Span};
+use granit_parser::{Event, Parser, ScalarStyle, Span, StrInput};
 
-use super::node::{Node, Value};
-use super::scalar;
+use super::node::{Node, Style, Value};
 use crate::error::{Error, Origin};
 
 /// Nesting limit, with aliases expanded: the trees are walked by recursion.
@@ -15,7 +14,7 @@ const MAX_DEPTH: usize = 100;
 const ALIAS_BYTES: usize = 16 * 1024 * 1024;
 
 /// Reads the documents of a text that begins at `first_line` of its file, without empty ones.
-pub(crate) fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node>, Error> {
+pub fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node>, Error> {
     let text = text.trim_start_matches('\u{feff}');
     let start = Origin::new(file, first_line);
     if text.contains('\0') {
@@ -30,8 +29,7 @@ pub(crate) fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node
         alias_bytes: 0,
         documents: Vec::new(),
     };
-    let options = granit_parser::options! { max_buffered_comment_events: 10_000 };
-    let mut parser = Parser::new_from_str_with_options(text, options);
+    let mut parser = parser(text);
     loop {
         match parser.next_event() {
             None | Some(Ok((Event::StreamEnd, _))) => return Ok(reader.documents),
@@ -43,6 +41,31 @@ pub(crate) fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node
             }
         }
     }
+}
+
+/// The text without its comments, as far as it is YAML. Lines keep their numbers.
+pub fn without_comments(text: &str) -> String {
+    let mut comments = Vec::new();
+    let mut parser = parser(text);
+    while let Some(Ok((event, span))) = parser.next_event() {
+        match event {
+            Event::StreamEnd => break,
+            Event::Comment(..) => comments.extend(span.byte_range()),
+            _ => {}
+        }
+    }
+    comments.sort_by_key(|comment| comment.start);
+    let (mut result, mut done) = (String::new(), 0);
+    for comment in comments {
+        result.push_str(text.get(done..comment.start).unwrap_or_default());
+        done = comment.end;
+    }
+    result + &text[done..]
+}
+
+fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
+    let options = granit_parser::options! { max_buffered_comment_events: 10_000 };
+    Parser::new_from_str_with_options(text, options)
 }
 
 struct Reader<'text> {
@@ -91,14 +114,19 @@ impl Reader<'_> {
                     };
                     return Err(here.error(format!("a YAML tag is not read here; remove it{hint}")));
                 }
-                let value = if is_text || !(scalar::has_type(&text) || text == "<<") {
+                let mut node = here.with(if is_text {
                     Value::Text(self.without_added_break(&text, style, span).to_owned())
-                } else if scalar::is_null(&text) {
-                    Value::Null
                 } else {
-                    Value::Plain(text.into_owned())
+                    Value::unquoted(&text)
+                });
+                node.style = match style {
+                    ScalarStyle::SingleQuoted => Style::SingleQuoted,
+                    ScalarStyle::Literal | ScalarStyle::Folded => {
+                        Style::Block(self.origin(span.start.line()).line)
+                    }
+                    _ => Style::Other,
                 };
-                self.place(here.with(value), anchor);
+                self.place(node, anchor);
             }
             Event::Alias(anchor) => {
                 let Some(node) = self.anchors.get(&anchor) else {

@@ -6,7 +6,7 @@ pub(crate) fn is_null(text: &str) -> bool {
 }
 
 /// A boolean wherever it stands.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
+pub fn boolean(text: &str) -> Option<bool> {
     match text {
         "true" | "True" | "TRUE" => Some(true),
         "false" | "False" | "FALSE" => Some(false),
@@ -15,7 +15,7 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 }
 
 /// A boolean of YAML 1.1, which is one only in a field of that type, there even within quotes.
-pub(crate) fn old_boolean(text: &str) -> Option<bool> {
+pub fn old_boolean(text: &str) -> Option<bool> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Some(true),
         "n" | "N" | "no" | "No" | "NO" | "off" | "Off" | "OFF" => Some(false),
@@ -45,7 +45,7 @@ pub(crate) fn integer(text: &str) -> Option<i128> {
 }
 
 /// A number, in the one spelling that equal numbers share.
-pub(crate) fn number(text: &str) -> Option<String> {
+pub fn number(text: &str) -> Option<String> {
     if let Some(integer) = integer(text) {
         return Some(integer.to_string());
     }

@@ -12,7 +12,7 @@ use age::armor::ArmoredReader;
 use zeroize::Zeroizing;
 
 use super::metadata::AgeKey;
-use crate::yaml;
+use crate::encoding;
 
 const KEY: &str = "SOPS_AGE_KEY";
 const KEY_FILE: &str = "SOPS_AGE_KEY_FILE";
@@ -184,7 +184,7 @@ fn text(bytes: Vec<u8>) -> Found {
             "protected by a passphrase; set {KEY_COMMAND} to `age --decrypt FILE`"
         ));
     }
-    let text = yaml::decode(bytes).ok_or("not text")?;
+    let text = encoding::decode(bytes).ok_or("not text")?;
     Ok(Zeroizing::new(text))
 }
 

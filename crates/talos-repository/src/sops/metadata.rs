@@ -3,7 +3,7 @@
 use regex::Regex;
 
 use crate::error::Error;
-use crate::yaml::Yaml;
+use crate::yaml::{Checked as _, Yaml};
 
 /// The data key, encrypted for one age recipient.
 pub(crate) struct AgeKey {
@@ -35,25 +35,25 @@ struct Rule {
 impl Metadata {
     /// None if SOPS has not encrypted these documents. All documents of a file have the same metadata.
     pub(crate) fn of(documents: &[Yaml]) -> Result<Option<Self>, Error> {
-        let sops = documents.first().and_then(|first| first.get("sops"));
-        let Some(sops) = sops.filter(|sops| sops.get("mac").is_some()) else {
+        let sops = documents.first().and_then(|first| first.field("sops"));
+        let Some(sops) = sops.filter(|sops| sops.field("mac").is_some()) else {
             return Ok(None);
         };
         let groups = sops.list("key_groups")?;
         let (mut age, mut others) = (Vec::new(), Vec::new());
         for group in groups.iter().chain([sops]) {
             for key in group.list("age")? {
-                let recipient = key.required("recipient")?.text()?.trim().to_owned();
+                let recipient = key.required("recipient")?.as_text()?.trim().to_owned();
                 if !is_native(&recipient) {
                     others.push("SSH or an age plugin".to_owned());
                 }
-                let encrypted = key.required("enc")?.text()?.to_owned();
+                let encrypted = key.required("enc")?.as_text()?.to_owned();
                 age.push(AgeKey {
                     recipient,
                     encrypted,
                 });
             }
-            for (kind, _) in group.fields()? {
+            for (kind, _) in group.as_fields()? {
                 let has_keys = group.list(kind).is_ok_and(|keys| !keys.is_empty());
                 if has_keys && kind != "age" && kind != "key_groups" {
                     others.push(kind.clone());
@@ -64,15 +64,15 @@ impl Metadata {
         others.dedup();
         let is_shared = groups.len() > 1;
         let by_comment = ["encrypted_comment_regex", "unencrypted_comment_regex"];
-        let by_comment = by_comment.iter().any(|key| sops.get(key).is_some());
+        let by_comment = by_comment.iter().any(|key| sops.field(key).is_some());
         Ok(Some(Self {
             age,
             is_shared,
             others,
             beyond_us: (is_shared.then_some("several key groups"))
                 .or(by_comment.then_some("comments to select what is encrypted")),
-            last_modified: sops.required("lastmodified")?.text()?.to_owned(),
-            mac: sops.required("mac")?.text()?.to_owned(),
+            last_modified: sops.required("lastmodified")?.as_text()?.to_owned(),
+            mac: sops.required("mac")?.as_text()?.to_owned(),
             mac_only_encrypted: sops.flag("mac_only_encrypted")?,
             rule: rule(sops)?,
         }))
@@ -100,12 +100,12 @@ fn rule(sops: &Yaml) -> Result<Rule, Error> {
     let default = sops.with_text("_unencrypted");
     let (name, field) = names
         .into_iter()
-        .find_map(|name| Some((name, sops.get(name)?)))
+        .find_map(|name| Some((name, sops.field(name)?)))
         .unwrap_or(("unencrypted_suffix", &default));
     let pattern = if name.ends_with("suffix") {
-        format!("{}$", regex::escape(field.text()?))
+        format!("{}$", regex::escape(field.as_text()?))
     } else {
-        field.text()?.to_owned()
+        field.as_text()?.to_owned()
     };
     let keys = Regex::new(&pattern);
     Ok(Rule {

@@ -10,7 +10,7 @@ mod program;
 mod values;
 
 use crate::error::Error;
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Yaml};
 
 pub use keys::Keys;
 pub(crate) use keys::short;
@@ -49,7 +49,7 @@ pub(crate) fn open(text: &str, file: &str, keys: &Keys) -> Result<Option<Decrypt
     let mut documents = yaml::parse(text, file)?;
     let Some(metadata) = Metadata::of(&documents)? else {
         // An encrypted Secret may be quoted in a manifest; a value that is encrypted itself is of no use.
-        return if documents.iter().any(values::has_encrypted) {
+        return if documents.iter().any(|root| root.any(&values::is_encrypted)) {
             let problem =
                 "it has encrypted values, but no field `sops` with their key; restore the file";
             Err(failed(problem.to_owned()))
@@ -58,9 +58,7 @@ pub(crate) fn open(text: &str, file: &str, keys: &Keys) -> Result<Option<Decrypt
         };
     };
     for document in &mut documents {
-        if let Value::Map(fields) = &mut document.value {
-            fields.retain(|(key, _)| key != "sops");
-        }
+        document.remove("sops");
     }
     let mut reasons = Vec::new();
     if let Some(feature) = metadata.beyond_us {

@@ -76,11 +76,12 @@ fn fill(ours: &mut Yaml, plain: &Yaml, secrets: &mut Vec<String>) -> bool {
                     .all(|(ours, plain)| ours.0 == plain.0 && fill(&mut ours.1, &plain.1, secrets))
         }
         (Value::List(_) | Value::Map(_), _) | (_, Value::List(_) | Value::Map(_)) => false,
-        (ours, value) => {
-            if let (true, Value::Text(text, _) | Value::Number(text)) = (was_encrypted, value) {
-                secrets.push(text.clone());
+        _ => {
+            if was_encrypted && !plain.to_json().is_boolean() {
+                secrets.extend(plain.text().map(str::to_owned));
             }
-            *ours = value.clone();
+            ours.value = plain.value.clone();
+            ours.style = plain.style;
             true
         }
     }

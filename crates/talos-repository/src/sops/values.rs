@@ -8,10 +8,11 @@ use aes_gcm::aead::consts::U32;
 use aes_gcm::aes::Aes256;
 use aes_gcm::{AesGcm, KeyInit as _};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use nico_talos_config::yaml::scalar;
 use sha2::{Digest as _, Sha256, Sha512};
 
 use super::metadata::Metadata;
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{Checked as _, Value, Yaml};
 
 /// The beginning of an encrypted value.
 pub(super) const PREFIX: &str = "ENC[AES256_GCM,";
@@ -50,22 +51,13 @@ pub(super) fn decrypt(
 }
 
 pub(super) fn is_encrypted(node: &Yaml) -> bool {
-    node.scalar().is_some_and(|text| text.starts_with(PREFIX))
+    node.text().is_some_and(|text| text.starts_with(PREFIX))
 }
 
 /// In a list, an encrypted comment is an item.
 pub(super) fn is_comment(node: &Yaml) -> bool {
-    let text = node.scalar().unwrap_or_default();
+    let text = node.text().unwrap_or_default();
     is_encrypted(node) && text.ends_with(",type:comment]")
-}
-
-/// True if any value in a document is encrypted.
-pub(super) fn has_encrypted(node: &Yaml) -> bool {
-    match &node.value {
-        Value::List(items) => items.iter().any(has_encrypted),
-        Value::Map(fields) => fields.iter().any(|(_, value)| has_encrypted(value)),
-        _ => is_encrypted(node),
-    }
 }
 
 struct Walk<'a> {
@@ -100,11 +92,11 @@ impl Walk<'_> {
     }
 
     fn decrypt(&mut self, node: &mut Yaml) -> Result<(), String> {
-        let text = node.scalar().unwrap_or_default();
+        let text = node.text().unwrap_or_default();
         if text.is_empty() {
             return Ok(());
         }
-        let line = node.origin.line;
+        let line = node.place().line;
         if !is_encrypted(node) {
             return Err(format!(
                 "the value in line {line} is not encrypted: {CHANGED}"
@@ -115,17 +107,17 @@ impl Walk<'_> {
                 format!("the value in line {line} is damaged or was moved: {CHANGED}")
             })?;
         let value = match kind {
-            "bool" => Value::Bool(plain.eq_ignore_ascii_case("true")),
-            "int" | "float" => Value::Number(plain.clone()),
-            _ => Value::Text(plain.clone(), Some('"')),
+            "bool" => Value::Plain(plain.eq_ignore_ascii_case("true").to_string()),
+            "int" | "float" => Value::Plain(plain.clone()),
+            _ => Value::Text(plain.clone()),
         };
-        if matches!(value, Value::Bool(_)) {
+        if kind == "bool" {
             self.hash.update(hashed(&value));
         } else {
             self.hash.update(&plain);
             self.secrets.push(plain);
         }
-        node.value = value;
+        *node = node.with(value);
         Ok(())
     }
 }
@@ -135,12 +127,11 @@ fn hashed(value: &Value) -> String {
     match value {
         Value::Bool(true) => "True".to_owned(),
         Value::Bool(false) => "False".to_owned(),
-        Value::Number(text) => match yaml::number(text) {
-            Some(number) if number.is_f64() => number.as_f64().unwrap_or_default().to_string(),
-            Some(number) => number.to_string(),
-            None => text.clone(),
+        Value::Plain(text) | Value::Number(text) => match scalar::boolean(text) {
+            Some(flag) => hashed(&Value::Bool(flag)),
+            None => scalar::number(text).unwrap_or_else(|| text.clone()),
         },
-        Value::Text(text, _) => text.clone(),
+        Value::Text(text) => text.clone(),
         Value::Null | Value::List(_) | Value::Map(_) => String::new(),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::links::document;
 use crate::error::Error;
-use crate::yaml::{Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// Lists whose items are documents without their kind, and the fields that they may have.
 const LISTS: [(&str, &str, &str); 3] = [
@@ -22,7 +22,7 @@ const LISTS: [(&str, &str, &str); 3] = [
 /// The firewall, extension services and volumes.
 pub(super) fn of_node(node: &Yaml) -> Result<Vec<Yaml>, Error> {
     let mut documents = Vec::new();
-    if let Some(firewall) = node.get("ingressFirewall") {
+    if let Some(firewall) = node.field("ingressFirewall") {
         let action = firewall
             .only("defaultAction rules")?
             .required("defaultAction")?;
@@ -49,7 +49,7 @@ pub(super) fn of_node(node: &Yaml) -> Result<Vec<Yaml>, Error> {
 
 fn of_item(kind: &str, item: &Yaml, known: &str) -> Result<Yaml, Error> {
     item.only(known)?.required("name")?;
-    let fields = known.split(' ').map(|key| (key, item.get(key).cloned()));
+    let fields = known.split(' ').map(|key| (key, item.field(key).cloned()));
     Ok(document(kind, item, fields.collect()))
 }
 
@@ -60,12 +60,12 @@ pub(super) fn of_host(node: &Yaml) -> Result<Vec<Yaml>, Error> {
     let has_no_search = node.flag("disableSearchDomain")?;
     if has_no_search || !servers.is_empty() {
         let at = node
-            .get("disableSearchDomain")
+            .field("disableSearchDomain")
             .or(servers.first())
             .unwrap_or(node);
         let servers = servers.iter().map(|server| server.under("address"));
         let fields = vec![
-            ("nameservers", Yaml::list_of(servers.collect())),
+            ("nameservers", yaml::list_of(servers.collect())),
             (
                 "searchDomains",
                 Some(at.with(Value::Bool(has_no_search)).under("disableDefault")),
@@ -76,11 +76,8 @@ pub(super) fn of_host(node: &Yaml) -> Result<Vec<Yaml>, Error> {
     if !node.flag("ignoreHostname")? {
         let name = node.required("hostname")?;
         let fields = vec![
-            (
-                "auto",
-                Some(name.with(Value::Text("off".to_owned(), Some('"')))),
-            ),
-            ("hostname", Some(name.with_text(name.text()?))),
+            ("auto", Some(name.with_text("off"))),
+            ("hostname", Some(name.with_text(name.as_text()?))),
         ];
         documents.push(document("HostnameConfig", name, fields));
     }

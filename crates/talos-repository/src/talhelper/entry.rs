@@ -3,7 +3,7 @@
 use nico_talos_config::Role;
 
 use crate::error::Error;
-use crate::yaml::{Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// The fields of a node alone.
 const OWN: &str = "hostname ipAddress controlPlane installDisk installDiskSelector ignoreHostname \
@@ -27,8 +27,8 @@ const JOINED: [(&str, &str, bool); 3] = [
 pub(super) fn complete(node: &Yaml, file: &Yaml) -> Result<(Role, Yaml), Error> {
     node.only(&format!("{OWN} {SHARED}"))?;
     let (role, group) = match node.flag("controlPlane")? {
-        true => (Role::ControlPlane, file.get("controlPlane")),
-        false => (Role::Worker, file.get("worker")),
+        true => (Role::ControlPlane, file.field("controlPlane")),
+        false => (Role::Worker, file.field("worker")),
     };
     let Some(group) = group else {
         return Ok((role, node.clone()));
@@ -39,11 +39,11 @@ pub(super) fn complete(node: &Yaml, file: &Yaml) -> Result<(Role, Yaml), Error> 
             Some((_, overrides, is_group_first)) if !node.flag(overrides)? => {
                 let mut lists = [node.list(name)?, group.list(name)?];
                 lists.rotate_left(usize::from(*is_group_first));
-                Yaml::list_of(lists.concat())
+                yaml::list_of(lists.concat())
             }
             _ => {
-                let own = node.get(name).filter(|value| !is_zero(name, value));
-                own.or(group.get(name)).cloned()
+                let own = node.field(name).filter(|value| !is_zero(name, value));
+                own.or(group.field(name)).cloned()
             }
         };
         fields.push((name, value));
@@ -54,10 +54,10 @@ pub(super) fn complete(node: &Yaml, file: &Yaml) -> Result<(Role, Yaml), Error> 
 /// Go cannot tell `false` from a field that is not set, nor a `machineSpec` of nothing else.
 fn is_zero(name: &str, value: &Yaml) -> bool {
     match &value.value {
-        Value::Bool(false) | Value::Null => true,
+        Value::Null => true,
         Value::Map(fields) if name == "machineSpec" => {
             fields.iter().all(|(name, value)| is_zero(name, value))
         }
-        _ => value.scalar() == Some(""),
+        _ => value.is_false() || value.text() == Some(""),
     }
 }

@@ -7,7 +7,7 @@ use super::links;
 use crate::error::Error;
 use crate::node::Cluster;
 use crate::template::{self, Context};
-use crate::yaml::{Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// The input of Talos' own generation.
 pub(super) fn input(
@@ -28,9 +28,9 @@ pub(super) fn input(
     input.service_subnets = vec!["10.96.0.0/12".to_owned()];
     input.allow_scheduling_on_control_planes =
         file.flag("allowSchedulingOnControlPlanes")? || file.flag("allowSchedulingOnMasters")?;
-    if let Some(cni) = file.get("cniConfig") {
+    if let Some(cni) = file.field("cniConfig") {
         let name = cni.only("name urls flannel")?.required("name")?;
-        input.cni = Some(match name.text()? {
+        input.cni = Some(match name.as_text()? {
             "flannel" => Cni::Flannel,
             "none" => Cni::None,
             "custom" => Cni::Custom(Vec::new()),
@@ -73,7 +73,7 @@ pub(super) fn of_node(node: &Yaml, has_documents: bool) -> Result<Vec<Yaml>, Err
         ("certSANs", "machine.certSANs"),
     ];
     let mut parts = Vec::new();
-    if let Some(selector) = node.get("installDiskSelector") {
+    if let Some(selector) = node.field("installDiskSelector") {
         selector.only("size name model serial modalias uuid wwid type busPath")?;
     }
     if !has_documents {
@@ -87,7 +87,7 @@ pub(super) fn of_node(node: &Yaml, has_documents: bool) -> Result<Vec<Yaml>, Err
         }
         if let (true, Some(field)) = (
             node.flag("disableSearchDomain")?,
-            node.get("disableSearchDomain"),
+            node.field("disableSearchDomain"),
         ) {
             parts.push(
                 field
@@ -97,11 +97,11 @@ pub(super) fn of_node(node: &Yaml, has_documents: bool) -> Result<Vec<Yaml>, Err
         }
         // Later versions, and machines that boot a UKI, take the arguments from the image alone.
         let boots_uki = node
-            .get("machineSpec")
+            .field("machineSpec")
             .map_or(Ok(false), |spec| spec.flag("useUKI"))?;
         let customization = node
-            .get("schematic")
-            .and_then(|all| all.get("customization"));
+            .field("schematic")
+            .and_then(|all| all.field("customization"));
         if let Some(customization) = customization.filter(|_| !boots_uki) {
             parts.extend(moved(
                 customization,
@@ -122,10 +122,10 @@ fn moved(
 ) -> Result<Vec<Yaml>, Error> {
     let mut parts = Vec::new();
     for (key, path) in values {
-        parts.extend(owner.get(key).map(|value| value.under(path)));
+        parts.extend(owner.field(key).map(|value| value.under(path)));
     }
     for (key, path) in lists {
-        parts.extend(Yaml::list_of(owner.list(key)?.to_vec()).map(|list| list.under(path)));
+        parts.extend(yaml::list_of(owner.list(key)?.to_vec()).map(|list| list.under(path)));
     }
     Ok(parts)
 }
@@ -134,17 +134,17 @@ fn moved(
 pub(super) fn labels(node: &Yaml, context: &mut Context<'_>) -> Result<Vec<Yaml>, Error> {
     let mut parts = Vec::new();
     for key in ["nodeLabels", "nodeAnnotations", "nodeTaints"] {
-        let Some(map) = node.get(key) else {
+        let Some(map) = node.field(key) else {
             continue;
         };
         let path = format!("machine.{key}");
         if key == "nodeLabels" && context.data["MachineConfig"]["MachineNodeLabels"].is_object() {
             parts.push(map.with_text("delete").under("$patch").under(&path));
         }
-        for (name, value) in map.fields()? {
+        for (name, value) in map.as_fields()? {
             let mut text = map.text_of(name)?.unwrap_or_default().to_owned();
             if key != "nodeTaints" {
-                text = template::expand(&text, &value.origin, context)?.text;
+                text = template::expand(&text, &value.place(), context)?.text;
             }
             let label = value.with_fields(vec![(name, Some(value.with_text(text)))]);
             parts.push(label.under(&path));

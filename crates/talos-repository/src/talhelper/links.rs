@@ -4,7 +4,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use crate::error::Error;
-use crate::yaml::{Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 const DEVICE: &str = "interface deviceSelector addresses routes mtu dhcp dhcpOptions vip vlans bond bridge wireguard";
 
@@ -58,11 +58,7 @@ pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
     let mut taken: Vec<String> = Vec::new();
     for device in devices {
         check(device)?;
-        let is_used = |key: &&str| {
-            device
-                .get(key)
-                .is_some_and(|value| value.scalar() != Some("false"))
-        };
+        let is_used = |key: &&str| device.field(key).is_some_and(|value| !value.is_false());
         if let Some(key) = OLD_FORM_ONLY.split(' ').find(is_used) {
             return Err(device
                 .required(key)?
@@ -73,19 +69,19 @@ pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
     let mut documents = Vec::new();
     for device in devices {
         let name = name(device, &mut taken)?;
-        if let Some(selector) = device.get("deviceSelector") {
+        if let Some(selector) = device.field("deviceSelector") {
             documents.push(alias(&name, selector)?);
         }
         let mut fields = addressing(device)?;
-        let kind = if let Some(bond) = device.get("bond") {
+        let kind = if let Some(bond) = device.field("bond") {
             fields.extend(bond_fields(&name, bond, &mut documents)?);
             "BondConfig"
-        } else if let Some(bridge) = device.get("bridge") {
+        } else if let Some(bridge) = device.field("bridge") {
             bridge.only("interfaces stp")?;
-            fields.push(("links", bridge.get("interfaces").cloned()));
-            fields.push(("stp", bridge.get("stp").cloned()));
+            fields.push(("links", bridge.field("interfaces").cloned()));
+            fields.push(("stp", bridge.field("stp").cloned()));
             "BridgeConfig"
-        } else if let Some(wireguard) = device.get("wireguard") {
+        } else if let Some(wireguard) = device.field("wireguard") {
             fields.extend(wireguard_fields(wireguard)?);
             "WireguardConfig"
         } else {
@@ -99,7 +95,7 @@ pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
             let id = vlan
                 .only("vlanId addresses routes mtu dhcp dhcpOptions vip")?
                 .required("vlanId")?;
-            let own = format!("{name}.{}", id.text()?);
+            let own = format!("{name}.{}", id.as_text()?);
             let mut fields = vec![
                 ("vlanID", Some(id.clone())),
                 ("parent", Some(vlan.with_text(&name))),
@@ -117,13 +113,13 @@ fn name(device: &Yaml, taken: &mut Vec<String>) -> Result<String, Error> {
     if let Some(name) = device.text_of("interface")? {
         return Ok(name.to_owned());
     }
-    if device.get("deviceSelector").is_none() {
+    if device.field("deviceSelector").is_none() {
         return Err(
             device.invalid("the interface has neither `interface` nor `deviceSelector`; add one")
         );
     }
     let kinds = [("bond", "bond"), ("bridge", "br"), ("wireguard", "wg")];
-    let kind = kinds.iter().find(|(key, _)| device.get(key).is_some());
+    let kind = kinds.iter().find(|(key, _)| device.field(key).is_some());
     let prefix = kind.map_or("ethSel", |(_, prefix)| prefix);
     let mut names = (0..=taken.len()).map(|number| format!("{prefix}{number}"));
     let name = names.find(|name| !taken.contains(name)).unwrap_or_default();
@@ -141,7 +137,7 @@ fn alias(name: &str, selector: &Yaml) -> Result<Yaml, Error> {
                 .map(|pattern| format!("glob(\"{pattern}\", {property})")),
         );
     }
-    if selector.get("physical").is_some() {
+    if selector.field("physical").is_some() {
         let sign = if selector.flag("physical")? {
             "=="
         } else {
@@ -150,7 +146,7 @@ fn alias(name: &str, selector: &Yaml) -> Result<Yaml, Error> {
         conditions.push(format!("link.type {sign} 1"));
     }
     let Some((_, first)) = selector
-        .fields()?
+        .as_fields()?
         .first()
         .filter(|_| !conditions.is_empty())
     else {
@@ -168,8 +164,8 @@ fn alias(name: &str, selector: &Yaml) -> Result<Yaml, Error> {
 /// The value of a field, unless it is zero, which Go cannot tell from none.
 fn not_zero(owner: &Yaml, key: &str) -> Option<Yaml> {
     owner
-        .get(key)
-        .filter(|value| value.scalar() != Some("0"))
+        .field(key)
+        .filter(|value| value.text() != Some("0"))
         .cloned()
 }
 
@@ -177,7 +173,7 @@ fn not_zero(owner: &Yaml, key: &str) -> Option<Yaml> {
 fn addressing(link: &Yaml) -> Result<Fields<'static>, Error> {
     let mut addresses = Vec::new();
     for address in link.list("addresses")? {
-        let prefix = match address.text()?.parse() {
+        let prefix = match address.as_text()?.parse() {
             Ok(IpAddr::V4(alone)) => address.with_text(format!("{alone}/32")),
             Ok(IpAddr::V6(alone)) => address.with_text(format!("{alone}/128")),
             Err(_) => prefix(address)?,
@@ -188,29 +184,29 @@ fn addressing(link: &Yaml) -> Result<Fields<'static>, Error> {
     for route in link.list("routes")? {
         let network = route
             .only("network gateway source metric mtu")?
-            .get("network");
+            .field("network");
         let network = network.map(prefix).transpose()?;
         routes.push(route.with_fields(vec![
             (
                 "destination",
-                network.filter(|network| !matches!(network.scalar(), Some("0.0.0.0/0" | "::/0"))),
+                network.filter(|network| !matches!(network.text(), Some("0.0.0.0/0" | "::/0"))),
             ),
-            ("gateway", route.get("gateway").map(address).transpose()?),
-            ("source", route.get("source").map(address).transpose()?),
+            ("gateway", route.field("gateway").map(address).transpose()?),
+            ("source", route.field("source").map(address).transpose()?),
             ("metric", not_zero(route, "metric")),
             ("mtu", not_zero(route, "mtu")),
         ]));
     }
     Ok(vec![
-        ("addresses", Yaml::list_of(addresses)),
-        ("routes", Yaml::list_of(routes)),
+        ("addresses", yaml::list_of(addresses)),
+        ("routes", yaml::list_of(routes)),
         ("mtu", not_zero(link, "mtu")),
     ])
 }
 
 /// An address as Go prints it.
 fn address(value: &Yaml) -> Result<Yaml, Error> {
-    let address = value.text()?.parse::<IpAddr>();
+    let address = value.as_text()?.parse::<IpAddr>();
     Ok(value.with_text(
         address
             .map_err(|_| value.invalid("this is not an IP address"))?
@@ -220,10 +216,14 @@ fn address(value: &Yaml) -> Result<Yaml, Error> {
 
 /// An address with the length of its prefix, as Go prints it.
 fn prefix(value: &Yaml) -> Result<Yaml, Error> {
-    let parsed = value.text()?.split_once('/').and_then(|(address, length)| {
-        let (address, length) = (address.parse::<IpAddr>().ok()?, length.parse::<u8>().ok()?);
-        (length <= if address.is_ipv4() { 32 } else { 128 }).then(|| format!("{address}/{length}"))
-    });
+    let parsed = value
+        .as_text()?
+        .split_once('/')
+        .and_then(|(address, length)| {
+            let (address, length) = (address.parse::<IpAddr>().ok()?, length.parse::<u8>().ok()?);
+            (length <= if address.is_ipv4() { 32 } else { 128 })
+                .then(|| format!("{address}/{length}"))
+        });
     let wrong =
         || value.invalid("this is not an IP address with a prefix length, such as 192.0.2.1/24");
     Ok(value.with_text(parsed.ok_or_else(wrong)?))
@@ -235,10 +235,10 @@ fn services(name: &str, link: &Yaml) -> Result<Vec<Yaml>, Error> {
     if link.flag("dhcp")? {
         let nothing = link.with(Value::Null);
         let options = link
-            .get("dhcpOptions")
+            .field("dhcpOptions")
             .unwrap_or(&nothing)
             .only("routeMetric ipv4 ipv6")?;
-        let has_ipv4 = options.get("ipv4").is_none() || options.flag("ipv4")?;
+        let has_ipv4 = options.field("ipv4").is_none() || options.flag("ipv4")?;
         for (kind, is_on) in [
             ("DHCPv4Config", has_ipv4),
             ("DHCPv6Config", options.flag("ipv6")?),
@@ -248,11 +248,11 @@ fn services(name: &str, link: &Yaml) -> Result<Vec<Yaml>, Error> {
             documents.extend(is_on.then(|| named(kind, name, at, fields)));
         }
     }
-    if let Some(vip) = link.get("vip") {
+    if let Some(vip) = link.field("vip") {
         let ip = vip.only("ip")?.required("ip")?;
         documents.push(named(
             "Layer2VIPConfig",
-            ip.text()?,
+            ip.as_text()?,
             ip,
             vec![("link", Some(ip.with_text(name)))],
         ));
@@ -279,7 +279,7 @@ fn bond_fields(
         .map(|key| (key, key))
         .chain(BOND_RENAMED);
     let mut fields: Fields<'_> = names.map(|(old, new)| (new, not_zero(bond, old))).collect();
-    fields.push(("links", Yaml::list_of(links)));
+    fields.push(("links", yaml::list_of(links)));
     Ok(fields)
 }
 
@@ -288,9 +288,9 @@ fn wireguard_fields(wireguard: &Yaml) -> Result<Fields<'static>, Error> {
     for peer in wireguard.only(keys)?.list("peers")? {
         let endpoint = peer
             .only("publicKey endpoint persistentKeepaliveInterval allowedIPs")?
-            .get("endpoint");
+            .field("endpoint");
         if let Some(endpoint) = endpoint
-            && endpoint.text()?.parse::<SocketAddr>().is_err()
+            && endpoint.as_text()?.parse::<SocketAddr>().is_err()
         {
             return Err(endpoint.unsupported("an `endpoint` that is not an IP address with a port"));
         }

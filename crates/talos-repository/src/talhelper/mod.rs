@@ -20,7 +20,7 @@ use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::template::{self, Context};
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 use patches::Source;
 use variables::Variables;
 
@@ -90,17 +90,17 @@ impl Talhelper {
         variables: Variables,
         mut hidden: Vec<String>,
     ) -> Result<Self, Error> {
-        let mut file = Yaml::single(yaml::parse(text, name)?, name)?;
+        let mut file = yaml::single(yaml::parse(text, name)?, name)?;
         file.only(FIELDS)?;
         for group in ["controlPlane", "worker"]
             .iter()
-            .filter_map(|group| file.get(group))
+            .filter_map(|group| file.field(group))
         {
             group.only(entry::SHARED)?;
         }
         let cluster = Cluster {
-            name: file.required("clusterName")?.text()?.to_owned(),
-            endpoint: file.required("endpoint")?.text()?.to_owned(),
+            name: file.required("clusterName")?.as_text()?.to_owned(),
+            endpoint: file.required("endpoint")?.as_text()?.to_owned(),
             talos: file.version("talosVersion")?,
             kubernetes: file.version("kubernetesVersion")?,
         };
@@ -108,7 +108,7 @@ impl Talhelper {
             let items = owner.list(list)?.iter();
             let items =
                 items.map(|item| patches::with_content(item, key, files, &variables, &mut hidden));
-            let items = Yaml::list_of(items.collect::<Result<_, _>>()?);
+            let items = yaml::list_of(items.collect::<Result<_, _>>()?);
             if let (Some(items), Value::Map(fields)) = (items, &mut owner.value) {
                 fields.retain(|(name, _)| name != list);
                 fields.push((list.to_owned(), items));
@@ -120,9 +120,9 @@ impl Talhelper {
         for node in file.list("nodes")? {
             let (role, mut fields) = entry::complete(node, &file)?;
             read_contents(&mut fields, "machineFiles", "content", files)?;
-            let schematic = fields.get("schematic").map(|schematic| {
-                Schematic::parse(&yaml::write(std::slice::from_ref(schematic)), name)
-            });
+            let schematic = fields
+                .field("schematic")
+                .map(|schematic| Schematic::from_documents(vec![schematic.clone()]));
             let schematic = schematic.transpose()?;
             entries.push(Entry {
                 role,
@@ -138,9 +138,9 @@ impl Talhelper {
         }
         let (secrets_file, secrets) = secrets(files, &variables)?;
         let aescbc = secrets
-            .get("secrets")
-            .and_then(|all| all.get("aescbcencryptionsecret"));
-        hidden.extend(aescbc.and_then(Yaml::scalar).map(str::to_owned));
+            .field("secrets")
+            .and_then(|all| all.field("aescbcencryptionsecret"));
+        hidden.extend(aescbc.and_then(Yaml::text).map(str::to_owned));
         Ok(Self {
             cluster,
             secrets: Secrets::from_value(&secrets.to_json(), &files.name(&secrets_file))?,
@@ -159,10 +159,10 @@ impl Talhelper {
         let mut nodes = Vec::new();
         for (index, entry) in self.entries.iter().enumerate() {
             let fields = &entry.fields;
-            let name = fields.required("hostname")?.text()?;
+            let name = fields.required("hostname")?.as_text()?;
             let list = fields
                 .required("ipAddress")?
-                .text()?
+                .as_text()?
                 .split(',')
                 .map(str::trim);
             let addresses: Vec<_> = list
@@ -173,7 +173,7 @@ impl Talhelper {
             let node = Node::new(
                 name,
                 addresses,
-                &fields.origin,
+                &fields.place(),
                 &configuration,
                 entry.schematic.as_ref(),
             )?;
@@ -205,12 +205,7 @@ impl Talhelper {
         };
         let result = self.generate(&self.entries[index], running, &mut context);
         let mut configuration = result.map_err(|error| error.without(&context.secrets))?;
-        for secret in context
-            .secrets
-            .iter()
-            .map(|secret| secret.trim())
-            .filter(|secret| !secret.is_empty())
-        {
+        for secret in &context.secrets {
             configuration.mark_secret(secret);
         }
         Ok(configuration)
@@ -257,9 +252,7 @@ impl Talhelper {
         ] {
             context.data = fields::for_templates(&configuration);
             for source in sources {
-                if let Some(patch) = source.to_patch(context, variables)? {
-                    configuration.patch(&patch)?;
-                }
+                configuration.patch(&source.to_patch(context, variables)?)?;
             }
         }
         Ok(configuration)
@@ -287,7 +280,7 @@ fn secrets(files: &Files, variables: &Variables) -> Result<(PathBuf, Yaml), Erro
         .into_iter()
         .filter(|path| path.exists())
     {
-        let mut secrets = Yaml::single(files.documents(&path)?.0, &files.name(&path))?;
+        let mut secrets = yaml::single(files.documents(&path)?.0, &files.name(&path))?;
         variables.in_document(&mut secrets, &mut Vec::new())?;
         match &found {
             Some((first, known)) if known.to_json() != secrets.to_json() => {
@@ -311,13 +304,13 @@ fn installer(
     talos: Version,
 ) -> Result<Yaml, Error> {
     let nothing = node.with(Value::Null);
-    let machine = node.get("machineSpec").unwrap_or(&nothing);
+    let machine = node.field("machineSpec").unwrap_or(&nothing);
     machine.only("mode arch secureboot useUKI bootMethod imageSuffix")?;
-    let factory = file.get("imageFactory").unwrap_or(&nothing);
+    let factory = file.field("imageFactory").unwrap_or(&nothing);
     factory
         .only("registryURL schematicEndpoint protocol installerURLTmpl ISOURLTmpl ImageURLTmpl")?;
-    if let Some(field) = node.get("talosImageURL") {
-        let image = field.text()?;
+    if let Some(field) = node.field("talosImageURL") {
+        let image = field.as_text()?;
         if image
             .rsplit('/')
             .next()
@@ -340,7 +333,10 @@ fn installer(
         secrets: Vec::new(),
     };
     let default = node.with_text(INSTALLER);
-    let template = factory.get("installerURLTmpl").unwrap_or(&default);
-    let image = template::expand(template.text()?, &template.origin, &mut context)?;
-    Ok(node.get("schematic").unwrap_or(node).with_text(image.text))
+    let template = factory.field("installerURLTmpl").unwrap_or(&default);
+    let image = template::expand(template.as_text()?, &template.place(), &mut context)?;
+    Ok(node
+        .field("schematic")
+        .unwrap_or(node)
+        .with_text(image.text))
 }

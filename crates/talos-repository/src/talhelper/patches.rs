@@ -6,7 +6,7 @@ use super::variables::Variables;
 use crate::error::Error;
 use crate::files::{Content, Files};
 use crate::template::{self, Context};
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// A patch before templates and variables, which may differ between nodes.
 pub(super) enum Source {
@@ -20,12 +20,12 @@ pub(super) enum Source {
 impl Source {
     /// Reads an item of `patches`. The items of `extraManifests` are paths with or without `@`.
     pub(super) fn read(item: &Yaml, is_path: bool, files: &mut Files) -> Result<Self, Error> {
-        let text = item.scalar().ok_or_else(|| {
+        let text = item.text().ok_or_else(|| {
             item.invalid("a patch must be a string: `- |-` before its text, or `- \"@path\"`")
         })?;
         let Some(path) = text.strip_prefix('@').or(is_path.then_some(text)) else {
             if is_empty(text) {
-                files.warn(format!("{}: the patch is empty", item.origin));
+                files.warn(format!("{}: the patch is empty", item.place()));
             }
             return Ok(Self::Inline(item.clone()));
         };
@@ -46,9 +46,9 @@ impl Source {
         &self,
         context: &mut Context<'_>,
         variables: Option<&Variables>,
-    ) -> Result<Option<Patch>, Error> {
+    ) -> Result<Patch, Error> {
         let (text, start, variables) = match self {
-            Self::Inline(item) => (item.text()?, item.origin.clone(), None),
+            Self::Inline(item) => (item.as_text()?, item.place(), None),
             Self::Plain(name, text) => (text.as_str(), Origin::new(name, 1), variables),
             Self::Decrypted(documents) => {
                 let mut documents = documents.clone();
@@ -58,7 +58,7 @@ impl Source {
                         variables.in_document(document, &mut context.secrets)?;
                     }
                 }
-                return Ok(patch(&documents)?.map(Patch::secret));
+                return Ok(Patch::from_documents(documents)?.secret());
             }
         };
         let expanded = template::expand(text, &start, context)?;
@@ -68,7 +68,7 @@ impl Source {
                 .map_err(|error| expanded.located(error))?,
             None => expanded.text.clone(),
         };
-        patch(&expanded.parse(&text, &start.file)?)
+        Ok(Patch::from_documents(expanded.parse(&text, &start.file)?)?)
     }
 }
 
@@ -76,16 +76,10 @@ fn is_empty(text: &str) -> bool {
     yaml::parse(text, "").is_ok_and(|documents| documents.is_empty())
 }
 
-fn patch(documents: &[Yaml]) -> Result<Option<Patch>, Error> {
-    (!documents.is_empty())
-        .then(|| yaml::patch(documents))
-        .transpose()
-}
-
 /// Runs the template in a decrypted value. An error does not quote it.
 fn expand_secret(node: &mut Yaml, context: &mut Context<'_>) -> Result<(), Error> {
-    if let Some(text) = node.scalar().filter(|text| text.contains("{{")) {
-        let expanded = template::expand(text, &node.origin, context);
+    if let Some(text) = node.text().filter(|text| text.contains("{{")) {
+        let expanded = template::expand(text, &node.place(), context);
         let expanded = expanded.map_err(|_| node.unsupported("the template in this value"))?;
         *node = node.with_text(expanded.text);
     }
@@ -109,10 +103,10 @@ pub(super) fn with_content(
     variables: &Variables,
     secrets: &mut Vec<String>,
 ) -> Result<Yaml, Error> {
-    let mut fields = item.fields()?.to_vec();
+    let mut fields = item.as_fields()?.to_vec();
     fields.retain(|(name, _)| name != "skipEnvsubst");
     for (_, field) in fields.iter_mut().filter(|(name, _)| name == key) {
-        let Some(path) = field.scalar().and_then(|text| text.strip_prefix('@')) else {
+        let Some(path) = field.text().and_then(|text| text.strip_prefix('@')) else {
             continue;
         };
         let (name, mut text) = match referenced(field, path, files)? {

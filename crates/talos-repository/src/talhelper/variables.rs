@@ -6,7 +6,7 @@ use nico_talos_config::Origin;
 
 use crate::error::Error;
 use crate::files::Files;
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Checked as _, Style, Value, Yaml};
 
 /// Later files win over earlier ones, and all of them over the environment.
 const FILES: [&str; 4] = [
@@ -36,11 +36,9 @@ impl Variables {
             let (documents, secrets) = files.documents(path)?;
             let mut own = BTreeMap::new();
             for document in &documents {
-                for (name, node) in document.fields()? {
+                for (name, node) in document.as_fields()? {
                     let (value, is_composed) = definition(name, node, &own)?;
-                    let was_encrypted = secrets
-                        .iter()
-                        .any(|secret| Some(&**secret) == node.scalar());
+                    let was_encrypted = secrets.iter().any(|secret| Some(&**secret) == node.text());
                     let is_secret = was_encrypted || is_composed && !secrets.is_empty();
                     variables.public.retain(|public| public != name);
                     variables.public.extend((!is_secret).then(|| name.clone()));
@@ -75,16 +73,17 @@ impl Variables {
         secrets: &mut Vec<String>,
     ) -> Result<(), Error> {
         document.walk(&mut |node| {
+            let place = node.place();
             let failed = |_| {
                 let problem = "this value has a `$` that begins no variable with a value; define the variable in \
                                talenv.yaml, or write `$$` for a dollar sign";
-                Error::invalid(&node.origin, problem)
+                Error::invalid(&place, problem)
             };
             match &mut node.value {
-                Value::Text(text, _) if text.contains('$') => {
+                Value::Text(text) if text.contains('$') => {
                     let text = self.substitute(text, secrets).map_err(failed)?;
                     // talhelper substitutes in the output of sops, where `${PORT}` has no quotes.
-                    node.value = yaml::plain(&text);
+                    node.value = Value::unquoted(&text);
                 }
                 Value::Map(fields) => {
                     for (key, _) in fields {
@@ -183,8 +182,8 @@ fn definition(
 ) -> Result<(String, bool), Error> {
     let text = match &node.value {
         Value::Null => "",
-        Value::Text(text, Some('\'')) => return Ok((text.clone(), false)),
-        _ => node.text()?,
+        Value::Text(text) if node.style == Style::SingleQuoted => return Ok((text.clone(), false)),
+        _ => node.as_text()?,
     };
     let (mut result, mut rest, mut is_composed) = (String::new(), text, false);
     while let Some((before, after)) = rest.split_once('$') {

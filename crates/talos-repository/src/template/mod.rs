@@ -41,10 +41,11 @@ impl Expanded {
     pub(crate) fn parse(&self, text: &str, file: &str) -> Result<Vec<Yaml>, Error> {
         let mut documents = yaml::parse(text, file).map_err(|error| self.located(error))?;
         for document in &mut documents {
-            document.walk(&mut |node| {
-                node.origin.line = self.source_of(node.origin.line);
-                Ok(())
-            })?;
+            document.visit(&mut |node| {
+                if let Some(origin) = &mut node.origin {
+                    origin.line = self.source_of(origin.line);
+                }
+            });
         }
         Ok(documents)
     }

@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::yaml::Checked as _;
 
 fn run(template: &str) -> Result<(Expanded, Vec<String>), String> {
     let mut context = Context {
@@ -172,10 +173,10 @@ fn values_have_the_lines_of_the_template() {
         .list("a")
         .unwrap()
         .iter()
-        .map(|item| item.origin.line)
+        .map(|item| item.place().line)
         .collect();
     assert_eq!(lines, [6, 6]);
-    assert_eq!(document.get("b").unwrap().origin.line, 8);
+    assert_eq!(document.get("b").unwrap().place().line, 8);
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Splitting of a Go template into text and the tokens of its actions.
 
+use nico_talos_config::yaml::scalar;
 use serde_json::Value;
 
 use super::Failure;
-use crate::yaml;
 
 /// A stretch of a template, with the line at which it begins.
 pub(super) enum Piece {
@@ -102,9 +102,10 @@ fn token(text: &str) -> Result<(Token, &str), String> {
         Some(first) => {
             let sign = usize::from(first == '-');
             let (found, rest) = text.split_at(sign + word(&text[sign..]).0.len());
-            let token = match (found, yaml::number(found)) {
+            let number = scalar::number(found).and_then(|number| number.parse().ok());
+            let token = match (found, number) {
                 ("" | "-", _) => return Err(format!("the character `{first}`")),
-                (_, Some(number)) => Token::Literal(number.into()),
+                (_, Some(number)) => Token::Literal(Value::Number(number)),
                 ("true" | "false", _) => Token::Literal((found == "true").into()),
                 ("nil", _) => Token::Literal(Value::Null),
                 _ => Token::Word(found.to_owned()),

@@ -18,7 +18,7 @@ use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::template::Context;
-use crate::yaml::{self, Value, Yaml};
+use crate::yaml::{self, Checked as _, Value, Yaml};
 use sources::{Source, documents, is_empty};
 
 const FIELDS: &str = "clusterName clusterEndpoint patchesDir secretsPath nodes";
@@ -57,7 +57,7 @@ impl Topf {
         environment: BTreeMap<String, String>,
     ) -> Result<Self, Error> {
         let (documents, hidden) = documents(files, path)?;
-        let file = Yaml::single(documents, &files.name(path))?;
+        let file = yaml::single(documents, &files.name(path))?;
         Self::new(files, file, environment, &hidden).map_err(|error| error.without(&hidden))
     }
 
@@ -69,8 +69,8 @@ impl Topf {
     ) -> Result<Self, Error> {
         file.only(&format!("{FIELDS} {SHARED}"))?;
         let cluster = Cluster {
-            name: file.required("clusterName")?.text()?.to_owned(),
-            endpoint: file.required("clusterEndpoint")?.text()?.to_owned(),
+            name: file.required("clusterName")?.as_text()?.to_owned(),
+            endpoint: file.required("clusterEndpoint")?.as_text()?.to_owned(),
             talos: file.version("talosVersion")?,
             kubernetes: file.version("kubernetesVersion")?,
         };
@@ -82,7 +82,7 @@ impl Topf {
         if !secrets_file.exists() {
             return Err(Error::NoSecrets(name));
         }
-        let secrets = Yaml::single(documents(files, &secrets_file)?.0, &name)?;
+        let secrets = yaml::single(documents(files, &secrets_file)?.0, &name)?;
         Ok(Self {
             cluster,
             secrets: Secrets::from_value(&secrets.to_json(), &name)?,
@@ -99,7 +99,7 @@ impl Topf {
         let mut nodes = Vec::new();
         for (index, entry) in self.entries.iter().enumerate() {
             let fields = &entry.fields;
-            let host = fields.required("host")?.text()?;
+            let host = fields.required("host")?.as_text()?;
             let addresses = vec![fields.text_of("ip")?.unwrap_or(host).to_owned()];
             let talos = self.owner(entry, "talosVersion").version("talosVersion")?;
             let (configuration, schematic) = self.with_schematic(entry, talos)?;
@@ -107,7 +107,7 @@ impl Topf {
                 Node::new(
                     host,
                     addresses,
-                    &fields.origin,
+                    &fields.place(),
                     &configuration,
                     schematic.as_ref(),
                 )?,
@@ -138,12 +138,7 @@ impl Topf {
         let result = self.generate(entry, running, &mut context);
         let (mut configuration, schematic) =
             result.map_err(|error| error.without(&context.secrets))?;
-        for secret in context
-            .secrets
-            .iter()
-            .map(|secret| secret.trim())
-            .filter(|secret| !secret.is_empty())
-        {
+        for secret in &context.secrets {
             configuration.mark_secret(secret);
         }
         Ok((configuration, schematic))
@@ -158,9 +153,7 @@ impl Topf {
         let setting = |key| self.owner(entry, key).text_of(key);
         let mut schematic = None;
         if let Some(source) = &entry.schematic {
-            let documents = source.documents(context)?;
-            let file = documents.first().map_or("", |first| &first.origin.file);
-            schematic = Some(Schematic::parse(&yaml::write(&documents), file)?);
+            schematic = Some(Schematic::from_documents(source.documents(context)?)?);
         }
         let id = match (&schematic, setting("schematicId")?) {
             (None, Some(id)) => id.to_owned(),
@@ -211,14 +204,17 @@ impl Topf {
 
     /// The node if it has this field, else the cluster.
     fn owner<'a>(&'a self, entry: &'a Entry, key: &str) -> &'a Yaml {
-        entry.fields.get(key).map_or(&self.file, |_| &entry.fields)
+        entry
+            .fields
+            .field(key)
+            .map_or(&self.file, |_| &entry.fields)
     }
 
     /// The input of templates, with the names of topf's Go types.
     fn data(&self, entry: &Entry, running: Version) -> Result<serde_json::Value, Error> {
         let text =
             |owner: &Yaml, key| Ok::<_, Error>(owner.text_of(key)?.unwrap_or_default().to_owned());
-        let data = |owner: &Yaml| owner.get("data").map_or_else(|| json!({}), Yaml::to_json);
+        let data = |owner: &Yaml| owner.field("data").map_or_else(|| json!({}), Yaml::to_json);
         let node = &entry.fields;
         Ok(json!({
             "ClusterName": self.cluster.name,
@@ -279,17 +275,17 @@ fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
         let field = node
             .only(&format!("{NODE_FIELDS} {SHARED}"))?
             .required("role")?;
-        let (role, of_role) = match field.text()? {
+        let (role, of_role) = match field.as_text()? {
             "control-plane" => (Role::ControlPlane, &control_plane),
             "worker" => (Role::Worker, &worker),
             _ => return Err(field.invalid("`role` must be `control-plane` or `worker`")),
         };
-        let folder = top.join("node").join(node.required("host")?.text()?);
+        let folder = top.join("node").join(node.required("host")?.as_text()?);
         let own = sources::in_folder(files, &folder)?;
         folders.push(folder);
         let mut schematic = None;
-        if let Some(field) = node.get("schematicId").or(file.get("schematicId")) {
-            let id = field.text()?;
+        if let Some(field) = node.field("schematicId").or(file.field("schematicId")) {
+            let id = field.as_text()?;
             if let Some(path) = id.strip_prefix('@') {
                 schematic = Some(Source::read(files, &files.folder.join(path))?);
             } else if id.len() != 64 || !id.bytes().all(|digit| digit.is_ascii_hexdigit()) {

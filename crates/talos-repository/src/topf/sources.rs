@@ -9,7 +9,7 @@ use regex::Regex;
 use crate::error::Error;
 use crate::files::Files;
 use crate::template::{self, Context};
-use crate::yaml::{Value, Yaml};
+use crate::yaml::{Checked as _, Value, Yaml};
 
 /// The limit for folders in folders, which links could make endless.
 const MAX_DEPTH: usize = 20;
@@ -50,7 +50,7 @@ impl Source {
 pub(super) fn documents(files: &Files, path: &Path) -> Result<(Vec<Yaml>, Vec<String>), Error> {
     let (mut documents, secrets) = files.documents(path)?;
     for document in &mut documents {
-        document.walk(&mut |node| match node.scalar() {
+        document.walk(&mut |node| match node.text() {
             Some(text) if REFERENCE.is_match(text) => {
                 Err(node.unsupported("a reference `ref+…://` of vals"))
             }

@@ -1,121 +1,159 @@
-//! YAML values that know their file and line, and checked access to their fields.
+//! Checked access to the YAML of `nico_talos_config`, with the rules and the errors of a repository.
 //!
-//! A value can be written again with everything on its original line, so that patches that are made from
-//! decrypted, templated or rearranged input still point at the place to edit.
+//! Values that are made from others take their place, so that a patch still points at the line to edit.
 
-mod read;
-mod write;
-
+use nico_talos_config::yaml::{self, scalar};
 use nico_talos_config::{Origin, Patch, Version};
 
 use crate::error::Error;
 
-pub(crate) use read::{decode, number, parse, plain, without_comments};
-pub(crate) use write::write;
+pub(crate) use yaml::{Node as Yaml, Style, Value, without_comments};
 
-/// A value and its place. It may be secret, so it has no `Debug`.
-#[derive(Clone)]
-pub(crate) struct Yaml {
-    /// The place of its key, if it has one; of the text, if it is a block scalar.
-    pub(crate) origin: Origin,
-    pub(crate) value: Value,
+/// The documents of a file, without empty ones. A block scalar is at the line of its text, which may be a patch.
+pub(crate) fn parse(text: &str, file: &str) -> Result<Vec<Yaml>, Error> {
+    let mut documents = yaml::read(text, file, 1).map_err(|error| {
+        let whole = Origin::new(file, 0);
+        Error::invalid(error.origin().unwrap_or(&whole), error.message())
+    })?;
+    for document in &mut documents {
+        document.visit(&mut |node| {
+            if let (Style::Block(line), Some(origin)) = (node.style, &mut node.origin) {
+                origin.line = line;
+            }
+        });
+    }
+    Ok(documents)
 }
 
-#[derive(Clone)]
-pub(crate) enum Value {
-    Null,
-    Bool(bool),
-    /// A number as it was written: `0o644`.
-    Number(String),
-    /// A string, and the quote that was around it. Block scalars have `|`.
-    Text(String, Option<char>),
-    List(Vec<Yaml>),
-    Map(Vec<(String, Yaml)>),
+/// The only document of a file, which must be a mapping.
+pub(crate) fn single(mut documents: Vec<Yaml>, file: &str) -> Result<Yaml, Error> {
+    if let Some(second) = documents.get(1) {
+        return Err(second.invalid("a second document begins; the file must have only one"));
+    }
+    let empty = || Error::invalid(&Origin::new(file, 0), "the file is empty");
+    let document = documents.pop().ok_or_else(empty)?;
+    document.as_fields()?;
+    Ok(document)
 }
 
-impl Yaml {
-    /// The only document of a file, which must be a mapping.
-    pub(crate) fn single(mut documents: Vec<Self>, file: &str) -> Result<Self, Error> {
-        if let Some(second) = documents.get(1) {
-            return Err(second.invalid("a second document begins; the file must have only one"));
-        }
-        let empty = || Error::invalid(&Origin::new(file, 0), "the file is empty");
-        let document = documents.pop().ok_or_else(empty)?;
-        document.fields()?;
-        Ok(document)
+/// A list at the place of its first item; none if there is no item.
+pub(crate) fn list_of(items: Vec<Yaml>) -> Option<Yaml> {
+    let mut list = items.first()?.with(Value::Null);
+    list.value = Value::List(items);
+    Some(list)
+}
+
+/// Fields as talhelper and topf read them, and new values at the place of old ones.
+pub(crate) trait Checked: Sized {
+    /// Its origin. All values of a repository have one.
+    fn place(&self) -> Origin;
+
+    fn invalid(&self, problem: impl Into<String>) -> Error {
+        Error::invalid(&self.place(), problem)
     }
 
-    pub(crate) fn invalid(&self, problem: impl Into<String>) -> Error {
-        Error::invalid(&self.origin, problem)
+    fn unsupported(&self, what: impl Into<String>) -> Error {
+        Error::unsupported(&self.place(), what)
     }
 
-    pub(crate) fn unsupported(&self, what: impl Into<String>) -> Error {
-        Error::unsupported(&self.origin, what)
+    /// The fields of a value that must be a mapping or null.
+    fn as_fields(&self) -> Result<&[(String, Self)], Error>;
+
+    /// The text of a value that must be a scalar.
+    fn as_text(&self) -> Result<&str, Error>;
+
+    /// True for `false` without quotes.
+    fn is_false(&self) -> bool;
+
+    /// Checks that this is a mapping without other fields than those in `known`, separated by white space.
+    fn only(&self, known: &str) -> Result<&Self, Error>;
+
+    /// The value of a field, unless it is null or an empty string, which both tools take for not set.
+    fn field(&self, key: &str) -> Option<&Self>;
+
+    /// The value of a field that must be there.
+    fn required(&self, key: &str) -> Result<&Self, Error> {
+        self.field(key)
+            .ok_or_else(|| self.invalid(format!("`{key}` is missing; add it")))
     }
 
-    /// The fields of a mapping; none of null.
-    pub(crate) fn fields(&self) -> Result<&[(String, Self)], Error> {
-        match &self.value {
-            Value::Map(fields) => Ok(fields),
-            Value::Null => Ok(&[]),
+    /// The text of a field, if it is set.
+    fn text_of(&self, key: &str) -> Result<Option<&str>, Error> {
+        self.field(key).map(Self::as_text).transpose()
+    }
+
+    /// The version in a field that must be there.
+    fn version(&self, key: &str) -> Result<Version, Error> {
+        let field = self.required(key)?;
+        let version = field.as_text()?.parse();
+        version.map_err(|error| field.invalid(format!("`{key}`: {error}")))
+    }
+
+    /// The items of the list in a field; none if it is not set.
+    fn list(&self, key: &str) -> Result<&[Self], Error>;
+
+    /// The boolean in a field; false if it is not set.
+    fn flag(&self, key: &str) -> Result<bool, Error>;
+
+    /// A string at the same place.
+    fn with_text(&self, text: impl Into<String>) -> Self;
+
+    /// A mapping at the same place, of those fields that have a value.
+    fn with_fields(&self, fields: Vec<(&str, Option<Self>)>) -> Self;
+
+    /// This value inside of mappings with the keys of a path such as `machine.install.disk`.
+    fn under(&self, path: &str) -> Self;
+
+    /// Visits this value and all in it, parents first, until there is an error.
+    fn walk(&mut self, visit: &mut dyn FnMut(&mut Self) -> Result<(), Error>) -> Result<(), Error>;
+
+    /// The patch that this document is.
+    fn to_patch(&self) -> Result<Patch, Error>;
+}
+
+impl Checked for Yaml {
+    fn place(&self) -> Origin {
+        self.origin.clone().unwrap_or_else(|| Origin::new("", 0))
+    }
+
+    fn as_fields(&self) -> Result<&[(String, Self)], Error> {
+        match self.value {
+            Value::Map(_) | Value::Null => Ok(self.fields()),
             _ => Err(self.invalid("a mapping is expected here: `field: value`")),
         }
     }
 
-    /// Checks that this is a mapping without other fields than those in `known`, separated by white space.
-    pub(crate) fn only(&self, known: &str) -> Result<&Self, Error> {
+    fn as_text(&self) -> Result<&str, Error> {
+        self.text()
+            .ok_or_else(|| self.invalid("a single value is expected here"))
+    }
+
+    fn is_false(&self) -> bool {
+        !matches!(self.value, Value::Text(_))
+            && self.text().and_then(scalar::boolean) == Some(false)
+    }
+
+    fn only(&self, known: &str) -> Result<&Self, Error> {
         let known = || known.split_whitespace();
-        for (key, value) in self.fields()? {
+        for (key, value) in self.as_fields()? {
             if !known().any(|known| known == key) {
-                return Err(
-                    match known().find(|known| known.eq_ignore_ascii_case(key)) {
-                        Some(meant) => {
-                            value.invalid(format!("the field `{key}` is spelt `{meant}`"))
-                        }
-                        None => value.unsupported(format!("the field `{key}`")),
-                    },
-                );
+                let meant = known().find(|known| known.eq_ignore_ascii_case(key));
+                return Err(match meant {
+                    Some(meant) => value.invalid(format!("the field `{key}` is spelt `{meant}`")),
+                    None => value.unsupported(format!("the field `{key}`")),
+                });
             }
         }
         Ok(self)
     }
 
-    /// The value of a field, unless it is null or an empty string, which both tools take for not set.
-    pub(crate) fn get(&self, key: &str) -> Option<&Self> {
-        let (_, found) = self.fields().ok()?.iter().find(|(name, _)| name == key)?;
-        let is_unset = matches!(found.value, Value::Null) || found.scalar() == Some("");
-        (!is_unset).then_some(found)
-    }
-
-    /// The value of a field that must be there.
-    pub(crate) fn required(&self, key: &str) -> Result<&Self, Error> {
+    fn field(&self, key: &str) -> Option<&Self> {
         self.get(key)
-            .ok_or_else(|| self.invalid(format!("`{key}` is missing; add it")))
+            .filter(|found| !found.is_null() && found.text() != Some(""))
     }
 
-    /// The text of a string, a number or a boolean.
-    pub(crate) fn scalar(&self) -> Option<&str> {
-        match &self.value {
-            Value::Text(text, _) | Value::Number(text) => Some(text),
-            Value::Bool(value) => Some(if *value { "true" } else { "false" }),
-            Value::Null | Value::List(_) | Value::Map(_) => None,
-        }
-    }
-
-    /// The text of a value that must be a scalar.
-    pub(crate) fn text(&self) -> Result<&str, Error> {
-        self.scalar()
-            .ok_or_else(|| self.invalid("a single value is expected here"))
-    }
-
-    /// The text of a field, if it is set.
-    pub(crate) fn text_of(&self, key: &str) -> Result<Option<&str>, Error> {
-        self.get(key).map(Self::text).transpose()
-    }
-
-    /// The items of the list in a field; none if it is not set.
-    pub(crate) fn list(&self, key: &str) -> Result<&[Self], Error> {
-        let Some(field) = self.get(key) else {
+    fn list(&self, key: &str) -> Result<&[Self], Error> {
+        let Some(field) = self.field(key) else {
             return Ok(&[]);
         };
         match &field.value {
@@ -124,100 +162,45 @@ impl Yaml {
         }
     }
 
-    /// The boolean in a field; false if it is not set. Go's decoder takes the words of YAML 1.1 for one, too.
-    pub(crate) fn flag(&self, key: &str) -> Result<bool, Error> {
-        let Some(field) = self.get(key) else {
+    fn flag(&self, key: &str) -> Result<bool, Error> {
+        let Some(field) = self.field(key) else {
             return Ok(false);
         };
-        match field.scalar().map(str::to_ascii_lowercase).as_deref() {
-            Some("true" | "yes" | "y" | "on") => Ok(true),
-            Some("false" | "no" | "n" | "off") => Ok(false),
-            _ => Err(field.invalid(format!("`{key}` must be true or false"))),
-        }
+        let text = field.text().unwrap_or_default();
+        let flag = scalar::boolean(text).or(scalar::old_boolean(text));
+        flag.ok_or_else(|| field.invalid(format!("`{key}` must be true or false")))
     }
 
-    /// The version in a field that must be there.
-    pub(crate) fn version(&self, key: &str) -> Result<Version, Error> {
-        let field = self.required(key)?;
-        let version = field.text()?.parse();
-        version.map_err(|error| field.invalid(format!("`{key}`: {error}")))
+    fn with_text(&self, text: impl Into<String>) -> Self {
+        self.with(Value::Text(text.into()))
     }
 
-    /// Another value at the same place.
-    pub(crate) fn with(&self, value: Value) -> Self {
-        Self {
-            origin: self.origin.clone(),
-            value,
-        }
-    }
-
-    /// A string at the same place.
-    pub(crate) fn with_text(&self, text: impl Into<String>) -> Self {
-        self.with(Value::Text(text.into(), None))
-    }
-
-    /// A mapping at the same place, of those fields that have a value.
-    pub(crate) fn with_fields(&self, fields: Vec<(&str, Option<Self>)>) -> Self {
+    fn with_fields(&self, fields: Vec<(&str, Option<Self>)>) -> Self {
         let set = fields
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?)));
         self.with(Value::Map(set.collect()))
     }
 
-    /// A list at the place of its first item; none if there is no item.
-    pub(crate) fn list_of(items: Vec<Self>) -> Option<Self> {
-        Some(Self {
-            origin: items.first()?.origin.clone(),
-            value: Value::List(items),
-        })
-    }
-
-    /// This value inside of mappings with the keys of a path such as `machine.install.disk`.
-    pub(crate) fn under(&self, path: &str) -> Self {
+    fn under(&self, path: &str) -> Self {
         path.rsplit('.').fold(self.clone(), |inner, key| {
             self.with_fields(vec![(key, Some(inner))])
         })
     }
 
-    /// Visits this value and all in it, parents first.
-    pub(crate) fn walk(
-        &mut self,
-        visit: &mut dyn FnMut(&mut Self) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        visit(self)?;
-        match &mut self.value {
-            Value::List(items) => items.iter_mut().try_for_each(|item| item.walk(visit)),
-            Value::Map(fields) => fields.iter_mut().try_for_each(|(_, item)| item.walk(visit)),
-            _ => Ok(()),
-        }
+    fn walk(&mut self, visit: &mut dyn FnMut(&mut Self) -> Result<(), Error>) -> Result<(), Error> {
+        let mut result = Ok(());
+        self.visit(&mut |node| {
+            if result.is_ok() {
+                result = visit(node);
+            }
+        });
+        result
     }
 
-    /// The patch that this document is.
-    pub(crate) fn to_patch(&self) -> Result<Patch, Error> {
-        patch(std::slice::from_ref(self))
+    fn to_patch(&self) -> Result<Patch, Error> {
+        Ok(Patch::from_documents(vec![self.clone()])?)
     }
-
-    pub(crate) fn to_json(&self) -> serde_json::Value {
-        match &self.value {
-            Value::Null => serde_json::Value::Null,
-            Value::Bool(value) => (*value).into(),
-            Value::Number(text) => number(text).map_or_else(|| text.as_str().into(), Into::into),
-            Value::Text(text, _) => text.as_str().into(),
-            Value::List(items) => items.iter().map(Self::to_json).collect(),
-            Value::Map(fields) => fields
-                .iter()
-                .map(|(key, value)| (key.clone(), value.to_json()))
-                .collect(),
-        }
-    }
-}
-
-/// The patch that these documents of one file are.
-pub(crate) fn patch(documents: &[Yaml]) -> Result<Patch, Error> {
-    let file = documents.first().map_or("", |first| &first.origin.file);
-    let text = write(documents);
-    let (blank, text) = text.split_at(text.len() - text.trim_start().len());
-    Ok(Patch::parse(text, file, 1 + blank.matches('\n').count())?)
 }
 
 #[cfg(test)]

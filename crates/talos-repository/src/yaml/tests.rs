@@ -9,7 +9,7 @@ fn one(text: &str) -> Yaml {
 fn lines(mut document: Yaml) -> Vec<(String, usize)> {
     let mut lines = Vec::new();
     let mut note = |node: &mut Yaml| {
-        lines.extend(node.scalar().map(|text| (text.into(), node.origin.line)));
+        lines.extend(node.text().map(|text| (text.into(), node.place().line)));
         Ok(())
     };
     document.walk(&mut note).unwrap();
@@ -27,15 +27,16 @@ fn scalars_have_the_types_of_go() {
 }
 
 #[test]
-fn written_values_keep_their_content_and_their_lines() {
-    let text = "# head\n\na:\n  b: 0o644\n\n  c:\n    - \"é \\\" \\\\ \\n 😀\"\n    - d: x, y\n      e: []\n---\nf: g\n";
-    let before = parse(text, "a.yaml").unwrap();
-    let after = parse(&write(&before), "a.yaml").unwrap();
-    assert_eq!(after.len(), 2);
-    for (before, after) in before.into_iter().zip(after) {
-        assert_eq!(before.to_json(), after.to_json());
-        assert_eq!(lines(before), lines(after));
-    }
+fn a_rearranged_value_keeps_its_line_in_a_patch() {
+    let file = one("# head\nabove: []\n\nbelow: 1\n");
+    let value = |key| file.field(key).cloned();
+    let at = file.required("below").unwrap();
+    let machine = at.with_fields(vec![("type", value("below")), ("typo", value("above"))]);
+    let error = machine.under("machine").to_patch().unwrap_err().to_string();
+    assert!(
+        error.starts_with("a.yaml:2: Talos has no field machine.typo"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -65,22 +66,12 @@ fn mistakes_have_their_line() {
         bomb += &format!("a{level}: &a{level} [{aliases}]\n");
     }
     for (text, expected) in [
-        ("a: 1\na: 2", "a.yaml:2: `a` is there twice"),
-        ("a: 1\nb: {{ c }}", "a.yaml:2: a key must be a word"),
+        ("a: 1\na: 2", "a.yaml:2: the key \"a\" is there twice"),
+        ("a: 1\nb: {{ c }}", "a.yaml:2: a key must be a text"),
         ("a: 1\nb: c: d", "a.yaml:2: this is not YAML"),
-        (&bomb, "a.yaml:6: aliases make the file too large"),
+        (&bomb, "a.yaml:6: the aliases expand"),
     ] {
         let error = parse(text, "a.yaml").err().unwrap().to_string();
         assert!(error.starts_with(expected), "{error}");
-    }
-}
-
-#[test]
-fn byte_order_marks_are_understood() {
-    for bytes in [&b"\xef\xbb\xbfa"[..], b"\xff\xfea\0", b"\xfe\xff\0a"] {
-        assert_eq!(decode(bytes.to_vec()).as_deref(), Some("a"));
-    }
-    for bytes in [&b"caf\xe9"[..], b"a\0:\0", b"\xff\xfe\0\0a\0\0\0"] {
-        assert_eq!(decode(bytes.to_vec()), None);
     }
 }
