@@ -69,7 +69,7 @@ fn paths_in(comment: &str) -> impl Iterator<Item = &str> {
     let item = comment.strip_prefix('-');
     let words = item
         .unwrap_or(comment)
-        .split(|letter: char| letter.is_whitespace() || ",'\"[]=#".contains(letter));
+        .split(|letter: char| letter.is_whitespace() || ",'\"[]{}=#".contains(letter));
     let words = words
         .filter(|word| word.contains(char::is_alphanumeric))
         .enumerate();

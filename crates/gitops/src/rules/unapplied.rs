@@ -1,4 +1,4 @@
-//! Findings in files that nothing applies, in a repository for Flux.
+//! Findings in files that nothing applies.
 
 use std::collections::HashSet;
 
@@ -81,11 +81,15 @@ impl<'a> InUse<'a> {
         }
     }
 
-    /// True if a file is in use. Without Flux that cannot be told, and all are.
+    /// True if a file is in use. Without Flux, all are but those that a `#` switches off.
     pub(crate) fn has(&self, file: FileId) -> bool {
         let source = self.repository.sources.get(file);
         let path = source.path.as_str();
-        if !self.has_flux || self.clusters.applied.contains(&file) || self.paths.contains(path) {
+        if !self.has_flux {
+            return self.clusters.taken_in.contains(&file)
+                || !self.clusters.commented_out.has(path);
+        }
+        if self.clusters.applied.contains(&file) || self.paths.contains(path) {
             return true;
         }
         if is_archived(path) || self.clusters.commented_out.has(path) {
