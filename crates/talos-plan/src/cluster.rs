@@ -217,13 +217,6 @@ impl Cluster {
         })
     }
 
-    /// The oldest API server that a control plane is configured for.
-    pub fn oldest_api_server(&self) -> Option<Version> {
-        let hosts = self.control_planes().filter_map(Node::host);
-        let servers = hosts.filter_map(|host| host.components.get(&Component::ApiServer));
-        servers.min().copied()
-    }
-
     /// The versions of Kubernetes that the nodes are configured for.
     pub fn kubernetes_versions(&self) -> impl Iterator<Item = Version> {
         let hosts = self.nodes.iter().filter_map(Node::host);

@@ -87,16 +87,19 @@ pub fn needs_api(request: &Request, target: &Node, disruption: Disruption) -> bo
     disruption != Disruption::Services || !request.accepts(&target.name)
 }
 
-/// Whether a node in maintenance mode is not missed: by the reset of the next one, or by the
-/// upgrade of Kubernetes that it waits for in order to join.
+/// Whether a node was reset or removed from etcd before, and is not missed by a reset of the next one.
 pub fn has_left(cluster: &Cluster, request: &Request, node: &Node) -> bool {
-    matches!(node.machine, Machine::Maintenance { .. })
-        && node.note().is_none()
-        && match request.goal {
-            Goal::Reset => !cluster.members().iter().any(|member| node.is(member)),
-            Goal::UpgradeKubernetes => request.accepts(&node.name),
-            _ => false,
+    let is_out = match &node.machine {
+        Machine::Maintenance { .. } => true,
+        Machine::Configured(host) => {
+            matches!(host.etcd, Etcd::Silent(_)) && !cluster.members().is_empty()
         }
+        Machine::Foreign | Machine::Off(_) => false,
+    };
+    matches!(request.goal, Goal::Reset | Goal::Rejoin)
+        && is_out
+        && node.note().is_none()
+        && !cluster.members().iter().any(|member| node.is(member))
 }
 
 /// Why a node is not a working part of the cluster, to follow its name.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use nico_talos_config::compatibility::{self, Path};
-use nico_talos_config::{Effect, Role, Version};
+use nico_talos_config::{Component, Effect, Role, Version};
 use serde::Serialize;
 
 use crate::cluster::{Cluster, Host, Machine, NextBoot, Node, NodeObject, is_same_host};
@@ -74,7 +74,9 @@ fn of_kubernetes(cluster: &Cluster, request: &Request) -> Vec<String> {
             "Kubernetes {wanted} of the repository is older than {newest}, which runs"
         ));
     }
-    if let Some(server) = cluster.oldest_api_server()
+    let control_planes = cluster.control_planes().filter_map(Node::host);
+    let servers = control_planes.filter_map(|host| host.components.get(&Component::ApiServer));
+    if let Some(&server) = servers.min()
         && let Path::Via(step) = compatibility::kubernetes_upgrade(server, wanted)
     {
         reasons.push(format!(
@@ -244,13 +246,13 @@ fn of_joining(cluster: &Cluster, node: &Node) -> Vec<String> {
                 .to_owned(),
         );
     }
-    let server = cluster.oldest_api_server();
-    // Without etcd there is nothing to join, and no upgrade of Kubernetes either.
-    let server = server.filter(|_| !cluster.has_no_etcd());
-    if let Some(server) = server.filter(|it| it.minor < cluster.kubernetes.minor) {
+    // Not `upgrade-k8s` first: that may need this very node, or an `apply`.
+    let newest = cluster.kubernetes_versions().max();
+    if let Some(newest) = newest.filter(|it| it.minor < cluster.kubernetes.minor) {
         reasons.push(format!(
-            "it would join Kubernetes {server} with {}: `nico talos upgrade-k8s --accept {}` comes first",
-            cluster.kubernetes, node.name
+            "its Kubernetes {} would be newer than the cluster's: give the repository {newest} \
+             until it has joined",
+            cluster.kubernetes
         ));
     }
     reasons

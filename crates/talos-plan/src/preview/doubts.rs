@@ -29,8 +29,12 @@ pub(super) fn doubts(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<S
         };
         needs_api |= gate::needs_api(request, node, disruption);
         if node.is_control_plane() && disruption == Disruption::Node {
-            doubts.extend(gate::outage(request, control_planes.saturating_sub(1)));
-            control_planes -= usize::from(request.goal == Goal::Reset);
+            let others =
+                control_planes.saturating_sub(usize::from(!gate::has_left(cluster, request, node)));
+            doubts.extend(gate::outage(request, others));
+            if request.goal == Goal::Reset {
+                control_planes = others;
+            }
         }
         if !will_change {
             doubts.extend(gate::doubts(cluster, request, node, disruption));

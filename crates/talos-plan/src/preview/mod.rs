@@ -36,7 +36,7 @@ impl Plan {
                 _ => {
                     plan.refusals = doubts
                         .map(|reason| Refusal { node: None, reason })
-                        .collect()
+                        .collect();
                 }
             }
         }

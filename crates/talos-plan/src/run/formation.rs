@@ -9,15 +9,8 @@ use crate::preview::Kind;
 
 impl Turn<'_> {
     pub(super) fn form(&mut self) -> Flow {
-        let with = |kind| {
-            let planned = self.planned().into_iter();
-            Vec::from_iter(planned.filter(|it| self.shown.way(&it.name, kind).is_some()))
-        };
-        let (new, founder) = (with(Kind::Install), with(Kind::Bootstrap).pop());
-        for node in &new {
-            self.install_first(node)?;
-        }
-        if let Some(founder) = founder {
+        self.install_new_nodes()?;
+        if let Some(founder) = self.planned_with(Kind::Bootstrap).pop() {
             self.bootstrap(founder)?;
         }
         if self.request.bootstrap {
@@ -26,6 +19,11 @@ impl Turn<'_> {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn install_new_nodes(&mut self) -> Flow {
+        let mut new = self.planned_with(Kind::Install).into_iter();
+        new.try_for_each(|node| self.install_first(node))
     }
 
     /// Passes when the node has booted from its disk, and votes if there is an etcd to join.

@@ -61,10 +61,7 @@ impl<'a> Turn<'a> {
         let (cluster, request) = (self.cluster, self.request);
         let mut work = Vec::new();
         for component in Component::ALL {
-            let nodes = cluster
-                .control_planes()
-                .filter(|it| !gate::has_left(cluster, request, it));
-            work.extend(nodes.map(|node| (node, component)));
+            work.extend(cluster.control_planes().map(|node| (node, component)));
         }
         let workers = cluster.nodes.iter().filter(|it| !it.is_control_plane());
         let workers = workers

@@ -31,6 +31,13 @@ impl<'a> Turn<'a> {
         planned.filter_map(|it| cluster.node(&it.name)).collect()
     }
 
+    /// Those of them with a step of that kind.
+    pub(super) fn planned_with(&self, kind: Kind) -> Vec<&'a Node> {
+        let mut planned = self.planned();
+        planned.retain(|node| self.shown.way(&node.name, kind).is_some());
+        planned
+    }
+
     /// Makes calls to a node, unless one of them has been made too often.
     pub(super) fn act<T>(&self, node: &Node, calls: impl IntoIterator<Item = Call>) -> Flow<T> {
         let actions = Vec::from_iter(calls.into_iter().map(|call| action(node, call)));

@@ -9,8 +9,8 @@ use crate::preview::Kind;
 
 impl Turn<'_> {
     pub(super) fn upgrade(&mut self) -> Flow {
-        let mut pending = self.planned();
-        pending.retain(|it| self.shown.way(&it.name, Kind::Upgrade).is_some() && !it.is_upgraded());
+        let mut pending = self.planned_with(Kind::Upgrade);
+        pending.retain(|node| !node.is_upgraded());
         let Some(&node) = pending.first() else {
             return Ok(());
         };

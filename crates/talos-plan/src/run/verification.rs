@@ -35,9 +35,10 @@ impl Turn<'_> {
         // Where the reset has failed, or never began, being ill is no reason to wait.
         let is_reset_due = note.work == Work::Reset && self.is_agreed(node);
         if let Some(trouble) = gate::trouble(self.cluster, node).filter(|_| !is_reset_due) {
-            // The configuration that `apply` has shown may be the cure.
+            // What `apply` has shown may be the cure, or has to come before one.
             if !host.is_going_down() {
                 self.configure(node)?;
+                self.install_new_nodes()?;
             }
             let waited = self.await_end_of(node, Topic::Boot, Some(trouble));
             return waited.map_err(|next| match next {
