@@ -50,9 +50,14 @@ pub(super) fn of(world: &World, layers: &[Layer]) -> BTreeMap<Layer, Vec<Gap>> {
             }
         }
     }
-    let of_talos = world.talos.iter().flat_map(|talos| &talos.unread);
-    for unread in world.deep.unread.iter().chain(of_talos) {
+    for unread in &world.deep.unread {
         add(unread.layer, unread.what.clone(), unread.why.clone(), false);
+    }
+    if let Some(talos) = &world.talos {
+        for unread in &talos.unread {
+            let (what, why) = (unread.what.clone(), unread.why.clone());
+            add(unread.layer, what, why, talos.is_unasked);
+        }
     }
     gaps
 }

@@ -13,6 +13,8 @@ pub struct TalosFacts {
     pub machines: Vec<Machine>,
     /// The machines and the questions that could not.
     pub unread: Vec<Unread>,
+    /// Whether nobody asked for Talos. What is unread is then said, and makes no report unknown.
+    pub is_unasked: bool,
 }
 
 /// A machine.

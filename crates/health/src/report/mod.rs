@@ -84,7 +84,7 @@ pub struct Gap {
     pub what: String,
     /// Why.
     pub why: String,
-    /// Whether the cluster simply does not have it.
+    /// Whether nothing is missed: the cluster does not have it, or nobody has asked for it.
     pub is_absent: bool,
 }
 

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
 use crate::detect::words;
-use crate::issue::Severity;
+use crate::issue::{Layer, Severity};
 
 use super::{LayerReport, Report, ReportedIssue, Status};
 
@@ -171,6 +171,10 @@ fn layers(report: &Report, width: usize) -> Vec<Line> {
                     format!("this cluster has no {}", absent.join(", ")),
                 )
             });
+            let unasked = layer.gaps.iter();
+            let unasked = unasked
+                .filter(|gap| gap.is_absent && layer.layer == Layer::Talos)
+                .map(|gap| Span::new(Tone::Faint, format!("{}: {}", gap.what, gap.why)));
             Branch {
                 name: Span::from(layer.layer.title()),
                 cells: vec![
@@ -180,7 +184,7 @@ fn layers(report: &Report, width: usize) -> Vec<Line> {
                     number(sum.critical, Tone::Bad),
                     number(sum.unknown, Tone::Busy),
                 ],
-                notes: unread.chain(absent).collect(),
+                notes: unread.chain(absent).chain(unasked).collect(),
                 branches: vec![],
             }
         })

@@ -61,13 +61,13 @@ async fn the_troubles_of_talos_are_named_also_when_kubernetes_is_down() -> Resul
     let gap = "staged changes: only os:admin may read them, and the talosconfig has os:reader";
     assert_eq!(
         (report.status, gaps(&report)),
-        (Status::Unknown, vec![gap.to_owned()])
+        (Status::Healthy, vec![gap.to_owned()])
     );
 
     // As behind a firewall: Kubernetes hears the kubelet, and the machine does not answer here.
     cluster.power_off("worker-1").await;
     let report = look(&found, before.clone()).await.expect("it is asked");
-    assert_eq!((report.status, lines(&report)), (Status::Unknown, vec![]));
+    assert_eq!((report.status, lines(&report)), (Status::Healthy, vec![]));
     assert!(gaps(&report)[0].starts_with("TalosMachine worker-1: at 127."));
     let mut shut_down = before;
     for condition in &mut shut_down.nodes.items[3].status.conditions {
@@ -157,7 +157,11 @@ async fn a_default_talosconfig_of_another_cluster_is_neither_reported_nor_dialle
         (Talosconfig::Found(context("[")), "is not YAML"),
     ] {
         let report = look(&talosconfig, world.clone()).await.expect("it is told");
-        assert_eq!((report.status, lines(&report)), (Status::Unknown, vec![]));
+        let is_named = matches!(talosconfig, Talosconfig::Named(_));
+        assert_eq!(
+            (report.status == Status::Unknown, lines(&report)),
+            (is_named, vec![])
+        );
         assert!(gaps(&report)[0].contains(gap), "{:?}", gaps(&report));
     }
 

@@ -43,6 +43,17 @@ pub async fn collect(
     layers: &[Layer],
     timeout: Duration,
 ) -> Option<TalosFacts> {
+    let mut facts = ask(talosconfig, world, layers, timeout).await?;
+    facts.is_unasked = matches!(talosconfig, Talosconfig::Found(_));
+    Some(facts)
+}
+
+async fn ask(
+    talosconfig: &Talosconfig,
+    world: &World,
+    layers: &[Layer],
+    timeout: Duration,
+) -> Option<TalosFacts> {
     // Talos explains the issues of other layers through Nodes.
     if world.nodes.outcome == Outcome::NotAsked && !layers.contains(&Layer::Talos) {
         return None;
@@ -234,6 +245,7 @@ fn unread(what: String, why: String) -> Unread {
 
 fn nothing_read(why: String) -> TalosFacts {
     TalosFacts {
+        is_unasked: false,
         machines: Vec::new(),
         unread: vec![unread("the machines of Talos".to_owned(), why)],
     }
