@@ -130,6 +130,11 @@ impl Dialer {
         self.credentials.as_ref()
     }
 
+    /// Whether its credentials have the role `os:admin`.
+    pub fn is_admin(&self) -> bool {
+        self.credentials.as_ref().is_some_and(Credentials::is_admin)
+    }
+
     /// A client for a node of this cluster, which connects at its first call; none if anonymous.
     pub fn client(&self, address: &Address) -> Option<Client> {
         let route = self.route(address, Trust::Cluster(self.credentials.clone()?));

@@ -27,36 +27,29 @@ pub enum Path {
 
 /// Minor numbers; every major number is 1.
 struct Row {
-    talos: u32,
-    oldest_host: u32,
     kubernetes: RangeInclusive<u32>,
     /// Of etcd 3.
     etcd: Option<u32>,
 }
 
 fn row(talos: Version) -> Option<Row> {
-    let (oldest_host, kubernetes, etcd) = match (talos.major, talos.minor) {
-        (1, 3) => (0, 24..=26, Some(5)),
-        (1, 4) => (0, 25..=27, Some(5)),
-        (1, 5) => (2, 26..=28, Some(5)),
-        (1, 6) => (3, 24..=29, Some(5)),
-        (1, 7) => (4, 25..=30, Some(5)),
-        (1, 8) => (5, 26..=31, Some(5)),
-        (1, 9) => (8, 27..=32, Some(5)),
-        (1, 10) => (8, 28..=33, Some(5)),
-        (1, 11) => (9, 29..=34, Some(6)),
-        (1, 12) => (10, 30..=35, Some(6)),
-        (1, 13) => (11, 31..=36, Some(6)),
-        (1, 14) => (12, 32..=37, Some(7)),
-        (1, 15) => (13, 33..=38, None),
+    let (kubernetes, etcd) = match (talos.major, talos.minor) {
+        (1, 3) => (24..=26, Some(5)),
+        (1, 4) => (25..=27, Some(5)),
+        (1, 5) => (26..=28, Some(5)),
+        (1, 6) => (24..=29, Some(5)),
+        (1, 7) => (25..=30, Some(5)),
+        (1, 8) => (26..=31, Some(5)),
+        (1, 9) => (27..=32, Some(5)),
+        (1, 10) => (28..=33, Some(5)),
+        (1, 11) => (29..=34, Some(6)),
+        (1, 12) => (30..=35, Some(6)),
+        (1, 13) => (31..=36, Some(6)),
+        (1, 14) => (32..=37, Some(7)),
+        (1, 15) => (33..=38, None),
         _ => return None,
     };
-    Some(Row {
-        talos: talos.minor,
-        oldest_host,
-        kubernetes,
-        etcd,
-    })
+    Some(Row { kubernetes, etcd })
 }
 
 /// The way between two versions of Talos, which tests upgrades between neighbouring minors only.
@@ -82,20 +75,10 @@ pub fn kubernetes_upgrade(from: Version, to: Version) -> Path {
     }
 }
 
-/// Whether the installer of `to` runs on a node with `from`, which is more than what is tested.
-pub fn installer_accepts(from: Version, to: Version) -> Option<bool> {
-    row(to).map(|row| from.major == 1 && (row.oldest_host..=row.talos + 1).contains(&from.minor))
-}
-
 /// The versions of Kubernetes that a Talos runs.
 pub fn kubernetes(talos: Version) -> Option<RangeInclusive<Series>> {
     let (oldest, newest) = row(talos)?.kubernetes.into_inner();
     Some(Series::new(1, oldest)..=Series::new(1, newest))
-}
-
-/// Whether a Talos runs a Kubernetes.
-pub fn supports_kubernetes(talos: Version, version: Version) -> Option<bool> {
-    kubernetes(talos).map(|range| range.contains(&version.series()))
 }
 
 /// The etcd that a Talos runs unless its configuration names an image.
@@ -127,19 +110,11 @@ mod tests {
     }
 
     #[test]
-    fn an_installer_takes_two_minors_before_and_one_after() {
-        let accepted = ["1.10.9", "1.11.0", "1.14.9", "1.15.0"]
-            .map(|from| installer_accepts(version(from), version("1.13.2")).unwrap());
-        assert_eq!(accepted, [false, true, true, false]);
-    }
-
-    #[test]
     fn nothing_is_guessed_of_a_future_talos() {
         let newest = Version::new(NEWEST.major, NEWEST.minor, 0);
         let future = Version::new(NEWEST.major, NEWEST.minor + 1, 0);
-        assert_eq!(supports_kubernetes(newest, version("1.38.4")), Some(true));
-        assert_eq!(supports_kubernetes(newest, version("1.32.4")), Some(false));
-        assert_eq!(supports_kubernetes(future, version("1.38.4")), None);
+        assert!(kubernetes(newest).unwrap().contains(&Series::new(1, 38)));
+        assert_eq!(kubernetes(future), None);
         assert_eq!(etcd(future), None);
     }
 }

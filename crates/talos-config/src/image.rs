@@ -103,14 +103,6 @@ impl Installer {
     pub fn digest(&self) -> Option<&str> {
         Reference::of(&self.0).digest
     }
-
-    /// The same installer for a version; with its digest only if that is the version it has.
-    pub fn with_version(&self, version: Version) -> Self {
-        if self.version() == Some(version) {
-            return self.clone();
-        }
-        Self(Reference::of(&self.0).at(version))
-    }
 }
 
 impl FromStr for Installer {
@@ -212,13 +204,5 @@ mod tests {
         ] {
             assert!(text.parse::<Installer>().is_err(), "{text}");
         }
-    }
-
-    #[test]
-    fn another_version_loses_the_digest() {
-        let pinned: Installer = "a:5000/b:v1.13.2@sha256:00".parse().unwrap();
-        assert_eq!(pinned.with_version(Version::new(1, 13, 2)), pinned);
-        let next = pinned.with_version(Version::new(1, 14, 0));
-        assert_eq!(next.to_string(), "a:5000/b:v1.14.0");
     }
 }

@@ -133,33 +133,28 @@ pub fn trouble(cluster: &Cluster, node: &Node) -> Option<String> {
 
 /// Why a control plane is not a voting member of etcd that keeps up, to follow its name.
 pub fn member_trouble(cluster: &Cluster, node: &Node) -> Option<String> {
+    let members = node.etcd().map_or(cluster.members(), |view| &view.members);
+    let member = members.iter().find(|member| node.is(member));
     let view = match &node.host()?.etcd {
         Etcd::Absent => return None,
         Etcd::Preparing => return Some("has not joined etcd".to_owned()),
-        Etcd::Answers(view) => view,
-        Etcd::Silent(reason) => {
-            let members = cluster.members();
-            let is_removed = !members.is_empty() && !members.iter().any(|it| node.is(it));
-            return Some(match is_removed {
-                true => format!(
-                    "was removed from etcd, and cannot start it with its old data: \
-                     `nico talos reset --rejoin {}` wipes them",
-                    node.name
-                ),
-                false => format!("has an etcd that does not answer: {reason}"),
-            });
+        _ if member.is_some_and(|member| member.is_learner) => {
+            return Some("is a learner of etcd, and does not vote yet".to_owned());
         }
+        Etcd::Silent(_) if member.is_none() && !members.is_empty() => {
+            return Some(format!(
+                "was removed from etcd, and cannot start it with its old data: \
+                 `nico talos reset --rejoin {}` wipes them",
+                node.name
+            ));
+        }
+        Etcd::Silent(reason) => return Some(format!("has an etcd that does not answer: {reason}")),
+        Etcd::Answers(view) => view,
     };
     let mut views = cluster.control_planes().filter_map(Node::etcd);
     let leader = views.find(|other| other.id == view.leader);
     let lag = leader.map_or(0, |it| it.applied_index.saturating_sub(view.applied_index));
-    if view
-        .members
-        .iter()
-        .any(|it| it.id == view.id && it.is_learner)
-    {
-        Some("is a learner of etcd, and does not vote yet".to_owned())
-    } else if view.leader == 0 {
+    if view.leader == 0 {
         Some("knows no leader of etcd".to_owned())
     } else if let Some((_, alarm)) = view.alarms.iter().find(|(id, _)| *id == view.id) {
         Some(format!("has the etcd alarm {alarm}"))

@@ -224,23 +224,4 @@ impl Configuration {
         });
         sha256(&lines.collect::<String>())
     }
-
-    /// True if both were made from one bundle: they have secrets in common, as a worker and a control
-    /// plane do, and differ in none of them.
-    pub fn has_same_secrets(&self, other: &Self) -> bool {
-        let [own, other] = [self, other].map(|configuration| Form::of(configuration, LATEST, &[]));
-        let mut verdicts = own
-            .leaves
-            .keys()
-            .filter(|path| effect::is_cluster_secret(path))
-            .filter_map(|path| {
-                let (own, other) = (own.value(path)?, other.value(path)?);
-                Some(
-                    own == other
-                        || effect::keeps_keys(path, Some(own), Some(other))
-                        || effect::keeps_keys(path, Some(other), Some(own)),
-                )
-            });
-        verdicts.next() == Some(true) && verdicts.all(|is_same| is_same)
-    }
 }

@@ -158,11 +158,6 @@ impl Configuration {
         self.text_at(self.installer_path())?.parse().ok()
     }
 
-    /// Sets the installer.
-    pub fn set_installer(&mut self, installer: &Installer) {
-        self.set(self.installer_path(), &installer.to_string());
-    }
-
     /// The disk to install on. A selector counts before a path, as in Talos.
     pub fn install_disk(&self) -> Option<InstallDisk> {
         if let Some(expression) =
@@ -230,11 +225,6 @@ impl Configuration {
     /// The certificate of the Talos API's CA, as PEM.
     pub fn os_ca_certificate(&self) -> Option<String> {
         secrets::decode(self.text_at("machine.ca.crt")?)
-    }
-
-    /// The key of the Talos API's CA, as PEM. Only control planes have it.
-    pub fn os_ca_key(&self) -> Option<String> {
-        secrets::decode(self.text_at("machine.ca.key")?)
     }
 
     pub(super) fn installer_path(&self) -> &'static str {

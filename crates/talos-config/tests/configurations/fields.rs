@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use nico_talos_config::{
-    Component, Configuration, Input, InstallDisk, Installer, Role, Secrets, Version, generate,
+    Component, Configuration, Effect, Input, InstallDisk, Role, Secrets, Version, compare, generate,
 };
 
 use crate::fixtures::{
@@ -85,8 +85,8 @@ fn both_forms_give_the_same_values() {
         let running = Some(KUBERNETES);
         assert_eq!(versions, [running, running, running, None, running]);
         assert_eq!(
-            configuration.os_ca_key().unwrap(),
-            input(14).secrets.os_ca().key_pem()
+            configuration.os_ca_certificate().unwrap(),
+            input(14).secrets.os_ca().certificate_pem()
         );
     }
 }
@@ -102,9 +102,6 @@ fn a_new_version_keeps_registry_and_variant_and_leaves_the_disabled_alone() {
             configuration.image(Component::Kubelet).unwrap(),
             "mirror:5000/kubelet:v1.34.0-slim"
         );
-        let installer: Installer = "c/d:v1.15.0".parse().unwrap();
-        configuration.set_installer(&installer);
-        assert_eq!(configuration.installer(), Some(installer));
         assert_eq!(configuration.validate(talos(14)), []);
     }
     assert!(!worker(12, "").set_version(Component::ApiServer, next));
@@ -113,9 +110,13 @@ fn a_new_version_keeps_registry_and_variant_and_leaves_the_disabled_alone() {
 #[test]
 fn one_other_secret_makes_another_cluster() {
     let ours = control_plane(10, "");
-    for same in [worker(10, ""), worker(14, ""), control_plane(14, "")] {
-        assert!(ours.has_same_secrets(&same) && same.has_same_secrets(&ours));
-    }
+    let differs = |other: &Configuration| {
+        let differences = compare(&ours, other, talos(14));
+        differences
+            .iter()
+            .any(|it| it.effect == Effect::ClusterSecrets)
+    };
+    assert!(!differs(&control_plane(14, "")));
     let pointers = "/cluster/id /cluster/secret /secrets/bootstraptoken /secrets/secretboxencryptionsecret /trustdinfo \
                     /certs/os /certs/k8s /certs/etcd /certs/k8saggregator /certs/k8sserviceaccount";
     for pointer in pointers.split_whitespace() {
@@ -129,9 +130,8 @@ fn one_other_secret_makes_another_cluster() {
             },
             Role::ControlPlane,
         );
-        assert!(!ours.has_same_secrets(&other), "{pointer}");
+        assert!(differs(&other), "{pointer}");
     }
-    assert!(!ours.has_same_secrets(&Configuration::parse("debug: true", "a").unwrap()));
 }
 
 /// Mistakes for Talos 1.12, and the beginning of the message.
