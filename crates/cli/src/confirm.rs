@@ -4,15 +4,21 @@ use std::io::{self, BufRead, IsTerminal, Write};
 
 use anyhow::bail;
 
-/// Whether the person says yes. Without a terminal, nobody has said that it is meant.
+/// Whether the person says yes.
 pub(crate) fn is_meant(question: &str) -> anyhow::Result<bool> {
+    let answer = ask(&format!("{question} [y/N]"))?;
+    Ok(matches!(answer.as_str(), "y" | "Y" | "yes"))
+}
+
+/// The line that the person types. Without a terminal, nobody has said that it is meant.
+pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
     if !io::stdin().is_terminal() {
         bail!("there is no terminal to ask whether that is meant: say --yes");
     }
     let mut output = io::stdout().lock();
-    write!(output, "{question} [y/N] ")?;
+    write!(output, "{question} ")?;
     output.flush()?;
     let mut answer = String::new();
     io::stdin().lock().read_line(&mut answer)?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+    Ok(answer.trim().to_owned())
 }

@@ -20,6 +20,16 @@ const USER_AGENT: HeaderValue =
 
 #[derive(Args, Clone, Default)]
 pub(crate) struct Connection {
+    #[command(flatten)]
+    api: Api,
+    /// Namespace to look in; by default that of the context, or all for what looks at all.
+    #[arg(long, short, value_name = "NAME")]
+    pub(crate) namespace: Option<String>,
+}
+
+/// The options that choose a Kubernetes API.
+#[derive(Args, Clone, Default)]
+pub(crate) struct Api {
     /// Kubeconfig; by default that of `KUBECONFIG`, else `~/.kube/config`, else that of the
     /// ServiceAccount.
     #[arg(long, value_name = "FILE")]
@@ -27,9 +37,6 @@ pub(crate) struct Connection {
     /// Context of the kubeconfig; by default the current one.
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
-    /// Namespace to look in; by default that of the context, or all for what looks at all.
-    #[arg(long, short, value_name = "NAME")]
-    pub(crate) namespace: Option<String>,
 }
 
 /// For commands that look at all namespaces unless one is named.
@@ -65,7 +72,7 @@ pub(crate) fn cluster_name(text: &str) -> Result<String, String> {
 impl Everywhere {
     /// A client, and the namespace if one was named.
     pub(crate) async fn open(&self) -> anyhow::Result<(Client, Option<String>)> {
-        let config = self.connection.config().await?;
+        let config = self.connection.api.config().await?;
         Ok((client(config)?, self.connection.namespace.clone()))
     }
 }
@@ -73,7 +80,7 @@ impl Everywhere {
 impl Connection {
     /// The management cluster, for who looks in one namespace.
     pub(crate) async fn open(&self) -> anyhow::Result<Management> {
-        let config = self.config().await?;
+        let config = self.api.config().await?;
         let namespace = self.namespace.clone();
         Ok(Management {
             namespace: namespace.unwrap_or(config.default_namespace.clone()),
@@ -92,9 +99,16 @@ impl Connection {
         let fleet = Fleet::open(client, &namespace, "nico-cli").await;
         fleet.with_context(|| format!("cannot use the API at {url}"))
     }
+}
 
-    async fn config(&self) -> anyhow::Result<Config> {
-        if self.kubeconfig.is_none() && self.context.is_none() {
+impl Api {
+    /// Whether an option was given, so that the API is meant and not only found.
+    pub(crate) fn is_named(&self) -> bool {
+        self.kubeconfig.is_some() || self.context.is_some()
+    }
+
+    pub(crate) async fn config(&self) -> anyhow::Result<Config> {
+        if !self.is_named() {
             return Config::infer()
                 .await
                 .context("cannot find a Kubernetes API: set KUBECONFIG or give --kubeconfig");

@@ -10,7 +10,7 @@ use anyhow::Context;
 use clap::{Args, ValueEnum};
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
-use nico_health::collect::{Scope, Wanted, collect};
+use nico_health::collect::{Scope, Wanted, collect, talos};
 use nico_health::diagnose::diagnose;
 use nico_health::issue::{Layer, Severity};
 use nico_health::report::{Report, changes, prometheus, redact, text};
@@ -22,6 +22,7 @@ use crate::connection::Everywhere;
 use crate::duration::duration;
 use crate::format;
 use crate::output::Screen;
+use crate::talosconfig::Talosconfig;
 use crate::watch::{self, Telling, Watched};
 
 /// Where thresholds are looked for when nothing else is said.
@@ -30,13 +31,15 @@ const THRESHOLDS: &str = ".nico.yaml";
 /// Say whether a cluster is all right, and if not, what to fix first.
 ///
 /// Any Kubernetes cluster: its API server, Nodes, network, storage, Flux, platform, workloads, and
-/// NICO's objects. Reads only. What an issue explains is folded into it, and the first issue named
-/// is the one to look at first. Exit codes: 0 healthy, 1 warnings, 2 critical, 3 could not check
-/// all. With --watch: 0 when it is ended by q or Ctrl-C.
+/// NICO's objects; with a talosconfig of this cluster, also Talos. Reads only. What an issue explains
+/// is folded into it, and the first issue named is the one to look at first. Exit codes: 0 healthy,
+/// 1 warnings, 2 critical, 3 could not check all. With --watch: 0 when it is ended by q or Ctrl-C.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     connection: Everywhere,
+    #[command(flatten)]
+    talos: Talosconfig,
     /// Look at this layer only, and at what explains its issues; can be given more than once.
     #[arg(long, value_name = "LAYER", value_parser = layer)]
     layer: Vec<Layer>,
@@ -107,6 +110,7 @@ enum FailOn {
 /// What is asked, and how the answer is judged.
 struct Question {
     client: Client,
+    talosconfig: talos::Talosconfig,
     scope: Scope,
     layers: Vec<Layer>,
     thresholds: Thresholds,
@@ -128,9 +132,15 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 
 async fn answer(arguments: &Arguments) -> anyhow::Result<u8> {
     let thresholds = arguments.looking.thresholds()?;
+    let is_meant = arguments.talos.is_named() || arguments.layer.contains(&Layer::Talos);
+    let talosconfig = match arguments.talos.load() {
+        context if is_meant => talos::Talosconfig::Named(context?),
+        context => talos::Talosconfig::Found(context),
+    };
     let (client, namespace) = arguments.connection.open().await?;
     let question = Question {
         client,
+        talosconfig,
         scope: Scope {
             namespace,
             wanted: Wanted::Layers(arguments.layer.clone()),
@@ -180,7 +190,9 @@ impl Watched for Question {
 
 impl Question {
     async fn ask(&self) -> Report {
-        let world = collect(&self.client, &self.scope).await.world;
+        let mut world = collect(&self.client, &self.scope).await.world;
+        let timeout = self.scope.timeout;
+        world.talos = talos::collect(&self.talosconfig, &world, &self.layers, timeout).await;
         let now = Timestamp::now();
         let mut report = diagnose(&world, &self.layers, &self.thresholds, now);
         redact::rewrite(&mut report, self.rewrite);

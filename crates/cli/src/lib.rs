@@ -42,6 +42,8 @@ mod sandbox;
 #[cfg(feature = "server")]
 mod server;
 mod status;
+mod talos;
+mod talosconfig;
 mod token_file;
 mod tree;
 mod version;
@@ -83,6 +85,7 @@ enum Command {
     Health(Box<health::Arguments>),
     /// Show how the objects of Flux are, why one is not ready, and ask for it again.
     Flux(Box<flux::Arguments>),
+    Talos(Box<talos::Arguments>),
     /// Keep pod CIDRs as egress rules of Netmaker.
     Mesh(mesh::Arguments),
     /// Print the CustomResourceDefinitions, or write them into a folder.
@@ -152,6 +155,7 @@ pub fn nico() -> ExitCode {
         Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
         Command::Status(arguments) => status::run(&arguments),
         Command::Plan(arguments) => plan::run(arguments),
+        Command::Talos(arguments) => block_on(talos::run(*arguments)),
         Command::Mesh(arguments) => mesh::run(arguments).map(done),
         Command::Health(arguments) => return health::run(&arguments),
         Command::Flux(arguments) => return flux::run(&arguments),

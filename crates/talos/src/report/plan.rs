@@ -1,0 +1,140 @@
+//! A plan as text. Pure.
+
+use nico_talos_plan::preview::{Kind, NodePlan, Plan, Step, Versions, Way};
+use nico_talos_plan::refusals::abbreviated;
+use nico_terminal::tree::{Line, Span, Tone, list};
+
+/// The width of the column with the kinds of steps, with its indentation.
+const KINDS: usize = 14;
+
+/// The lines of a plan, within a width.
+pub fn lines(plan: &Plan, width: usize) -> Vec<Line> {
+    let paragraph = |tone, text: String| list("", &[Span::new(tone, text)], width);
+    let head = format!(
+        "{}: Talos {}, Kubernetes {}",
+        plan.cluster,
+        versions(&plan.talos),
+        versions(&plan.kubernetes)
+    );
+    let mut blocks = vec![paragraph(Tone::Strong, head)];
+    let refused = |node: Option<&str>| {
+        let own = plan
+            .refusals
+            .iter()
+            .filter(move |it| it.node.as_deref() == node);
+        Vec::from_iter(own.flat_map(|it| row("refused", Span::new(Tone::Bad, &it.reason), width)))
+    };
+    let is_alike = |one: &NodePlan, other: &NodePlan| {
+        (one.role, one.is_leader, &one.steps) == (other.role, other.is_leader, &other.steps)
+            && refused(Some(&one.name)) == refused(Some(&other.name))
+    };
+    for group in plan.nodes.chunk_by(is_alike) {
+        let mut block = paragraph(Tone::Strong, title(group));
+        block.extend(group[0].steps.iter().flat_map(|it| step(it, width)));
+        block.extend(refused(Some(&group[0].name)));
+        blocks.push(block);
+    }
+    let mut others = Vec::from_iter(plan.refusals.iter().map(|it| it.node.as_deref()));
+    others.retain(|name| plan.nodes.iter().all(|it| Some(it.name.as_str()) != *name));
+    others.sort_unstable();
+    others.dedup();
+    for name in others {
+        let title = paragraph(Tone::Strong, name.unwrap_or("the cluster").to_owned());
+        blocks.push([title, refused(name)].concat());
+    }
+    let remarks = plan.remarks.iter().map(|it| Span::new(Tone::Busy, it));
+    blocks.push(list("", &Vec::from_iter(remarks), width));
+    blocks.push(paragraph(Tone::Plain, ending(plan)));
+    blocks.retain(|block| !block.is_empty());
+    blocks.join(&Line::default())
+}
+
+/// A text with only the beginnings of the ids of schematics, which fill lines in the names of images.
+pub fn short_ids(text: &str) -> String {
+    let is_id = |part: &str| part.len() == 64 && part.bytes().all(|it| it.is_ascii_hexdigit());
+    let parts = text.split('/').map(|part| match part.split_once(':') {
+        Some((id, rest)) if is_id(id) => format!("{}:{rest}", abbreviated(id)),
+        _ => part.to_owned(),
+    });
+    Vec::from_iter(parts).join("/")
+}
+
+fn versions(versions: &Versions) -> String {
+    let older = versions.running.iter().filter(|it| **it != versions.wanted);
+    let older = Vec::from_iter(older.map(ToString::to_string)).join(", ");
+    match (older.is_empty(), versions.running.is_empty()) {
+        (_, true) => versions.wanted.to_string(),
+        (true, _) => format!("{} stays", versions.wanted),
+        (false, _) => format!("{older} -> {}", versions.wanted),
+    }
+}
+
+fn title(group: &[NodePlan]) -> String {
+    let names = Vec::from_iter(group.iter().map(|it| it.name.as_str())).join(", ");
+    let plural = if group.len() > 1 { "s" } else { "" };
+    let leader = if group[0].is_leader {
+        ", leader of etcd"
+    } else {
+        ""
+    };
+    format!("{names}: {}{plural}{leader}", group[0].role)
+}
+
+/// The change with what it takes at the right margin, or below it where there is no room.
+fn step(step: &Step, width: usize) -> Vec<Line> {
+    let kind = match step.kind {
+        Kind::Resume => "finish",
+        Kind::Install => "install",
+        Kind::Bootstrap => "bootstrap",
+        Kind::Config => "config",
+        Kind::Upgrade => "upgrade",
+        Kind::Kubernetes => "kubernetes",
+        Kind::Rollback => "rollback",
+        Kind::Reset => "reset",
+    };
+    let (tone, way) = match step.way {
+        Way::NoEffect => (Tone::Faint, "without effect"),
+        Way::NoReboot => (Tone::Good, "no reboot"),
+        Way::Try => (Tone::Busy, "tried first"),
+        Way::Reboot => (Tone::Busy, "drain, reboot"),
+        Way::Wipe => (Tone::Bad, "deletes data"),
+    };
+    let margin = width.min(100).saturating_sub("without effect".len());
+    let (change, room) = (short_ids(&step.change), margin.saturating_sub(2));
+    let mut lines = row(kind, Span::from(change.as_str()), room);
+    // A paragraph is cut off after some lines, and the new value must not be what goes.
+    if let Some((old, new)) = change.split_once(" -> ").filter(|_| lines.len() > 2) {
+        lines = row(kind, Span::from(old), room);
+        lines.extend(row("", Span::new(Tone::Plain, format!("-> {new}")), room));
+    }
+    if let Some(first) = lines.first_mut() {
+        let gap = margin.saturating_sub(first.plain().chars().count()).max(2);
+        first
+            .0
+            .extend([Span::from(" ".repeat(gap).as_str()), Span::new(tone, way)]);
+    }
+    lines.extend(
+        step.origin
+            .iter()
+            .flat_map(|it| row("", Span::new(Tone::Faint, it), width)),
+    );
+    lines
+}
+
+fn row(kind: &str, text: Span, width: usize) -> Vec<Line> {
+    list(&format!("  {kind:<0$}", KINDS - 2), &[text], width)
+}
+
+fn ending(plan: &Plan) -> String {
+    let mut sentences = Vec::new();
+    if plan.nodes.len() > 1 && !plan.is_settled() {
+        let names = Vec::from_iter(plan.nodes.iter().map(|it| it.name.as_str()));
+        sentences.push(format!("Order: {}.", names.join(", ")));
+    }
+    if !plan.refusals.is_empty() {
+        sentences.push("Nothing begins while something is refused.".to_owned());
+    } else if plan.nodes.is_empty() {
+        sentences.push("Nothing to do.".to_owned());
+    }
+    sentences.join(" ")
+}

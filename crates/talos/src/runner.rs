@@ -1,0 +1,184 @@
+//! The loop of a command that writes: observe, decide, execute, under the Lease.
+
+use std::time::Duration;
+
+use nico_runtime::leader::Timing;
+use nico_talos_plan::action::{Action, Call, Next, Outcome, Stop};
+use nico_talos_plan::{Plan, Request, Run};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::execute::{self, Snapshots};
+use crate::kubernetes::lease::{self, Lease};
+use crate::observe::Observer;
+use crate::report::plan::short_ids;
+
+/// The pause between two looks grows from the first of these to the second while nothing happens.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(2));
+
+/// How often in a row the Lease may be out of reach while the API answers.
+const LEASE_ATTEMPTS: u32 = 3;
+
+/// How many kernel messages are shown of a node that has failed.
+const MESSAGES: usize = 15;
+
+/// A run with what it needs from outside.
+pub struct Runner<'a> {
+    /// The cluster.
+    pub observer: Observer,
+    /// Where the snapshot before an upgrade goes; `None` for none.
+    pub snapshots: Option<Snapshots>,
+    /// The name in the Lease, different for each process.
+    pub identity: String,
+    /// Ends the run after the node in hand.
+    pub interrupt: CancellationToken,
+    /// Gets a line for each call, and for each new reason to wait.
+    pub tell: &'a mut dyn FnMut(&str),
+}
+
+/// An end before the goal.
+#[derive(Debug)]
+pub struct Stopped {
+    /// Why, and what to do about it.
+    pub reason: String,
+    /// Whether only the time for the whole command is over.
+    pub is_late: bool,
+    /// The last kernel messages of the node that has failed.
+    pub messages: Vec<String>,
+}
+
+impl Runner<'_> {
+    /// Does what the plan has shown.
+    ///
+    /// # Errors
+    /// If it stops before the goal. The same command goes on from there.
+    pub async fn run(&mut self, request: Request, shown: Plan) -> Result<(), Stopped> {
+        let mut lease = Lease::new(self.identity.clone(), Timing::default());
+        let ended = self.drive(&mut Run::new(request, shown), &mut lease).await;
+        lease.release().await;
+        let Err(stop) = ended else {
+            return Ok(());
+        };
+        Err(Stopped {
+            messages: self.last_messages(stop.suspect.as_deref()).await,
+            reason: stop.reason,
+            is_late: stop.is_late,
+        })
+    }
+
+    async fn drive(&mut self, run: &mut Run, lease: &mut Lease) -> Result<(), Stop> {
+        let (started, mut pause, mut told) = (Instant::now(), PAUSES.0, String::new());
+        let (mut failures, mut is_ending) = (0, false);
+        loop {
+            let cluster = self.observer.observe().await;
+            // What was seen without the Lease may be another operator's doing, and is looked at again.
+            if let Some((url, client)) = self.observer.kubernetes.server()
+                && !lease.is_held_at(url)
+            {
+                match lease.take(url, client).await {
+                    Ok(()) => failures = 0,
+                    Err(lease::Error::Unavailable) if failures + 1 < LEASE_ATTEMPTS => {
+                        failures += 1;
+                    }
+                    Err(error) => {
+                        return Err(Stop {
+                            reason: error.to_string(),
+                            ..Stop::default()
+                        });
+                    }
+                }
+                continue;
+            }
+            if self.interrupt.is_cancelled() && !is_ending {
+                is_ending = true;
+                run.interrupt();
+                (self.tell)(
+                    "interrupted: this ends after the current node, or at once at another Ctrl-C",
+                );
+            }
+            match run.next(&cluster, started.elapsed()) {
+                Next::Done => return Ok(()),
+                Next::Stop(stop) => {
+                    self.perform(run, lease, &stop.cleanup).await;
+                    return Err(stop);
+                }
+                Next::Act(actions) => {
+                    told.clear();
+                    if self.perform(run, lease, &actions).await {
+                        pause = PAUSES.0;
+                        continue;
+                    }
+                    pause = PAUSES.1 / 2;
+                }
+                Next::Wait { reason, meanwhile } => {
+                    if reason != told {
+                        (self.tell)(&reason);
+                        told = reason;
+                    }
+                    self.perform(run, lease, &meanwhile).await;
+                }
+            }
+            tokio::time::sleep(pause).await;
+            pause = (pause * 3 / 2).min(PAUSES.1);
+        }
+    }
+
+    /// Whether all actions were done. The fence is asked before each.
+    async fn perform(&mut self, run: &mut Run, lease: &Lease, actions: &[Action]) -> bool {
+        for action in actions {
+            if self.observer.api().is_some() && !lease.is_held() {
+                return false;
+            }
+            if self.is_news(&action.call) {
+                (self.tell)(&short_ids(&format!("{}: {}", action.node, action.call)));
+            }
+            let result =
+                execute::perform(&mut self.observer, self.snapshots.as_ref(), action).await;
+            let outcome = result
+                .as_ref()
+                .map_or_else(execute::Error::outcome, |_| Outcome::Done);
+            let remarks = match &outcome {
+                Outcome::Unknown(why) => vec![format!("no answer: {why}")],
+                _ => result.unwrap_or_default(),
+            };
+            for remark in remarks {
+                (self.tell)(&format!("{}: {remark}", action.node));
+            }
+            let is_done = outcome == Outcome::Done;
+            run.record(action, outcome);
+            if !is_done {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn is_news(&self, call: &Call) -> bool {
+        match call {
+            Call::Note { was, note } => {
+                let [was, is] = [was, note].map(|it| it.as_ref().is_some_and(|it| it.cordoned));
+                was != is
+            }
+            Call::Snapshot => self.snapshots.is_some(),
+            // The reason for waiting names the Pods.
+            Call::Evict(_) => false,
+            _ => true,
+        }
+    }
+
+    async fn last_messages(&self, node: Option<&str>) -> Vec<String> {
+        let mut nodes = self
+            .observer
+            .repository
+            .nodes
+            .iter()
+            .zip(&self.observer.contacts);
+        let contact = nodes.find(|(it, _)| Some(it.name.as_str()) == node);
+        let Some(client) = contact.and_then(|(_, contact)| contact.client.as_ref()) else {
+            return Vec::new();
+        };
+        let messages = client.dmesg().await.unwrap_or_default();
+        let lines = Vec::from_iter(messages.lines().map(str::to_owned));
+        lines[lines.len().saturating_sub(MESSAGES)..].to_vec()
+    }
+}
