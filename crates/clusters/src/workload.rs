@@ -1,6 +1,6 @@
 //! The API of the new clusters: clients, and what they read.
 //!
-//! - [`view`]: what one answer holds; [`etcd`]: the etcd members in it; [`pods`]: what a drain moves
+//! - [`view`]: what one answer holds; [`etcd`]: the etcd members in it
 //! - [`contact`]: how long a cluster has answered, or has not
 
 mod etcd;
