@@ -3,7 +3,7 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 
-use crate::{KubernetesCluster, Machine, NixosConfiguration};
+use crate::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration};
 
 /// Every CustomResourceDefinition, with the name of the file that carries it under `crds/`.
 pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
@@ -11,6 +11,7 @@ pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
         ("machine.yaml", Machine::crd()),
         ("nixosconfiguration.yaml", NixosConfiguration::crd()),
         ("kubernetescluster.yaml", KubernetesCluster::crd()),
+        ("machineoperation.yaml", MachineOperation::crd()),
     ]
 }
 
@@ -71,7 +72,10 @@ mod tests {
                     .join(",")
             })
             .collect();
-        assert_eq!(short_names, ["mach", "nixconf", "kcluster,k8scluster"]);
+        assert_eq!(
+            short_names,
+            ["mach", "nixconf", "kcluster,k8scluster", "machop"]
+        );
         for (_, crd) in all() {
             assert!(
                 crd.spec.versions[0]
@@ -86,8 +90,8 @@ mod tests {
 
     #[test]
     fn defaults_of_the_specs_are_in_the_schema() {
-        let [machine, configuration, cluster] = &all()[..] else {
-            panic!("three kinds")
+        let [machine, configuration, cluster, _] = &all()[..] else {
+            panic!("four kinds")
         };
         let machine = &schema(&machine.1)["properties"]["spec"]["properties"];
         assert_eq!(

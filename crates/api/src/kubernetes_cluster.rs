@@ -226,6 +226,11 @@ pub struct RolloutStrategy {
     #[serde(default = "default_node_ready_timeout")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub node_ready_timeout: Duration,
+    /// How long a node must stay healthy after its change before it counts as updated. The time
+    /// starts when its kubelet has renewed its Lease, and is added to `nodeReadyTimeout`.
+    #[serde(default = "default_min_healthy_time")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub min_healthy_time: Duration,
     /// What becomes of a node that fails. The rollout stops in both cases.
     #[serde(default)]
     pub on_failure: FailurePolicy,
@@ -243,13 +248,13 @@ impl Default for RolloutStrategy {
             max_unavailable_workers: default_max_unavailable(),
             drain: Drain::default(),
             node_ready_timeout: default_node_ready_timeout(),
+            min_healthy_time: default_min_healthy_time(),
             on_failure: FailurePolicy::default(),
             reboot: RebootPolicy::default(),
         }
     }
 }
 
-/// Left out where it is the default: what a rollout is named by does not change with an update.
 fn is_never(policy: &RebootPolicy) -> bool {
     *policy == RebootPolicy::Never
 }
@@ -346,11 +351,96 @@ pub struct KubernetesClusterStatus {
     /// The rollout that is under way, or the last one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// The reasons for which updates, reboots, removals and joins are waiting.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blockers: Vec<BlockerStatus>,
+    /// The Kubernetes distribution that was detected on the control planes: `k3s`, `rke2`, `k0s`,
+    /// `kubeadm`, or `unknown` for any other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub distribution: Option<String>,
+    /// The etcd cluster, as its members last reported it. Absent if NICO cannot observe it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<EtcdClusterStatus>,
     /// Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
-    /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `RollingOut`, `Paused`.
+    /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
+    /// `Paused`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
+}
+
+/// One reason for which a change is waiting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BlockerStatus {
+    /// The machine whose change is waiting. Absent if the whole rollout is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// The change that is waiting.
+    pub change: Change,
+    /// The reason in one word, such as `EtcdQuorumAtRisk`.
+    pub reason: String,
+    /// The reason as a sentence.
+    pub message: String,
+}
+
+/// A change to a machine of a cluster.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+pub enum Change {
+    /// The machine gets the desired revision.
+    #[default]
+    Update,
+    /// The machine is rebooted, or Kubernetes is restarted on it, by a MachineOperation.
+    Reboot,
+    /// The machine leaves the cluster.
+    Remove,
+    /// The machine joins the cluster.
+    Join,
+}
+
+/// The etcd cluster of the control planes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EtcdClusterStatus {
+    /// The member list.
+    pub members: Vec<EtcdMemberStatus>,
+    /// Name of the member that leads. Absent without a quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// The types of the active alarms, such as `NOSPACE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alarms: Vec<String>,
+}
+
+/// A member of etcd.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EtcdMemberStatus {
+    /// The member's ID, in hexadecimal.
+    pub id: String,
+    /// The member's name, or its peer URL if it has never started.
+    pub name: String,
+    /// The Machine that runs the member. Absent if no control plane of the cluster does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// Whether the member is a learner, which does not vote.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub learner: bool,
+    /// Whether the member answers, follows a leader, keeps up and has no alarm.
+    pub healthy: bool,
 }
 
 /// Where a cluster is in its life.
@@ -442,6 +532,8 @@ pub mod conditions {
     pub const KUBECONFIG_AVAILABLE: &str = "KubeconfigAvailable";
     /// The cluster's own API says that all Nodes are Ready.
     pub const NODES_HEALTHY: &str = "NodesHealthy";
+    /// etcd has a quorum, and all its members are healthy.
+    pub const ETCD_HEALTHY: &str = "EtcdHealthy";
     /// A change is being rolled out.
     pub const ROLLING_OUT: &str = "RollingOut";
     /// No node is taken in hand.
@@ -498,6 +590,10 @@ fn default_max_unavailable() -> IntOrString {
 
 fn default_node_ready_timeout() -> Duration {
     Duration::from(std::time::Duration::from_secs(600))
+}
+
+fn default_min_healthy_time() -> Duration {
+    Duration::from(std::time::Duration::from_secs(30))
 }
 
 fn default_drain_timeout() -> Duration {

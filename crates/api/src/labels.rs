@@ -25,6 +25,18 @@ pub const CHANGING_SINCE: &str = "nico.homystack.com/changing-since";
 /// what was said, as JSON. It goes with the next rollout.
 pub const FAILED_ROLLOUT: &str = "nico.homystack.com/failed-rollout";
 
+/// Annotation on a NixosConfiguration or a MachineOperation: the evidence collected so far that
+/// the node is healthy after its change, as JSON.
+pub const HEALTH_CHECK: &str = "nico.homystack.com/health-check";
+
+/// Annotation on a NixosConfiguration: the control plane that the machine joins if it starts with
+/// an empty disk. The same name is in its `cluster.nix`.
+pub const JOIN_TARGET: &str = "nico.homystack.com/join-target";
+
+/// Annotation with the value `true` on a MachineOperation: the machine's cluster can spare the
+/// node. The cluster controller sets it; a user who sets it skips the disruption check.
+pub const APPROVED: &str = "nico.homystack.com/approved";
+
 /// Annotation on a Node of a cluster: when NICO began to drain it (RFC 3339).
 pub const DRAINING_SINCE: &str = "nico.homystack.com/draining-since";
 
@@ -81,6 +93,9 @@ pub const MACHINE_CONTROLLER: &str = "nio-machine-controller";
 
 /// Field manager of the NixosConfiguration controller.
 pub const CONFIGURATION_CONTROLLER: &str = "nio-configuration-controller";
+
+/// Field manager of the MachineOperation controller.
+pub const OPERATION_CONTROLLER: &str = "nio-operation-controller";
 
 /// Field manager of the KubernetesCluster controller.
 pub const CLUSTER_CONTROLLER: &str = "nico-cluster-controller";

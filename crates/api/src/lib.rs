@@ -5,6 +5,7 @@
 //!
 //! - [`machine`]: `Machine`, one computer that is reached over SSH
 //! - [`nixos_configuration`]: `NixosConfiguration`, one NixOS flake output on one machine
+//! - [`machine_operation`]: `MachineOperation`, one piece of work on a host
 //! - [`kubernetes_cluster`]: `KubernetesCluster`, many machines as one cluster
 //! - [`condition`], [`reason`]: Kubernetes conditions and their closed sets of reasons
 //! - [`labels`], [`names`], [`references`]: what ties objects together
@@ -16,6 +17,7 @@ pub mod crds;
 pub mod kubernetes_cluster;
 pub mod labels;
 pub mod machine;
+pub mod machine_operation;
 pub mod names;
 pub mod nixos_configuration;
 pub mod operator;
@@ -25,6 +27,7 @@ mod schema;
 
 pub use kubernetes_cluster::{KubernetesCluster, KubernetesClusterSpec, KubernetesClusterStatus};
 pub use machine::{JumpHost, Machine, MachineSpec, MachineStatus};
+pub use machine_operation::{MachineOperation, MachineOperationSpec, MachineOperationStatus};
 pub use nixos_configuration::{
     NixosConfiguration, NixosConfigurationSpec, NixosConfigurationStatus,
 };

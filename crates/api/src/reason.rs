@@ -163,6 +163,11 @@ reasons! {
         NodesReady = "Every Node is Ready.",
         NodesNotReady = "A Node is missing or not Ready.",
         ClusterUnreachable = "The API of the new cluster cannot be reached.",
+        ApiServerNotReady = "The API server of a control plane is not ready, although its Node is.",
+        EtcdMembersHealthy = "Every etcd member votes and is healthy.",
+        EtcdDegraded = "etcd has a quorum, but a member is unhealthy, has an alarm, or does not vote yet.",
+        EtcdQuorumLost = "Half of the etcd members or more are down, so the workload cluster cannot work.",
+        EtcdNotObserved = "NICO cannot read the etcd member list: the distribution is unknown, it uses another datastore, or no control plane answers.",
         NotStarted = "There is nothing to roll out yet.",
         Finished = "Every node runs the wanted revision.",
         Staging = "The wanted revision is evaluated, built and copied to every machine; no node is touched yet.",
@@ -178,6 +183,30 @@ reasons! {
     }
 }
 
+reasons! {
+    /// The reason of an entry in `status.blockers` of a KubernetesCluster.
+    BlockerReason {
+        Paused = "`spec.paused` is set.",
+        SourceUnresolved = "The Git reference cannot be resolved.",
+        StateUnknown = "The workload cluster does not answer, or has answered for too short a time after an outage.",
+        NotStaged = "The desired revision has not been copied to a machine yet.",
+        AnotherChangeFirst = "Another machine has to finish its update, reboot, join or removal first.",
+        MachinesMissing = "The machines that are to stay are not all selected yet.",
+        ControlPlaneUnhealthy = "Another control plane is down, or its API server is not ready.",
+        ApiNotReady = "The API of the workload cluster is not ready.",
+        EtcdMemberUnhealthy = "An etcd member is unhealthy, has an alarm, or does not vote yet.",
+        EtcdQuorumAtRisk = "etcd would lose its quorum.",
+        EtcdMemberRemains = "The machine's etcd member has not been removed yet.",
+        MaxUnavailable = "As many workers are down as `rollout.maxUnavailableWorkers` allows.",
+        VersionSkew = "A control plane has to be upgraded before a machine with a newer Kubernetes can join.",
+        Draining = "Pods are being evicted from the node.",
+        DrainBlocked = "A Pod cannot be evicted, for example because of a PodDisruptionBudget.",
+        Activating = "The machine is switching to another system.",
+        NodeUnhealthy = "The machine has been changed, and its Node, API server or etcd member is not healthy yet.",
+        HealthCheck = "The machine has been changed, and has not yet been healthy for `rollout.minHealthyTime`.",
+    }
+}
+
 /// Every reason: the kind that carries it, the word, what it means.
 pub fn all() -> Vec<(&'static str, &'static str, &'static str)> {
     let machine = MachineReason::ALL
@@ -189,5 +218,9 @@ pub fn all() -> Vec<(&'static str, &'static str, &'static str)> {
     let cluster = ClusterReason::ALL
         .iter()
         .map(|reason| ("KubernetesCluster", reason.as_str(), reason.meaning()));
-    machine.chain(configuration).chain(cluster).collect()
+    let blocker = BlockerReason::ALL
+        .iter()
+        .map(|reason| ("Blocker", reason.as_str(), reason.meaning()));
+    let conditions = machine.chain(configuration).chain(cluster);
+    conditions.chain(blocker).collect()
 }

@@ -1,0 +1,153 @@
+//! `MachineOperation`: one piece of work on a host.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::{CustomResource, KubeSchema, ResourceExt};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::labels;
+use crate::references::LocalReference;
+
+/// Work that runs once on a host.
+#[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[kube(
+    group = "nio.homystack.com",
+    version = "v1alpha1",
+    kind = "MachineOperation",
+    plural = "machineoperations",
+    shortname = "machop",
+    category = "nico",
+    namespaced,
+    status = "MachineOperationStatus",
+    derive = "Default",
+    derive = "PartialEq",
+    doc = "Work that runs once on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member.",
+    printcolumn(
+        name = "Machine",
+        type_ = "string",
+        json_path = ".spec.machineRef.name",
+        description = "The machine on which the operation runs"
+    ),
+    printcolumn(
+        name = "Type",
+        type_ = "string",
+        json_path = ".spec.type",
+        description = "The type of the operation"
+    ),
+    printcolumn(
+        name = "Phase",
+        type_ = "string",
+        json_path = ".status.phase",
+        description = "The progress of the operation"
+    ),
+    printcolumn(
+        name = "Message",
+        type_ = "string",
+        json_path = ".status.message",
+        description = "The result, or the reason for waiting"
+    ),
+    printcolumn(
+        name = "Age",
+        type_ = "date",
+        json_path = ".metadata.creationTimestamp",
+        description = "Time since creation"
+    )
+)]
+#[x_kube(
+    validation = Rule::new("self == oldSelf").message("the spec cannot be changed; create another MachineOperation"),
+    validation = Rule::new("(self.type == 'RemoveEtcdMember') == has(self.etcdMember)")
+        .message("etcdMember is required for the type RemoveEtcdMember, and not allowed for other types")
+)]
+#[serde(rename_all = "camelCase")]
+pub struct MachineOperationSpec {
+    /// The machine on which the operation runs, in the same namespace.
+    pub machine_ref: LocalReference,
+    /// The work to do. On a machine of a cluster, `Reboot` and `RestartKubernetes` wait until the
+    /// cluster can spare the node.
+    #[serde(rename = "type")]
+    pub type_: OperationType,
+    /// For `RemoveEtcdMember`: the hexadecimal ID of the member, as in the cluster's `status.etcd`.
+    /// `machineRef` names a control plane that stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16), regex(pattern = r"^[0-9a-f]+$"))]
+    pub etcd_member: Option<String>,
+}
+
+/// The work that an operation does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum OperationType {
+    /// Reboots the host and waits until it is back.
+    #[default]
+    Reboot,
+    /// Restarts the systemd units of the host's Kubernetes distribution.
+    RestartKubernetes,
+    /// Removes a member from the etcd cluster to which the host belongs.
+    RemoveEtcdMember,
+}
+
+/// The progress and the result of an operation.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct MachineOperationStatus {
+    /// The progress of the operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phase: Option<OperationPhase>,
+    /// The result, or the reason for waiting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// Time at which the operation started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Time>,
+    /// Time at which the operation succeeded or failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<Time>,
+    /// The host's boot ID when the operation started. It tells a restarted operator whether a
+    /// reboot has happened.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot_id: Option<String>,
+}
+
+/// The progress of an operation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum OperationPhase {
+    /// Nothing has been done on the host yet.
+    #[default]
+    Pending,
+    /// The operation has started.
+    Running,
+    /// The operation is complete.
+    Succeeded,
+    /// The operation failed, and is not retried.
+    Failed,
+}
+
+impl OperationType {
+    /// Whether the operation takes the host's node down.
+    pub fn is_disruptive(self) -> bool {
+        match self {
+            Self::Reboot | Self::RestartKubernetes => true,
+            Self::RemoveEtcdMember => false,
+        }
+    }
+}
+
+impl MachineOperation {
+    /// The phase; `Pending` before there is a status.
+    pub fn phase(&self) -> OperationPhase {
+        let status = self.status.as_ref();
+        status.and_then(|status| status.phase).unwrap_or_default()
+    }
+
+    /// Whether the operation has succeeded or failed.
+    pub fn is_finished(&self) -> bool {
+        matches!(
+            self.phase(),
+            OperationPhase::Succeeded | OperationPhase::Failed
+        )
+    }
+
+    /// Whether the operation may take a cluster's node down: see [`labels::APPROVED`].
+    pub fn is_approved(&self) -> bool {
+        self.annotations().get(labels::APPROVED).map(String::as_str) == Some("true")
+    }
+}
