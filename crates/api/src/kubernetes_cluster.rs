@@ -227,7 +227,7 @@ pub struct RolloutStrategy {
     #[schemars(schema_with = "crate::schema::duration")]
     pub node_ready_timeout: Duration,
     /// How long a node must stay healthy after its change before it counts as updated. The time
-    /// starts when its kubelet has renewed its Lease, and is added to `nodeReadyTimeout`.
+    /// starts when its kubelet has renewed its Lease, and may end after `nodeReadyTimeout`.
     #[serde(default = "default_min_healthy_time")]
     #[schemars(schema_with = "crate::schema::duration")]
     pub min_healthy_time: Duration,
@@ -358,6 +358,9 @@ pub struct KubernetesClusterStatus {
     /// `kubeadm`, or `unknown` for any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub distribution: Option<String>,
+    /// The control planes' own API servers, as far as NICO can check them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api_servers: Vec<ApiServerStatus>,
     /// The etcd cluster, as its members last reported it. Absent if NICO cannot observe it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etcd: Option<EtcdClusterStatus>,
@@ -411,6 +414,19 @@ pub enum Change {
     Join,
 }
 
+/// The API server of one control plane.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ApiServerStatus {
+    /// The control plane.
+    pub machine: String,
+    /// Whether `/readyz` succeeds at the machine's own address.
+    pub ready: bool,
+    /// The cause, if it is not ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
 /// The etcd cluster of the control planes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -441,6 +457,9 @@ pub struct EtcdMemberStatus {
     pub learner: bool,
     /// Whether the member answers, follows a leader, keeps up and has no alarm.
     pub healthy: bool,
+    /// The cause, if it is not healthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
 }
 
 /// Where a cluster is in its life.
