@@ -22,6 +22,7 @@ const PROGRAMS: &[(&str, &str)] = &[
 
 /// What clusters on the hosts need besides.
 pub const FOR_CLUSTERS: &[(&str, &str)] = &[
+    ("curl", "curl"),
     ("etcd", "etcd-server"),
     ("iptables", "iptables"),
     ("kubectl", "kubernetes-client"),

@@ -7,7 +7,7 @@ mod restore;
 mod token;
 mod user;
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -49,7 +49,9 @@ async fn lab() -> Result<Lab> {
 impl World {
     async fn create(lab: &Lab) -> Result<Self> {
         let planes = control_planes(lab)?;
-        let sockets = planes.iter().map(|plane| SocketAddr::from((*plane, 6443)));
+        let sockets = planes
+            .iter()
+            .map(|plane| SocketAddr::from((plane.address(), 6443)));
         let gateway = lab.stack.sandbox().network().gateway();
         let balancer = Balancer::start(gateway, sockets.collect()).await?;
         lab.create_machines().await?;
@@ -80,11 +82,11 @@ impl World {
     }
 }
 
-fn control_planes(lab: &Lab) -> Result<Vec<Ipv4Addr>> {
+fn control_planes(lab: &Lab) -> Result<Vec<&Host>> {
     let sandbox = lab.stack.sandbox();
     CONTROL_PLANES
         .iter()
-        .map(|name| Ok(sandbox.host(name).context("no such host")?.address()))
+        .map(|name| sandbox.host(name).context("no such host"))
         .collect()
 }
 

@@ -1,181 +1,20 @@
-//! The stand-in for k3s alone, without an operator: it refuses, keeps and forgets what k3s does.
+//! The simulated k3s alone, without an operator: it refuses, keeps and forgets what k3s does.
 
-use std::net::Ipv4Addr;
+mod lab;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::{eventually, nico_binary, skipped_without};
-use nico_sandbox::host::Host;
-use nico_sandbox::{Sandbox, flake};
-use tokio::task::block_in_place;
+use nico_e2e::{eventually, skipped};
 
-const HOSTS: &[(&str, u8)] = &[("cp-01", 11), ("cp-02", 12), ("cp-03", 13), ("w-01", 21)];
+use lab::{ETCD_CURL, Lab};
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef0123456789abcdef";
 
 /// Has the form that kubeadm makes.
 const BOOTSTRAP_TOKEN: &str = "abcdef.0123456789abcdef";
 
-const KUBECTL: &str = "kubectl --kubeconfig /etc/rancher/k3s/k3s.yaml";
-
-/// With what the tests ask a server.
-const CURL: &[(&str, &str)] = &[("curl", "curl")];
-
-/// Hosts with the flake of the sandbox.
-struct Lab(Sandbox);
-
-impl Lab {
-    fn start(hosts: &[&str]) -> Result<Self> {
-        let hosts: Vec<_> = HOSTS
-            .iter()
-            .copied()
-            .filter(|(name, _)| hosts.contains(name))
-            .collect();
-        let sandbox = block_in_place(|| {
-            let mut sandbox = Sandbox::create(&nico_binary()?)?;
-            sandbox.add_hosts(&hosts)?;
-            anyhow::Ok(sandbox)
-        })?;
-        let lab = Self(sandbox);
-        for host in lab.0.hosts() {
-            let repository = lab
-                .0
-                .directory()
-                .join("repository")
-                .join(flake::SUBDIRECTORY);
-            let copied = std::process::Command::new("cp")
-                .arg("-r")
-                .arg(repository)
-                .arg(host.disk().join("root/flake"))
-                .status()?;
-            ensure!(copied.success(), "cannot copy the flake");
-        }
-        Ok(lab)
-    }
-
-    fn host(&self, name: &str) -> Result<&Host> {
-        self.0.host(name).context("no such host")
-    }
-
-    fn address(&self, name: &str) -> Result<Ipv4Addr> {
-        Ok(self.host(name)?.address())
-    }
-
-    fn on(&self, name: &str, command: &str) -> Result<String> {
-        let output = block_in_place(|| self.host(name)?.run(command).map_err(anyhow::Error::from))?;
-        ensure!(
-            output.status.success(),
-            "{name}: {command}: {}{}",
-            String::from_utf8_lossy(&output.stdout),
-            String::from_utf8_lossy(&output.stderr)
-        );
-        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    }
-
-    /// Activates the system of a machine that joins through `join`, and starts its k3s anew without
-    /// waiting for it.
-    fn run(&self, name: &str, join: &str, token: &str) -> Result<()> {
-        let entry = |name: &str| {
-            let ip = self.address(name)?;
-            anyhow::Ok(format!(
-                "{{ name = \"{name}\"; ip = \"{ip}\"; hostname = \"{name}\"; }}"
-            ))
-        };
-        let (mut planes, mut workers) = (String::new(), String::new());
-        for host in self.0.hosts() {
-            let list = if host.name().starts_with("cp-") {
-                &mut planes
-            } else {
-                &mut workers
-            };
-            list.push_str(&entry(host.name())?);
-        }
-        let cluster = format!(
-            "{{ name = \"home\"; controlPlane = [ {planes} ]; workers = [ {workers} ]; join = {}; }}",
-            entry(join)?
-        );
-        let flake = self.host(name)?.disk().join("root/flake");
-        std::fs::write(flake.join("cluster.nix"), cluster)?;
-        std::fs::write(flake.join("join-token"), token)?;
-        let output =
-            format!("path:/root/flake#nixosConfigurations.{name}.config.system.build.toplevel");
-        self.on(
-            name,
-            &format!(
-                "nix build --out-link /root/system '{output}' && /root/system/activate &&
-                systemctl daemon-reload && systemctl restart --no-block k3s"
-            ),
-        )?;
-        Ok(())
-    }
-
-    /// Empties a machine as the system `minimal` does.
-    fn empty(&self, name: &str) -> Result<()> {
-        let output = "path:/root/flake#nixosConfigurations.minimal.config.system.build.toplevel";
-        self.on(
-            name,
-            &format!(
-                "nix build --out-link /root/minimal '{output}' && systemctl stop k3s;
-                /root/minimal/activate && systemctl daemon-reload && systemctl reset-failed"
-            ),
-        )?;
-        Ok(())
-    }
-
-    async fn ready(&self, name: &str) -> Result<()> {
-        let waited = eventually("k3s is up and running", async || {
-            let state = self.on(name, "systemctl is-active k3s || true")?;
-            Ok((state == "active").then_some(()))
-        });
-        let said = |_| self.on(name, "journalctl --unit=k3s --output=cat | tail -n 40");
-        match waited.await {
-            Ok(()) => Ok(()),
-            Err(error) => Err(error.context(said(())?)),
-        }
-    }
-
-    /// Waits until k3s says something.
-    async fn says(&self, name: &str, words: &str) -> Result<()> {
-        let journal = || self.on(name, "journalctl --unit=k3s --output=cat");
-        let waited = eventually(words, async || Ok(journal()?.contains(words).then_some(())));
-        match waited.await {
-            Ok(()) => Ok(()),
-            Err(error) => Err(error.context(journal()?)),
-        }
-    }
-
-    /// Waits until k3s has said something and ended with a status.
-    async fn ends(&self, name: &str, status: u8, words: &str) -> Result<()> {
-        self.says(name, words).await?;
-        eventually("it has ended", async || {
-            let show = "systemctl show --property=ExecMainStatus --value k3s";
-            Ok((self.on(name, show)? == status.to_string()).then_some(()))
-        })
-        .await
-    }
-
-    /// The name of each member of etcd, as a server lists them.
-    fn members(&self, name: &str) -> Result<Vec<String>> {
-        let list = self.etcd(name, "cluster/member/list", "{}")?;
-        let list: serde_json::Value = serde_json::from_str(&list)?;
-        let members = list["members"].as_array().into_iter().flatten();
-        Ok(members
-            .map(|member| member["name"].as_str().unwrap_or_default().to_owned())
-            .collect())
-    }
-
-    fn etcd(&self, name: &str, what: &str, request: &str) -> Result<String> {
-        let url = format!("http://127.0.0.1:2379/v3/{what}");
-        self.on(name, &format!("curl -sS -d '{request}' {url}"))
-    }
-
-    fn kubectl(&self, name: &str, arguments: &str) -> Result<String> {
-        self.on(name, &format!("{KUBECTL} {arguments}"))
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_ends_when_the_one_that_it_is_to_join_does_not_let_it_in() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01", "cp-02", "cp-03"])?;
@@ -201,7 +40,7 @@ async fn a_server_ends_when_the_one_that_it_is_to_join_does_not_let_it_in() -> R
     let added = lab.etcd(
         "cp-01",
         "cluster/member/add",
-        r#"{"peerURLs": ["http://10.77.255.254:2380"], "isLearner": true}"#,
+        r#"{"peerURLs": ["https://127.0.0.1:1"], "isLearner": true}"#,
     )?;
     let added: serde_json::Value = serde_json::from_str(&added)?;
     lab.run("cp-02", "cp-01", &long)?;
@@ -226,7 +65,7 @@ async fn a_server_ends_when_the_one_that_it_is_to_join_does_not_let_it_in() -> R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_shows_what_k3s_shows() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01"])?;
@@ -250,6 +89,7 @@ async fn a_server_shows_what_k3s_shows() -> Result<()> {
         ("healthz", "401"),
         ("version", "401"),
         ("api", "401"),
+        ("db/info", "401"),
         ("cacerts", "200"),
         ("ping", "200"),
     ] {
@@ -282,12 +122,28 @@ async fn a_server_shows_what_k3s_shows() -> Result<()> {
     ensure!(metadata["annotations"]["etcd.k3s.cattle.io/node-address"] == address.to_string());
     let finalizer = "wrangler.cattle.io/managed-etcd-controller";
     ensure!(metadata["finalizers"][0] == finalizer, "{metadata:#}");
-    Ok(())
+
+    let info = lab.on("cp-01", "curl -fsk https://127.0.0.1:6443/db/info")?;
+    let info: serde_json::Value = serde_json::from_str(&info)?;
+    let listed = &info["members"][0];
+    ensure!(listed["ID"].is_u64() && listed["name"] == *member, "{info}");
+    ensure!(listed["peerURLs"][0] == format!("https://{address}:2380"));
+    let readyz = "cd /var/lib/rancher/k3s/server/tls && curl -sS --cacert server-ca.crt \
+        --cert client-admin.crt --key client-admin.key https://127.0.0.1:6443/readyz";
+    ensure!(lab.on("cp-01", readyz)? == "ok");
+    let grpc = format!(
+        "head -c 5 /dev/zero | ({ETCD_CURL} --http2 -H 'content-type: application/grpc' \
+        --data-binary @- https://127.0.0.1:2379/etcdserverpb.Cluster/MemberList)"
+    );
+    ensure!(lab.on("cp-01", &grpc)?.contains(&member));
+    let anonymous = lab.on("cp-01", "curl -sk https://127.0.0.1:2379/version");
+    ensure!(anonymous.is_err(), "etcd asks for no certificate");
+    lab.renews_lease("cp-01").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_k3s_made_stays_when_it_stops_and_its_data_know_their_cluster() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01"])?;
@@ -342,32 +198,61 @@ async fn what_k3s_made_stays_when_it_stops_and_its_data_know_their_cluster() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_leaves_with_its_node_and_comes_back_only_with_an_empty_disk() -> Result<()> {
-    if skipped_without(CURL) {
+async fn api_server_etcd_member_and_node_fail_independently() -> Result<()> {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01", "cp-02", "cp-03"])?;
     lab.run("cp-01", "cp-01", TOKEN)?;
     lab.ready("cp-01").await?;
-    for name in ["cp-02", "cp-03"] {
-        lab.run(name, "cp-01", TOKEN)?;
-        lab.ready(name).await?;
-    }
-    eventually("three Nodes", async || {
-        let nodes = lab.kubectl("cp-02", "get nodes --no-headers")?;
-        Ok((nodes.lines().count() == 3).then_some(()))
-    })
-    .await?;
+    lab.run("cp-02", "cp-01", TOKEN)?;
+    lab.ready("cp-02").await?;
 
-    // A new disk under the name of a Node that is there.
+    // A server whose kubelet does not start leaves a voting member without a Node.
+    lab.set_flags("cp-03", "--kubelet-arg=no-such-flag=1")?;
+    lab.run("cp-03", "cp-01", TOKEN)?;
+    lab.ends("cp-03", 1, "unknown flag: --no-such-flag").await?;
     lab.empty("cp-03")?;
+    ensure!(lab.kubectl("cp-01", "get node cp-03").is_err());
+    let list = lab.etcd("cp-01", "cluster/member/list", "{}")?;
+    ensure!(!list.contains("isLearner"), "{list}");
+    lab.set_flags("cp-03", "")?;
     lab.run("cp-03", "cp-01", TOKEN)?;
     lab.ends("cp-03", 1, "duplicate node name found").await?;
-    lab.kubectl("cp-01", "delete node cp-03 --timeout=60s")?;
+    let list: serde_json::Value = serde_json::from_str(&list)?;
+    let mut members = list["members"].as_array().into_iter().flatten();
+    let orphan = members.find(|it| {
+        it["name"]
+            .as_str()
+            .is_some_and(|it| it.starts_with("cp-03-"))
+    });
+    let orphan = format!(
+        "{{\"ID\": {}}}",
+        orphan.context("no member of cp-03")?["ID"]
+    );
+    // etcd refuses changes of membership until its members have been connected for five seconds.
+    eventually("the member is removed", async || {
+        lab.etcd("cp-01", "cluster/member/remove", &orphan)?;
+        Ok((lab.members("cp-01")?.len() == 2).then_some(()))
+    })
+    .await?;
     lab.ready("cp-03").await?;
-    ensure!(lab.members("cp-01")?.len() == 3);
 
-    // It was off when its Node went, which said by then that it had a member.
+    // The API server of cp-02 is down, and its unit, its member and its Node look healthy.
+    lab.set_flags("cp-02", "--kube-apiserver-arg=audit-log-maxagee=30")?;
+    lab.run("cp-02", "cp-01", TOKEN)?;
+    lab.says("cp-02", "unknown flag: --audit-log-maxagee")
+        .await?;
+    lab.ready("cp-02").await?;
+    lab.renews_lease("cp-02").await?;
+    lab.kubectl(
+        "cp-01",
+        "wait --for=condition=Ready node/cp-02 --timeout=60s",
+    )?;
+    ensure!(lab.members("cp-02")?.len() == 3);
+    ensure!(lab.kubectl("cp-02", "get --raw /readyz").is_err());
+
+    // A member leaves with its Node. Its server learns that at the next start, and rejoins at the one after.
     lab.kubectl(
         "cp-01",
         "wait --for=condition=EtcdIsVoter node/cp-03 --timeout=60s",
@@ -379,14 +264,15 @@ async fn a_member_leaves_with_its_node_and_comes_back_only_with_an_empty_disk() 
     })
     .await?;
     lab.on("cp-03", "systemctl start --no-block k3s")?;
-    lab.says("cp-03", "this node has been removed from the cluster")
+    lab.says("cp-03", "This node has been removed from the cluster")
         .await?;
     let state = lab.on("cp-03", "systemctl is-active k3s || true")?;
     ensure!(state != "active", "{state}");
     ensure!(lab.members("cp-01")?.len() == 2);
 
-    lab.empty("cp-03")?;
-    lab.run("cp-03", "cp-02", TOKEN)?;
+    lab.on("cp-03", "systemctl restart --no-block k3s")?;
+    lab.says("cp-03", "tombstone file has been detected")
+        .await?;
     lab.ready("cp-03").await?;
     ensure!(lab.members("cp-01")?.len() == 3);
     Ok(())
@@ -394,7 +280,7 @@ async fn a_member_leaves_with_its_node_and_comes_back_only_with_an_empty_disk() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_waits_for_its_server_and_is_known_by_its_password() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01", "w-01"])?;
@@ -431,12 +317,37 @@ async fn an_agent_waits_for_its_server_and_is_known_by_its_password() -> Result<
     ensure!(lab.kubectl("cp-01", "get node w-01").is_err());
     lab.on("w-01", "systemctl restart k3s")?;
     is_there().await?;
+
+    // An agent remembers its servers, until `--server` changes.
+    let known = "cat /var/lib/rancher/k3s/agent/etc/k3s-agent-load-balancer.json";
+    let server = format!("[\"{}:6443\"]", lab.address("cp-01")?);
+    lab.renews_lease("w-01").await?;
+    ensure!(lab.on("w-01", known)?.contains(&server));
+    lab.set_flags("w-01", "--server=https://127.0.0.1:1")?;
+    lab.run("w-01", "cp-01", TOKEN)?;
+    lab.says("w-01", "cluster at https://127.0.0.1:1").await?;
+    ensure!(!lab.on("w-01", known)?.contains(&server));
+
+    // An agent that never had a Node leaves its password behind, which locks out the emptied host.
+    let delete_password = "delete secret w-01.node-password.k3s --namespace kube-system";
+    lab.kubectl("cp-01", "delete node w-01 --timeout=60s")?;
+    lab.kubectl("cp-01", &format!("{delete_password} --ignore-not-found"))?;
+    lab.set_flags("w-01", "--kubelet-arg=no-such-flag=1")?;
+    lab.run("w-01", "cp-01", TOKEN)?;
+    lab.ends("w-01", 1, "unknown flag: --no-such-flag").await?;
+    lab.empty("w-01")?;
+    lab.on("w-01", "journalctl --rotate && journalctl --vacuum-size=1")?;
+    lab.set_flags("w-01", "")?;
+    lab.run("w-01", "cp-01", TOKEN)?;
+    lab.says("w-01", "Node password rejected").await?;
+    lab.kubectl("cp-01", delete_password)?;
+    is_there().await?;
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_is_called_as_the_kernel_calls_its_host() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01"])?;
@@ -458,7 +369,7 @@ async fn a_node_is_called_as_the_kernel_calls_its_host() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_token_is_taken_once_the_cluster_was_told_of_it() -> Result<()> {
-    if skipped_without(CURL) {
+    if skipped() {
         return Ok(());
     }
     let lab = Lab::start(&["cp-01", "cp-02"])?;
@@ -482,9 +393,26 @@ async fn another_token_is_taken_once_the_cluster_was_told_of_it() -> Result<()> 
     lab.run("cp-02", "cp-01", TOKEN)?;
     lab.ends("cp-02", 2, "encrypted with different token")
         .await?;
+    // That start has rewritten `cred/passwd`, so the new token alone does not help.
+    lab.run("cp-02", "cp-01", "another")?;
+    lab.ends("cp-02", 1, "cred/passwd newer than datastore")
+        .await?;
+    lab.on("cp-02", "rm /var/lib/rancher/k3s/server/cred/passwd")?;
+    // The server that rotated the token accepts only the old one until it restarts.
+    let ask = |password: &str| {
+        let url = "https://127.0.0.1:6443/v1-k3s/apiservers";
+        lab.on(
+            "cp-01",
+            &format!("curl -sk -o /dev/null -w '%{{http_code}}' -u node:{password} {url}"),
+        )
+    };
+    ensure!(ask("another")? == "401");
     for name in ["cp-02", "cp-01"] {
         lab.run(name, "cp-01", "another")?;
         lab.ready(name).await?;
     }
-    Ok(())
+    eventually("cp-01 accepts the new token", async || {
+        Ok((ask("another")? == "200").then_some(()))
+    })
+    .await
 }

@@ -15,6 +15,7 @@ let
   # A machine that has only a host name has it in `ip`, too, and k3s takes no names here.
   hasAddress = builtins.match "[0-9.]+|.*:.*" node.ip != null;
   nodeIp = if hasAddress then " --node-ip=${node.ip}" else "";
+  flags = import ./k3s-flags.nix { inherit role node; };
   addresses = map (server: server.ip) cluster.controlPlane ++ (if cluster ? vip then [ cluster.vip ] else [ ]);
 in
 {
@@ -29,6 +30,8 @@ in
 
       [Service]
       Environment=PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+      # Only the simulated k3s reads this. A real kubelet renews its Lease every 10 seconds.
+      Environment=NICO_LEASE_RENEW_SECONDS=2
       Type=${if role == "server" then "notify" else "exec"}
       KillMode=process
       Delegate=yes
@@ -36,7 +39,7 @@ in
       RestartSec=5s
       LimitNOFILE=1048576
       TimeoutStartSec=0
-      ExecStart=${k3s}/bin/k3s ${role} --token-file ${token} --node-name=${node.name}${nodeIp}
+      ExecStart=${k3s}/bin/k3s ${role} --token-file ${token} --node-name=${node.name}${nodeIp} ${toString flags}
     '';
   };
 

@@ -14,6 +14,7 @@ use crate::state::{StateError, file_error};
 const FILES: &[(&str, &str)] = &[
     ("activate.sh", include_str!("activate.sh")),
     ("flake.nix", include_str!("flake.nix")),
+    ("k3s-flags.nix", include_str!("k3s-flags.nix")),
     ("k3s-killall.sh", include_str!("k3s-killall.sh")),
     ("k3s.nix", include_str!("k3s.nix")),
     (

@@ -1,4 +1,4 @@
-//! `k3s agent`: a node that runs workloads. It waits for its server by itself, and never ends.
+//! `k3s agent`: a node that runs workloads. It waits for its server without a timeout.
 //!
 //! After `pkg/cli/agent/agent.go` and `pkg/agent/config/config.go` of k3s-io/k3s.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::balancer::{Balancer, remembered};
+use super::balancer::{Balancer, Discovery, remembered};
 use super::certificates::{self, Pair, kubeconfig};
 use super::kubelet::Kubelet;
 use super::options::Options;
@@ -17,7 +17,6 @@ use super::token::{Credentials, Token};
 use super::{K3sError, Node, containers, internal, log};
 
 const PASSWORD: &str = "/etc/rancher/node/password";
-pub(super) const SERVERS: &str = "/var/lib/rancher/k3s/agent/etc/k3s-agent-load-balancer.json";
 pub(super) const KUBECONFIG: &str = "/var/lib/rancher/k3s/agent/kubelet.kubeconfig";
 
 /// Between two tries to reach a server, and to get what it gives to nodes.
@@ -34,7 +33,8 @@ pub(super) async fn run(options: &Options, node: Node, token: &str) -> Result<()
         Credentials::Bootstrap(token) => token.clone(),
     };
     let own = node_password()?;
-    let (url, authority) = connect(server, &token).await;
+    let known = remembered(server);
+    let (url, authority) = connect(server, &known, &token).await;
     let remote = Remote::known_as(&url, "node", &password);
     let client = loop {
         let headers = [(NODE_NAME, node.name.as_str()), (NODE_PASSWORD, &own)];
@@ -50,10 +50,11 @@ pub(super) async fn run(options: &Options, node: Node, token: &str) -> Result<()
     containers::start(node.address)
         .await
         .map_err(K3sError::Containers)?;
+    super::check_kubelet_flags(options)?;
     let kubeconfig = kubeconfig(&url, &authority, &client);
     certificates::write(Path::new(KUBECONFIG), &kubeconfig)?;
     let address = url.trim_start_matches("https://");
-    let servers = Balancer::new(&kubeconfig, address, Path::new(SERVERS), &password).await;
+    let servers = Balancer::new(&kubeconfig, address, &known).await;
     let servers = servers.map_err(internal)?;
     let kubelet = Kubelet {
         name: node.name,
@@ -61,14 +62,17 @@ pub(super) async fn run(options: &Options, node: Node, token: &str) -> Result<()
         version: node.version,
         member: None,
     };
-    kubelet.run(servers).await;
+    let discovery = Discovery {
+        server,
+        password: &password,
+    };
+    kubelet.run(servers, Some(discovery)).await;
     Ok(())
 }
 
 /// Waits for a server; gives its URL and the certificate of its authority. Those that the agent knew
 /// before are asked as well.
-async fn connect(server: &str, token: &Token) -> (String, String) {
-    let known = remembered(Path::new(SERVERS));
+async fn connect(server: &str, known: &[String], token: &Token) -> (String, String) {
     let known = known.iter().map(|address| format!("https://{address}"));
     let urls: Vec<String> = std::iter::once(server.to_owned()).chain(known).collect();
     loop {

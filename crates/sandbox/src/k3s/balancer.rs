@@ -2,7 +2,7 @@
 //!
 //! After `pkg/agent/loadbalancer` of k3s-io/k3s, which keeps them in the same file.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
@@ -11,19 +11,27 @@ use serde::{Deserialize, Serialize};
 use super::certificates;
 use super::remote::{ANSWER, Remote};
 
+const FILE: &str = "/var/lib/rancher/k3s/agent/etc/k3s-agent-load-balancer.json";
+
 /// The servers, the one that is asked first.
 pub(super) struct Balancer {
     config: Config,
     client: Client,
     addresses: Vec<String>,
-    /// Where the agent keeps them.
-    file: PathBuf,
-    /// The password of the cluster, with which it learns of new ones.
-    password: String,
+}
+
+/// How an agent discovers servers.
+pub(super) struct Discovery<'a> {
+    /// The value of `--server`.
+    pub(super) server: &'a str,
+    /// The password of the cluster.
+    pub(super) password: &'a str,
 }
 
 #[derive(Deserialize, Serialize)]
 struct File {
+    #[serde(rename = "ServerURL")]
+    server: String,
     #[serde(rename = "ServerAddresses")]
     addresses: Vec<String>,
 }
@@ -37,21 +45,39 @@ pub(super) enum BalancerError {
     Client(#[from] kube::Error),
 }
 
-/// The addresses in the file of an agent; none if there is no such file.
-pub(super) fn remembered(file: &Path) -> Vec<String> {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    let file: Option<File> = serde_json::from_str(&text).ok();
-    file.map(|file| file.addresses).unwrap_or_default()
+/// The addresses that an agent knew before its start. It drops them for good when `--server` has changed
+/// (`updateConfig` in `config.go`).
+pub(super) fn remembered(server: &str) -> Vec<String> {
+    let text = std::fs::read_to_string(FILE).unwrap_or_default();
+    match serde_json::from_str::<File>(&text) {
+        Ok(file) if file.server == server => file.addresses,
+        _ => {
+            remember(server, &[]);
+            Vec::new()
+        }
+    }
+}
+
+fn remember(server: &str, addresses: &[String]) {
+    let file = File {
+        server: server.to_owned(),
+        addresses: addresses.to_vec(),
+    };
+    let text = serde_json::to_string(&file).unwrap_or_default();
+    if let Err(error) = certificates::write(Path::new(FILE), &text) {
+        super::log::warn(error);
+    }
 }
 
 impl Balancer {
-    /// The server at `address`, which is `host:port` and has this kubeconfig.
+    /// Starts with the server at `address`, which is `host:port` and is named in the kubeconfig.
     pub(super) async fn new(
         kubeconfig: &str,
         address: &str,
-        file: &Path,
-        password: &str,
+        others: &[String],
     ) -> Result<Self, BalancerError> {
+        let mut addresses = vec![address.to_owned()];
+        addresses.extend(others.iter().filter(|other| *other != address).cloned());
         let kubeconfig = Kubeconfig::from_yaml(kubeconfig)?;
         let options = KubeConfigOptions::default();
         let mut config = Config::from_custom_kubeconfig(kubeconfig, &options).await?;
@@ -62,9 +88,7 @@ impl Balancer {
         Ok(Self {
             client: Client::try_from(config.clone())?,
             config,
-            addresses: vec![address.to_owned()],
-            file: file.to_owned(),
-            password: password.to_owned(),
+            addresses,
         })
     }
 
@@ -87,24 +111,16 @@ impl Balancer {
     }
 
     /// Learns which servers there are now.
-    pub(super) async fn refresh(&mut self) {
+    pub(super) async fn refresh(&mut self, discovery: &Discovery<'_>) {
         let asked = &self.addresses[0];
-        let remote = Remote::known_as(&format!("https://{asked}"), "node", &self.password);
+        let remote = Remote::known_as(&format!("https://{asked}"), "node", discovery.password);
         let Ok(answer) = remote.get("/v1-k3s/apiservers", &[]).await else {
             return;
         };
         let mut addresses: Vec<String> = serde_json::from_str(&answer).unwrap_or_default();
         addresses.retain(|address| address != asked);
         addresses.insert(0, asked.clone());
-        if addresses != self.addresses {
-            self.addresses = addresses;
-            let file = File {
-                addresses: self.addresses.clone(),
-            };
-            let text = serde_json::to_string(&file).unwrap_or_default();
-            if let Err(error) = certificates::write(&self.file, &text) {
-                super::log::warn(error);
-            }
-        }
+        remember(discovery.server, &addresses);
+        self.addresses = addresses;
     }
 }

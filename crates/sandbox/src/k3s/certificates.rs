@@ -1,5 +1,5 @@
-//! The two authorities of a cluster and what they sign: one for servers, one for clients, as
-//! `pkg/daemons/control/deps` of k3s-io/k3s makes them.
+//! The certificate authorities of a cluster and what they sign, as `pkg/daemons/control/deps` of
+//! k3s-io/k3s makes them.
 
 use std::fs;
 use std::path::Path;
@@ -33,15 +33,24 @@ pub(super) enum CertificateError {
 pub(super) enum Kind {
     Servers,
     Clients,
+    EtcdServers,
+    EtcdPeers,
 }
 
 impl Kind {
-    pub(super) const ALL: [Self; 2] = [Self::Servers, Self::Clients];
+    pub(super) const ALL: [Self; 4] = [
+        Self::Servers,
+        Self::Clients,
+        Self::EtcdServers,
+        Self::EtcdPeers,
+    ];
 
     fn name(self) -> &'static str {
         match self {
             Self::Servers => "k3s-server-ca",
             Self::Clients => "k3s-client-ca",
+            Self::EtcdServers => "etcd-server-ca",
+            Self::EtcdPeers => "etcd-peer-ca",
         }
     }
 
@@ -50,6 +59,8 @@ impl Kind {
         match self {
             Self::Servers => ["server-ca.crt", "server-ca.key"],
             Self::Clients => ["client-ca.crt", "client-ca.key"],
+            Self::EtcdServers => ["etcd/server-ca.crt", "etcd/server-ca.key"],
+            Self::EtcdPeers => ["etcd/peer-ca.crt", "etcd/peer-ca.key"],
         }
     }
 }
@@ -91,6 +102,17 @@ impl Authority {
         server.distinguished_name = named("k3s");
         server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
         self.sign(server)
+    }
+
+    /// A certificate for both ends of a connection, as etcd needs it.
+    pub(super) fn peer(&self, names: Vec<String>) -> Result<Pair, CertificateError> {
+        let mut peer = CertificateParams::new(names)?;
+        peer.distinguished_name = named("etcd");
+        peer.extended_key_usages = vec![
+            ExtendedKeyUsagePurpose::ServerAuth,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        ];
+        self.sign(peer)
     }
 
     /// The certificate of a client: the user is its common name, the group its organization.

@@ -1,27 +1,34 @@
 //! The member of etcd that is part of a server: Debian's `etcd`, as a child process.
 //!
-//! It is asked by JSON over HTTP, which etcd offers beside its own protocol.
+//! Clients and peers need certificates, in the files that k3s uses. The simulation itself calls etcd's
+//! JSON gateway.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::collections::HashMap;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use http::Request;
-use kube::Client;
+use kube::{Client, Config};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use super::certificates::{self, Authority, CertificateError, Kind};
+use super::log;
 use super::membership::Member;
-use super::{log, remote};
 use crate::state;
+
+pub(super) const LOCAL_URL: &str = "https://127.0.0.1:2379";
 
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
@@ -41,13 +48,52 @@ pub(super) fn peer_url(address: IpAddr) -> String {
 }
 
 fn url(address: IpAddr, port: u16) -> String {
-    format!("http://{}", SocketAddr::new(address, port))
+    format!("https://{}", SocketAddr::new(address, port))
+}
+
+/// A certificate for etcd: its CA, and the stem of its files in the `tls` directory.
+#[derive(Clone, Copy)]
+pub(super) struct Identity(Kind, &'static str);
+
+pub(super) const CLIENT: Identity = Identity(Kind::EtcdServers, "etcd/client");
+const SERVER: Identity = Identity(Kind::EtcdServers, "etcd/server-client");
+const PEER: Identity = Identity(Kind::EtcdPeers, "etcd/peer-server-client");
+
+/// The files of an [`Identity`].
+pub(super) struct Paths {
+    pub(super) authority: String,
+    pub(super) certificate: String,
+    pub(super) key: String,
+}
+
+impl Identity {
+    pub(super) fn paths(self, tls: &Path) -> Paths {
+        let (Self(kind, stem), tls) = (self, tls.display());
+        Paths {
+            authority: format!("{tls}/{}", kind.files()[0]),
+            certificate: format!("{tls}/{stem}.crt"),
+            key: format!("{tls}/{stem}.key"),
+        }
+    }
+}
+
+/// Issues the certificates of the member at `address` and of its clients.
+pub(super) fn write_certificates(tls: &Path, address: IpAddr) -> Result<(), CertificateError> {
+    for identity in [CLIENT, SERVER, PEER] {
+        let names = vec!["127.0.0.1".to_owned(), address.to_string()];
+        let pair = Authority::keep(tls, identity.0)?.peer(names)?;
+        let paths = identity.paths(tls);
+        certificates::write(Path::new(&paths.certificate), &pair.certificate)?;
+        certificates::write(Path::new(&paths.key), &pair.key)?;
+    }
+    Ok(())
 }
 
 /// A member that runs here.
 pub(super) struct Etcd {
     child: Child,
-    was_removed: Arc<AtomicBool>,
+    /// Copies the log of the member, and returns whether that says that it was removed.
+    log: Option<JoinHandle<bool>>,
 }
 
 /// How a member ended.
@@ -66,6 +112,7 @@ impl Etcd {
         name: &str,
         address: IpAddr,
         data: &Path,
+        tls: &Path,
         cluster: Option<(&str, &str)>,
     ) -> std::io::Result<Self> {
         let mut command = Command::new("setpriv");
@@ -80,7 +127,7 @@ impl Etcd {
                 peer_url(address)
             ))
             .arg(format!(
-                "--listen-client-urls=http://127.0.0.1:{CLIENT_PORT},{}",
+                "--listen-client-urls={LOCAL_URL},{}",
                 url(address, CLIENT_PORT)
             ))
             .arg(format!(
@@ -88,6 +135,14 @@ impl Etcd {
                 url(address, CLIENT_PORT)
             ))
             .args(["--logger=zap", "--log-level=warn", "--log-outputs=stderr"]);
+        for (prefix, identity) in [("", SERVER), ("peer-", PEER)] {
+            let paths = identity.paths(tls);
+            command
+                .arg(format!("--{prefix}client-cert-auth"))
+                .arg(format!("--{prefix}trusted-ca-file={}", paths.authority))
+                .arg(format!("--{prefix}cert-file={}", paths.certificate))
+                .arg(format!("--{prefix}key-file={}", paths.key));
+        }
         if let Some((members, state)) = cluster {
             command
                 .arg(format!("--initial-cluster={members}"))
@@ -98,20 +153,18 @@ impl Etcd {
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;
-        let was_removed = Arc::new(AtomicBool::new(false));
-        if let Some(output) = child.stderr.take() {
-            let was_removed = was_removed.clone();
+        let log = child.stderr.take().map(|output| {
             tokio::spawn(async move {
+                let mut was_removed = false;
                 let mut lines = BufReader::new(output).lines();
                 while let Ok(Some(line)) = lines.next_line().await {
-                    if line.contains(REMOVED) {
-                        was_removed.store(true, Ordering::Relaxed);
-                    }
+                    was_removed |= line.contains(REMOVED);
                     log::line(&line);
                 }
-            });
-        }
-        Ok(Self { child, was_removed })
+                was_removed
+            })
+        });
+        Ok(Self { child, log })
     }
 
     /// Ends the member, which hands over to another one if it leads.
@@ -126,7 +179,9 @@ impl Etcd {
     /// Waits until the member ends by itself.
     pub(super) async fn ended(&mut self) -> std::io::Result<End> {
         let status = self.child.wait().await?;
-        if self.was_removed.load(Ordering::Relaxed) {
+        if let Some(log) = self.log.take()
+            && log.await?
+        {
             return Ok(End::Removed);
         }
         Ok(End::Other(status))
@@ -140,7 +195,12 @@ pub(super) struct Refused(String);
 
 /// A member that is asked.
 #[derive(Clone)]
-pub(super) struct Gateway(Client);
+pub(super) struct Gateway {
+    client: Client,
+    config: Config,
+    /// The clients of other members by URL, which saves a TLS handshake for each request.
+    others: Arc<Mutex<HashMap<String, Client>>>,
+}
 
 /// How a member sees itself.
 #[derive(Debug, Default, Deserialize)]
@@ -169,15 +229,32 @@ impl Status {
 
 impl Gateway {
     /// The member on this host.
-    pub(super) fn local() -> Result<Self, Refused> {
-        Self::at(&format!("http://{}:{CLIENT_PORT}", Ipv4Addr::LOCALHOST))
+    pub(super) fn local(tls: &Path) -> Result<Self, Refused> {
+        let paths = CLIENT.paths(tls);
+        let authority = CertificateDer::from_pem_file(&paths.authority).map_err(refused)?;
+        let mut config = Config::new(http::Uri::from_static(LOCAL_URL));
+        config.root_cert = Some(vec![authority.to_vec()]);
+        config.auth_info.client_certificate = Some(paths.certificate);
+        config.auth_info.client_key = Some(paths.key);
+        config.default_retry = false;
+        Ok(Self {
+            client: Client::try_from(config.clone()).map_err(refused)?,
+            config,
+            others: Arc::default(),
+        })
     }
 
     /// The member with this URL for clients.
-    pub(super) fn at(url: &str) -> Result<Self, Refused> {
-        let refused = |error: &dyn std::fmt::Display| Refused(format!("{url}: {error}"));
-        let uri = url.parse().map_err(|error| refused(&error))?;
-        Ok(Self(remote::client(uri).map_err(|error| refused(&error))?))
+    pub(super) fn at(&self, url: &str) -> Result<Self, Refused> {
+        let mut other = self.clone();
+        other.config.cluster_url = url.parse().map_err(refused)?;
+        let mut clients = self.others.lock().unwrap_or_else(PoisonError::into_inner);
+        other.client = match clients.get(url) {
+            Some(client) => client.clone(),
+            None => Client::try_from(other.config.clone()).map_err(refused)?,
+        };
+        clients.insert(url.to_owned(), other.client.clone());
+        Ok(other)
     }
 
     pub(super) async fn status(&self) -> Result<Status, Refused> {
@@ -202,13 +279,13 @@ impl Gateway {
 
     /// Gives a member a vote, which etcd does once it knows what the others know.
     pub(super) async fn promote(&self, member: &Member) -> Result<(), Refused> {
-        let request = json!({"ID": member.id});
+        let request = json!({"ID": member.id.to_string()});
         self.ask::<Value>("cluster/member/promote", request).await?;
         Ok(())
     }
 
     pub(super) async fn remove(&self, member: &Member) -> Result<(), Refused> {
-        let request = json!({"ID": member.id});
+        let request = json!({"ID": member.id.to_string()});
         self.ask::<Value>("cluster/member/remove", request).await?;
         Ok(())
     }
@@ -255,13 +332,17 @@ impl Gateway {
     ) -> Result<T, Refused> {
         let request = Request::post(format!("/v3/{what}")).body(request.to_string().into_bytes());
         let request = request.map_err(|error| Refused(error.to_string()))?;
-        match timeout(ANSWER, self.0.request(request)).await {
+        match timeout(ANSWER, self.client.request(request)).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(kube::Error::Api(answer))) => Err(Refused(answer.message.clone())),
             Ok(Err(error)) => Err(Refused(nico_runtime::causes::chain(&error))),
             Err(_) => Err(Refused("context deadline exceeded".to_owned())),
         }
     }
+}
+
+fn refused(error: impl std::fmt::Display) -> Refused {
+    Refused(error.to_string())
 }
 
 fn encode(text: &str) -> String {

@@ -18,13 +18,18 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 use kube::api::{Api, Patch, PatchParams};
 use nico_runtime::backoff::Backoff;
+use tokio::time::Instant;
 
-use super::balancer::Balancer;
+use super::balancer::{Balancer, Discovery};
 use super::log;
 use super::nodes::{CONTROL_PLANE_ROLE, ETCD_ROLE, MEMBER_ADDRESS, MEMBER_NAME};
 
-/// Between two heartbeats; a kubelet takes 10 s.
-const HEARTBEAT: Duration = Duration::from_secs(5);
+/// The interval of status updates; a kubelet's is 10 s.
+const STATUS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The interval of Lease renewals, as in a kubelet, and the variable that overrides it, in seconds.
+const LEASE_INTERVAL: Duration = Duration::from_secs(10);
+const LEASE_INTERVAL_VARIABLE: &str = "NICO_LEASE_RENEW_SECONDS";
 
 /// How long a Lease lasts, in seconds, as a kubelet writes it.
 const LEASE_SECONDS: i32 = 40;
@@ -32,7 +37,7 @@ const LEASE_SECONDS: i32 = 40;
 /// After a heartbeat that did not arrive.
 const RETRY: Backoff = Backoff {
     base: Duration::from_millis(200),
-    max: HEARTBEAT,
+    max: STATUS_INTERVAL,
 };
 
 const FIELD_MANAGER: &str = "kubelet";
@@ -51,25 +56,39 @@ pub(super) struct Kubelet {
 }
 
 impl Kubelet {
-    /// Registers the Node and keeps it alive, for ever.
-    pub(super) async fn run(&self, mut servers: Balancer) {
+    /// Registers the Node, then renews its Lease and updates its status: at once, and periodically.
+    pub(super) async fn run(&self, mut servers: Balancer, discovery: Option<Discovery<'_>>) {
         let started = Timestamp::now();
+        let seconds = std::env::var(LEASE_INTERVAL_VARIABLE).ok();
+        let seconds = seconds.and_then(|seconds| seconds.parse().ok());
+        let lease_interval = seconds.map_or(LEASE_INTERVAL, Duration::from_secs);
         let (mut is_registered, mut failures) = (false, 0);
+        let (mut status_due, mut lease_due) = (Instant::now(), Instant::now());
         loop {
-            let beat = async {
-                let client = servers.client();
+            let heartbeat = async {
                 if !is_registered {
-                    self.register(client).await?;
+                    self.register(servers.client()).await?;
                     log::info(format!("Successfully registered node {}", self.name));
                     is_registered = true;
                 }
-                self.beat(client, started).await
+                let now = Instant::now();
+                if status_due <= now {
+                    self.update_status(servers.client(), started).await?;
+                    status_due = now + STATUS_INTERVAL;
+                    if let Some(discovery) = &discovery {
+                        servers.refresh(discovery).await;
+                    }
+                }
+                if lease_due <= now {
+                    self.renew_lease(servers.client()).await?;
+                    lease_due = now + lease_interval;
+                }
+                Ok::<_, kube::Error>(())
             };
-            let wait = match beat.await {
+            let wait = match heartbeat.await {
                 Ok(()) => {
                     failures = 0;
-                    servers.refresh().await;
-                    HEARTBEAT
+                    status_due.min(lease_due).duration_since(Instant::now())
                 }
                 Err(error) => {
                     let error = nico_runtime::causes::chain(&error);
@@ -92,17 +111,22 @@ impl Kubelet {
         Ok(())
     }
 
-    async fn beat(&self, client: &Client, started: Timestamp) -> Result<(), kube::Error> {
-        let now = Timestamp::now();
+    async fn update_status(&self, client: &Client, started: Timestamp) -> Result<(), kube::Error> {
         let nodes = Api::<Node>::all(client.clone());
-        let leases = Api::<Lease>::namespaced(client.clone(), "kube-node-lease");
         let ours = PatchParams::apply(FIELD_MANAGER).force();
-        let status = self.status(&Machine::read(), started, now);
+        let status = self.status(&Machine::read(), started, Timestamp::now());
         nodes
             .patch_status(&self.name, &ours, &Patch::Apply(status))
             .await?;
+        Ok(())
+    }
+
+    async fn renew_lease(&self, client: &Client) -> Result<(), kube::Error> {
+        let leases = Api::<Lease>::namespaced(client.clone(), "kube-node-lease");
+        let ours = PatchParams::apply(FIELD_MANAGER).force();
+        let lease = lease(&self.name, Timestamp::now());
         leases
-            .patch(&self.name, &ours, &Patch::Apply(lease(&self.name, now)))
+            .patch(&self.name, &ours, &Patch::Apply(lease))
             .await?;
         Ok(())
     }

@@ -26,6 +26,8 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 pub(super) struct Caller {
     pub(super) user: Option<String>,
     pub(super) groups: Vec<String>,
+    /// Whether the connection comes from a loopback address.
+    pub(super) is_local: bool,
 }
 
 /// Connections after their handshake.
@@ -58,7 +60,7 @@ impl Listener {
         let (sender, accepted) = mpsc::channel(16);
         tokio::spawn(async move {
             while !sender.is_closed() {
-                let Ok((stream, _)) = socket.accept().await else {
+                let Ok((stream, peer)) = socket.accept().await else {
                     continue;
                 };
                 let (acceptor, sender) = (acceptor.clone(), sender.clone());
@@ -67,7 +69,10 @@ impl Listener {
                     // Small answers must not wait for more.
                     let _ = stream.set_nodelay(true);
                     if let Ok(Ok(stream)) = timeout(HANDSHAKE, acceptor.accept(stream)).await {
-                        let caller = caller(&stream);
+                        let caller = Caller {
+                            is_local: peer.ip().to_canonical().is_loopback(),
+                            ..caller(&stream)
+                        };
                         let _ = sender.send((stream, caller)).await;
                     }
                 });
@@ -138,5 +143,6 @@ fn caller(stream: &TlsStream<TcpStream>) -> Caller {
     Caller {
         user: subject.iter_common_name().next().and_then(text),
         groups: subject.iter_organization().filter_map(text).collect(),
+        is_local: false,
     }
 }

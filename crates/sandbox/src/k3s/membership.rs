@@ -3,22 +3,35 @@
 //! After `pkg/etcd/etcd.go` and `pkg/etcd/member_controller.go` of k3s-io/k3s: `join`, `manageLearners`
 //! and `RemovePeer`.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A member as etcd lists it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Member {
-    /// A number of 64 bits, as text.
-    #[serde(rename = "ID")]
-    pub(super) id: String,
+    #[serde(rename = "ID", deserialize_with = "member_id")]
+    pub(super) id: u64,
     /// Empty until the member has started once.
     pub(super) name: String,
     #[serde(rename = "peerURLs")]
     pub(super) peer_urls: Vec<String>,
     #[serde(rename = "clientURLs")]
     pub(super) client_urls: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_learner: bool,
+}
+
+/// etcd's JSON gateway writes an ID as a string, and k3s as a number.
+fn member_id<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    let id = serde_json::Value::deserialize(deserializer)?;
+    let number = id.as_u64().or_else(|| id.as_str()?.parse().ok());
+    number.ok_or_else(|| serde::de::Error::custom(format!("{id} is not a member ID")))
+}
+
+/// The response of `/db/info`.
+#[derive(Deserialize, Serialize)]
+pub(super) struct Info {
+    pub(super) members: Vec<Member>,
 }
 
 /// How a server becomes a member of what there is.
@@ -125,7 +138,7 @@ mod tests {
     fn member(name: &str, address: &str) -> Member {
         Member {
             name: name.to_owned(),
-            peer_urls: vec![format!("http://{address}:2380")],
+            peer_urls: vec![format!("https://{address}:2380")],
             ..Member::default()
         }
     }
@@ -133,7 +146,7 @@ mod tests {
     #[test]
     fn a_server_joins_unless_another_member_has_its_node_name() {
         let first = member("cp-01-0a1b2c3d", "10.0.0.11");
-        let url = "http://10.0.0.12:2380";
+        let url = "https://10.0.0.12:2380";
         let name = "cp-02-44556677";
         let joining = |add, cluster: &str| {
             Ok(Joining {
@@ -141,7 +154,7 @@ mod tests {
                 cluster: cluster.to_owned(),
             })
         };
-        let both = "cp-01-0a1b2c3d=http://10.0.0.11:2380,cp-02-44556677=http://10.0.0.12:2380";
+        let both = "cp-01-0a1b2c3d=https://10.0.0.11:2380,cp-02-44556677=https://10.0.0.12:2380";
         let table = [
             ("is new", vec![first.clone()], joining(true, both)),
             (

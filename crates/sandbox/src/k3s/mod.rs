@@ -5,18 +5,22 @@
 //! follows. It runs no Pods.
 //!
 //! - [`server`], [`agent`]: the course of the two commands
+//! - [`data`], [`etcd`], [`api_server`]: the parts of a server
 //! - [`rotation`]: another token for a running cluster
-//! - [`options`], [`token`], [`membership`]: the decisions, pure; [`address`]: where a node is found
+//! - [`options`], [`flags`], [`token`], [`membership`]: the decisions, pure; [`address`]: where a node is found
 //! - [`supervisor`], with [`listener`] and [`proxy`]: what a server serves at port 6443
 //! - [`nodes`]: what the leading server does with Nodes
 //! - [`kubelet`], [`containers`]: a node as the cluster sees it, and as its host does
 
 mod address;
 mod agent;
+mod api_server;
 mod balancer;
 mod certificates;
 mod containers;
+mod data;
 mod etcd;
+mod flags;
 mod kubelet;
 mod listener;
 mod log;
@@ -32,7 +36,7 @@ mod token;
 
 use std::io;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nico_runtime::shutdown::{self, SecondSignal};
@@ -81,6 +85,17 @@ pub enum K3sError {
     /// The data are those of another cluster.
     #[error("bootstrap data already found and encrypted with different token")]
     OtherCluster,
+    /// A file differs from its copy in the datastore and was written after it.
+    #[error(
+        "{} newer than datastore and could cause a cluster outage. Remove the file(s) from disk and restart to be recreated from datastore.",
+        .0.display()
+    )]
+    NewerThanDatastore(PathBuf),
+    /// The etcd member of this server was removed, and there is no server to join again.
+    #[error(
+        "tombstone file has been detected but --server is empty: backup and delete ${{datadir}}/server/db to create a new cluster, or set --server to rejoin the cluster"
+    )]
+    Tombstone,
     /// What lies on the host besides k3s cannot be made.
     #[error("failed to start containerd: {0}")]
     Containers(String),
@@ -203,6 +218,14 @@ fn node_name(options: &Options) -> Result<String, K3sError> {
             .map_err(io("read the host name"))?,
     };
     Ok(name.trim().to_lowercase())
+}
+
+/// The kubelet reads its flags late: a server already votes in etcd by then, and has no Node yet.
+fn check_kubelet_flags(options: &Options) -> Result<(), K3sError> {
+    flags::check_kubelet(&options.kubelet_arg).map_err(|error| K3sError::Ended {
+        part: "kubelet",
+        how: format!("failed to parse kubelet flag: {error}"),
+    })
 }
 
 fn internal(error: impl std::error::Error + 'static) -> K3sError {

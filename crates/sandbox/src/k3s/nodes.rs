@@ -16,6 +16,7 @@ use kube::{Client, ResourceExt};
 use ring::pbkdf2;
 use serde_json::{Value, json};
 
+use super::balancer::Balancer;
 use super::etcd::{Gateway, Refused};
 use super::log;
 use super::membership::{Member, Standing};
@@ -125,15 +126,16 @@ pub(super) async fn servers(client: &Client) -> Result<Vec<String>, kube::Error>
 }
 
 /// Keeps Nodes and members of etcd in step, for ever.
-pub(super) async fn manage(client: Client, etcd: Gateway) {
+pub(super) async fn manage(mut servers: Balancer, etcd: &Gateway) {
     let mut owned = HashSet::new();
     loop {
         tokio::time::sleep(PERIOD).await;
         if !etcd.status().await.is_ok_and(|status| status.is_leader()) {
             continue;
         }
-        if let Err(error) = look(&client, &etcd, &mut owned).await {
+        if let Err(error) = look(servers.client(), etcd, &mut owned).await {
             log::warn(format!("Failed to manage etcd members: {error}"));
+            servers.next();
         }
     }
 }
@@ -170,7 +172,7 @@ async fn look(
             set_finalizers(&nodes, node, &finalizers).await?;
         }
         if node.labels().contains_key(ETCD_ROLE) {
-            tell_standing(&nodes, &members, node).await?;
+            tell_standing(&nodes, etcd, &members, node).await?;
         }
         Ok(())
     });
@@ -234,13 +236,14 @@ where
 /// Writes the condition `EtcdIsVoter` where it is not what it should be.
 async fn tell_standing(
     nodes: &Api<Node>,
+    etcd: &Gateway,
     members: &[Member],
     node: &Node,
 ) -> Result<(), ManageError> {
     let name = node.annotations().get(MEMBER_NAME).map(String::as_str);
     let member = members.iter().find(|member| Some(&*member.name) == name);
     let answers = match member.and_then(|member| member.client_urls.first()) {
-        Some(url) => Gateway::at(url)?.status().await.is_ok(),
+        Some(url) => etcd.at(url)?.status().await.is_ok(),
         None => false,
     };
     let standing = Standing::of(members, name.unwrap_or_default(), answers);

@@ -18,8 +18,6 @@ const IGNORED: &[(&str, bool)] = &[
     ("disable", true),
     ("flannel-backend", true),
     ("flannel-iface", true),
-    ("kube-apiserver-arg", true),
-    ("kubelet-arg", true),
     ("node-external-ip", true),
     ("node-label", true),
     ("node-taint", true),
@@ -50,6 +48,9 @@ pub(super) struct Options {
     pub(super) node_ip: Vec<String>,
     pub(super) node_name: Option<String>,
     pub(super) tls_san: Vec<String>,
+    /// Flags for the API server and for the kubelet; [`super::flags`] checks them.
+    pub(super) kube_apiserver_arg: Vec<String>,
+    pub(super) kubelet_arg: Vec<String>,
 }
 
 /// Why the options cannot be understood.
@@ -84,6 +85,8 @@ impl Options {
             node_ip: Vec::new(),
             node_name: None,
             tls_san: Vec::new(),
+            kube_apiserver_arg: Vec::new(),
+            kubelet_arg: Vec::new(),
         };
         for (name, value) in config.map(from_file).transpose()?.unwrap_or_default() {
             // What the other role knows is passed over in the file.
@@ -127,6 +130,8 @@ impl Options {
                 let names = text()?;
                 self.tls_san.extend(names.split(',').map(str::to_owned));
             }
+            "kube-apiserver-arg" if is_server => self.kube_apiserver_arg.push(text()?),
+            "kubelet-arg" => self.kubelet_arg.push(text()?),
             "server" | "s" => self.server = Some(text()?).filter(|url| !url.is_empty()),
             "token" | "t" => self.token = Some(text()?),
             "token-file" => self.token_file = Some(text()?.into()),

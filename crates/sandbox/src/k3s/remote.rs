@@ -38,7 +38,7 @@ impl RemoteError {
 }
 
 /// A client that tries each request once, and checks no certificate.
-pub(super) fn client(uri: http::Uri) -> kube::Result<Client> {
+fn client(uri: http::Uri) -> kube::Result<Client> {
     let mut config = Config::new(uri);
     config.accept_invalid_certs = true;
     // Otherwise each client reads all authorities of the system.

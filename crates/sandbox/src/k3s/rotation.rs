@@ -1,8 +1,8 @@
 //! `k3s token rotate`: gives a running cluster another token.
 //!
 //! After the token handler in `package handlers`, `pkg/cluster/storage.go` and issue 8576 of
-//! k3s-io/k3s: the data that the token opens are closed anew in etcd, which every server has, and only the
-//! server that is asked takes the new token at once. The others do when they start with it.
+//! k3s-io/k3s: the bootstrap data in etcd is encrypted with the new token, and the server that is asked
+//! rewrites its files. Every server, this one included, accepts only the old token until it restarts.
 
 use std::path::Path;
 use std::time::Duration;

@@ -3,8 +3,7 @@
 //! After `pkg/server/handlers/router.go` and `pkg/etcd/etcd.go` of k3s-io/k3s.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::body::Body;
@@ -17,8 +16,10 @@ use http::{HeaderMap, StatusCode};
 use serde_json::json;
 
 use super::certificates::{self, Authority, Kind};
+use super::data::Data;
 use super::etcd::Gateway;
 use super::listener::{Caller, Listener};
+use super::membership::Info;
 use super::nodes;
 use super::proxy::Api;
 use super::rotation::{self, Rotation};
@@ -31,14 +32,13 @@ pub(super) const NODE_PASSWORD: &str = "k3s-Node-Password";
 
 /// What a server knows about itself.
 pub(super) struct Supervisor {
-    /// The password of the cluster, as this server knows it.
-    pub(super) password: RwLock<String>,
-    /// The folder with the authorities and with what the API server keeps.
-    pub(super) tls: PathBuf,
+    /// The password that this server accepts. A rotation does not change it before the next start.
+    pub(super) password: String,
+    pub(super) data: Data,
     pub(super) servers: Authority,
     pub(super) clients: Authority,
     pub(super) etcd: Gateway,
-    /// The Kubernetes API, once it is ready. Until then nothing is answered.
+    /// The Kubernetes API, once it is ready. Until then only `/db/info` is answered.
     pub(super) api: OnceLock<Api>,
 }
 
@@ -58,18 +58,23 @@ impl Supervisor {
     }
 
     /// Writes the long forms of the token to their files.
-    pub(super) fn write_tokens(&self) -> Result<(), StateError> {
-        let folder = self.tls.parent().unwrap_or(&self.tls);
+    pub(super) fn write_tokens(&self, password: &str) -> Result<(), StateError> {
         for (file, user) in [("token", "server"), ("node-token", "node")] {
-            let token = long_form(&self.servers.certificate, user, &self.password());
-            certificates::write(&folder.join(file), &format!("{token}\n"))?;
+            let token = long_form(&self.servers.certificate, user, password);
+            certificates::write(&self.data.root.join(file), &format!("{token}\n"))?;
         }
         Ok(())
     }
 
-    pub(super) fn password(&self) -> String {
-        let password = self.password.read();
-        password.unwrap_or_else(PoisonError::into_inner).clone()
+    /// Lists the etcd members, for other servers and for any client on this host.
+    async fn members(&self, caller: &Caller, headers: &HeaderMap) -> Result<Response, StatusCode> {
+        if !caller.is_local {
+            self.check(headers, User::Server)?;
+        }
+        let members = self.etcd.members().await;
+        let members = members.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+        let text = json!(Info { members }).to_string();
+        Ok(([(CONTENT_TYPE, "application/json")], text).into_response())
     }
 
     /// Takes another token for the cluster, and writes it to its file.
@@ -77,16 +82,17 @@ impl Supervisor {
         let bytes = axum::body::to_bytes(body, 4096).await;
         let rotation = bytes.ok().and_then(|it| serde_json::from_slice(&it).ok());
         let rotation: Rotation = rotation.ok_or(StatusCode::BAD_REQUEST)?;
-        let rotated = rotation::rotate(&self.etcd, &self.password(), &rotation).await;
+        let old = self
+            .data
+            .password()
+            .ok_or(StatusCode::INTERNAL_SERVER_ERROR)?;
+        let rotated = rotation::rotate(&self.etcd, &old, &rotation).await;
         let password = rotated.map_err(|error| {
             super::log::error(&error);
             StatusCode::INTERNAL_SERVER_ERROR
         })?;
-        *self
-            .password
-            .write()
-            .unwrap_or_else(PoisonError::into_inner) = password;
-        let written = self.write_tokens();
+        let written = self.data.store_password(&password);
+        let written = written.and_then(|()| self.write_tokens(&password));
         written.map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
         Ok(String::new())
     }
@@ -106,7 +112,7 @@ impl Supervisor {
             "node" => User::Node,
             _ => return Err(StatusCode::UNAUTHORIZED),
         };
-        if password != self.password() {
+        if password != self.password {
             return Err(StatusCode::UNAUTHORIZED);
         }
         if wanted == User::Server && user != User::Server {
@@ -120,7 +126,7 @@ impl Supervisor {
         let names = Kind::ALL.iter().flat_map(|kind| kind.files());
         let files = names
             .chain([super::API_CERTIFICATES])
-            .map(|name| Ok((name, std::fs::read_to_string(self.tls.join(name))?)))
+            .map(|name| Ok((name, std::fs::read_to_string(self.data.tls.join(name))?)))
             .collect::<std::io::Result<BTreeMap<_, _>>>()?;
         Ok(json!(files).to_string())
     }
@@ -151,13 +157,20 @@ async fn answer(
     ConnectInfo(caller): ConnectInfo<Caller>,
     request: Request,
 ) -> Response {
+    if request.uri().path() == "/db/info" {
+        let (head, _) = request.into_parts();
+        return supervisor
+            .members(&caller, &head.headers)
+            .await
+            .into_response();
+    }
     let Some(api) = supervisor.api.get() else {
         return (StatusCode::SERVICE_UNAVAILABLE, "starting").into_response();
     };
     let wanted = match request.uri().path() {
         "/ping" => return "pong".into_response(),
         "/cacerts" => return supervisor.servers.certificate.clone().into_response(),
-        "/v1-k3s/server-bootstrap" | "/db/info" | rotation::PATH => User::Server,
+        "/v1-k3s/server-bootstrap" | rotation::PATH => User::Server,
         "/v1-k3s/apiservers" | "/v1-k3s/client-kubelet.crt" => User::Node,
         _ => return api.pass_on(&caller, request).await,
     };
@@ -167,10 +180,6 @@ async fn answer(
     let unavailable = |_| StatusCode::INTERNAL_SERVER_ERROR;
     let text = match request.uri().path() {
         "/v1-k3s/server-bootstrap" => supervisor.bootstrap().map_err(unavailable),
-        "/db/info" => match supervisor.etcd.members().await {
-            Ok(members) => Ok(json!({"members": members}).to_string()),
-            Err(_) => Err(StatusCode::INTERNAL_SERVER_ERROR),
-        },
         rotation::PATH => supervisor.rotate(request.into_body()).await,
         "/v1-k3s/apiservers" => match nodes::servers(&api.administrator).await {
             Ok(servers) => Ok(json!(servers).to_string()),

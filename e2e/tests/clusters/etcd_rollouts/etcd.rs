@@ -1,10 +1,10 @@
 //! The etcd of a cluster: whether it is one, and whether it has a leader.
 
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use kube::{Client, Config};
+use nico_sandbox::host::Host;
 use serde_json::{Value, json};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -19,13 +19,13 @@ const ANSWER: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// When one of them does not answer, or is a member of something else.
-pub(crate) async fn ensure_one(members: &[Ipv4Addr]) -> Result<()> {
+pub(crate) async fn ensure_one(members: &[&Host]) -> Result<()> {
     let mut clusters = Vec::new();
     for member in members {
-        let list = ask(&client(*member)?, "/v3/cluster/member/list").await?;
+        let list = ask(&client(member)?, "/v3/cluster/member/list").await?;
         let voters = list["members"].as_array().into_iter().flatten();
         let voters = voters.filter(|member| member["isLearner"] != json!(true));
-        ensure!(voters.count() == members.len(), "{member}: {list}");
+        ensure!(voters.count() == members.len(), "{}: {list}", member.name());
         clusters.push(list["header"]["cluster_id"].clone());
     }
     clusters.dedup();
@@ -40,7 +40,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    pub(crate) fn start(members: &[Ipv4Addr]) -> Result<Self> {
+    pub(crate) fn start(members: &[&Host]) -> Result<Self> {
         let members = members.iter().copied().map(client);
         let members = members.collect::<Result<Vec<Client>>>()?;
         let stop = CancellationToken::new();
@@ -58,8 +58,12 @@ impl Watch {
     }
 }
 
-fn client(member: Ipv4Addr) -> Result<Client> {
-    let mut config = Config::new(format!("http://{member}:2379").parse()?);
+fn client(member: &Host) -> Result<Client> {
+    let mut config = Config::new(format!("https://{}:2379", member.address()).parse()?);
+    let tls = member.disk().join("var/lib/rancher/k3s/server/tls/etcd");
+    config.auth_info.client_certificate = Some(format!("{}/client.crt", tls.display()));
+    config.auth_info.client_key = Some(format!("{}/client.key", tls.display()));
+    config.accept_invalid_certs = true;
     config.root_cert = Some(Vec::new());
     config.connect_timeout = Some(ANSWER);
     config.read_timeout = Some(ANSWER);

@@ -1,0 +1,187 @@
+//! Hosts on which a test starts and inspects the simulated k3s by hand.
+
+use std::net::Ipv4Addr;
+
+use anyhow::{Context, Result, ensure};
+use nico_e2e::{eventually, nico_binary};
+use nico_sandbox::host::Host;
+use nico_sandbox::{Sandbox, flake};
+use tokio::task::block_in_place;
+
+const HOSTS: &[(&str, u8)] = &[("cp-01", 11), ("cp-02", 12), ("cp-03", 13), ("w-01", 21)];
+
+const KUBECTL: &str = "kubectl --kubeconfig /etc/rancher/k3s/k3s.yaml";
+
+/// `curl` with the certificates of a client of etcd.
+pub(super) const ETCD_CURL: &str = "cd /var/lib/rancher/k3s/server/tls/etcd && \
+    curl -sS --cacert server-ca.crt --cert client.crt --key client.key";
+
+/// Hosts with the flake of the sandbox.
+pub(super) struct Lab(Sandbox);
+
+impl Lab {
+    pub(super) fn start(hosts: &[&str]) -> Result<Self> {
+        let hosts: Vec<_> = HOSTS
+            .iter()
+            .copied()
+            .filter(|(name, _)| hosts.contains(name))
+            .collect();
+        let sandbox = block_in_place(|| {
+            let mut sandbox = Sandbox::create(&nico_binary()?)?;
+            sandbox.add_hosts(&hosts)?;
+            anyhow::Ok(sandbox)
+        })?;
+        let lab = Self(sandbox);
+        for host in lab.0.hosts() {
+            let repository = lab
+                .0
+                .directory()
+                .join("repository")
+                .join(flake::SUBDIRECTORY);
+            let copied = std::process::Command::new("cp")
+                .arg("-r")
+                .arg(repository)
+                .arg(host.disk().join("root/flake"))
+                .status()?;
+            ensure!(copied.success(), "cannot copy the flake");
+        }
+        Ok(lab)
+    }
+
+    pub(super) fn host(&self, name: &str) -> Result<&Host> {
+        self.0.host(name).context("no such host")
+    }
+
+    pub(super) fn address(&self, name: &str) -> Result<Ipv4Addr> {
+        Ok(self.host(name)?.address())
+    }
+
+    pub(super) fn on(&self, name: &str, command: &str) -> Result<String> {
+        let output = block_in_place(|| self.host(name)?.run(command).map_err(anyhow::Error::from))?;
+        ensure!(
+            output.status.success(),
+            "{name}: {command}: {}{}",
+            String::from_utf8_lossy(&output.stdout),
+            String::from_utf8_lossy(&output.stderr)
+        );
+        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    /// Activates the system of a machine that joins through `join`, and starts its k3s anew without
+    /// waiting for it.
+    pub(super) fn run(&self, name: &str, join: &str, token: &str) -> Result<()> {
+        let entry = |name: &str| {
+            let ip = self.address(name)?;
+            anyhow::Ok(format!(
+                "{{ name = \"{name}\"; ip = \"{ip}\"; hostname = \"{name}\"; }}"
+            ))
+        };
+        let (mut planes, mut workers) = (String::new(), String::new());
+        for host in self.0.hosts() {
+            let list = if host.name().starts_with("cp-") {
+                &mut planes
+            } else {
+                &mut workers
+            };
+            list.push_str(&entry(host.name())?);
+        }
+        let cluster = format!(
+            "{{ name = \"home\"; controlPlane = [ {planes} ]; workers = [ {workers} ]; join = {}; }}",
+            entry(join)?
+        );
+        let flake = self.host(name)?.disk().join("root/flake");
+        std::fs::write(flake.join("cluster.nix"), cluster)?;
+        std::fs::write(flake.join("join-token"), token)?;
+        let output =
+            format!("path:/root/flake#nixosConfigurations.{name}.config.system.build.toplevel");
+        self.on(
+            name,
+            &format!(
+                "nix build --out-link /root/system '{output}' && /root/system/activate &&
+                systemctl daemon-reload && systemctl restart --no-block k3s"
+            ),
+        )?;
+        Ok(())
+    }
+
+    /// Sets the additional flags for the next [`Lab::run`] on this host.
+    pub(super) fn set_flags(&self, name: &str, flags: &str) -> Result<()> {
+        let file = self.host(name)?.disk().join("root/flake/k3s-flags.nix");
+        Ok(std::fs::write(file, format!("_: [ \"{flags}\" ]"))?)
+    }
+
+    /// Waits until a node renews its Lease, as cp-01 sees it.
+    pub(super) async fn renews_lease(&self, name: &str) -> Result<()> {
+        let get = format!("get lease {name} -n kube-node-lease -o jsonpath={{.spec.renewTime}}");
+        let renewed = || self.kubectl("cp-01", &get);
+        let before = eventually("the Lease exists", async || renewed().map(Some)).await?;
+        eventually("the Lease is renewed", async || {
+            Ok((renewed()? != before).then_some(()))
+        })
+        .await
+    }
+
+    /// Empties a machine as the system `minimal` does.
+    pub(super) fn empty(&self, name: &str) -> Result<()> {
+        let output = "path:/root/flake#nixosConfigurations.minimal.config.system.build.toplevel";
+        self.on(
+            name,
+            &format!(
+                "nix build --out-link /root/minimal '{output}' && systemctl stop k3s;
+                /root/minimal/activate && systemctl daemon-reload && systemctl reset-failed"
+            ),
+        )?;
+        Ok(())
+    }
+
+    pub(super) async fn ready(&self, name: &str) -> Result<()> {
+        let waited = eventually("k3s is up and running", async || {
+            let state = self.on(name, "systemctl is-active k3s || true")?;
+            Ok((state == "active").then_some(()))
+        });
+        let said = |_| self.on(name, "journalctl --unit=k3s --output=cat | tail -n 40");
+        match waited.await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(error.context(said(())?)),
+        }
+    }
+
+    /// Waits until k3s says something.
+    pub(super) async fn says(&self, name: &str, words: &str) -> Result<()> {
+        let journal = || self.on(name, "journalctl --unit=k3s --output=cat");
+        let waited = eventually(words, async || Ok(journal()?.contains(words).then_some(())));
+        match waited.await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(error.context(journal()?)),
+        }
+    }
+
+    /// Waits until k3s has said something and ended with a status.
+    pub(super) async fn ends(&self, name: &str, status: u8, words: &str) -> Result<()> {
+        self.says(name, words).await?;
+        eventually("it has ended", async || {
+            let show = "systemctl show --property=ExecMainStatus --value k3s";
+            Ok((self.on(name, show)? == status.to_string()).then_some(()))
+        })
+        .await
+    }
+
+    /// The name of each member of etcd, as a server lists them.
+    pub(super) fn members(&self, name: &str) -> Result<Vec<String>> {
+        let list = self.etcd(name, "cluster/member/list", "{}")?;
+        let list: serde_json::Value = serde_json::from_str(&list)?;
+        let members = list["members"].as_array().into_iter().flatten();
+        Ok(members
+            .map(|member| member["name"].as_str().unwrap_or_default().to_owned())
+            .collect())
+    }
+
+    pub(super) fn etcd(&self, name: &str, what: &str, request: &str) -> Result<String> {
+        let url = format!("https://127.0.0.1:2379/v3/{what}");
+        self.on(name, &format!("{ETCD_CURL} -d '{request}' {url}"))
+    }
+
+    pub(super) fn kubectl(&self, name: &str, arguments: &str) -> Result<String> {
+        self.on(name, &format!("{KUBECTL} {arguments}"))
+    }
+}
