@@ -34,6 +34,57 @@ impl Distribution {
         Self::ALL.into_iter().find(|it| it.as_str() == name)
     }
 
+    /// The systemd services that run Kubernetes, without the suffix `.service`. A host has only
+    /// some of them. For kubeadm, `etcd` is an external etcd on the same host.
+    pub const fn units(self) -> &'static [&'static str] {
+        match self {
+            Self::K3s => &["k3s", "k3s-agent"],
+            Self::Rke2 => &["rke2-server", "rke2-agent"],
+            Self::K0s => &["k0scontroller", "k0sworker"],
+            Self::Kubeadm => &["kubelet", "etcd"],
+        }
+    }
+
+    /// The directories in which a node keeps its state by default. They are empty or absent on a
+    /// host that belongs to no cluster. Distributions share some of them.
+    pub const fn data_directories(self) -> &'static [&'static str] {
+        match self {
+            Self::K3s | Self::Rke2 => &["/var/lib/rancher", "/etc/rancher", "/var/lib/kubelet"],
+            Self::K0s => &["/var/lib/k0s"],
+            Self::Kubeadm => &["/var/lib/kubelet", "/etc/kubernetes", "/var/lib/etcd"],
+        }
+    }
+
+    /// The default data directory of a control plane's etcd member.
+    pub const fn etcd_data_directory(self) -> &'static str {
+        match self {
+            Self::K3s => "/var/lib/rancher/k3s/server/db/etcd",
+            Self::Rke2 => "/var/lib/rancher/rke2/server/db/etcd",
+            Self::K0s => "/var/lib/k0s/etcd",
+            Self::Kubeadm => "/var/lib/etcd",
+        }
+    }
+
+    /// The Nix packages that contain the kubelet and carry its version, the most specific first.
+    pub const fn package_names(self) -> &'static [&'static str] {
+        match self {
+            Self::K3s => &["k3s"],
+            Self::Rke2 => &["rke2"],
+            Self::K0s => &["k0s"],
+            Self::Kubeadm => &["kubelet", "kubernetes"],
+        }
+    }
+
+    /// The administrator's kubeconfig on a control plane.
+    pub const fn kubeconfig_path(self) -> &'static str {
+        match self {
+            Self::K3s => "/etc/rancher/k3s/k3s.yaml",
+            Self::Rke2 => "/etc/rancher/rke2/rke2.yaml",
+            Self::K0s => "/var/lib/k0s/pki/admin.conf",
+            Self::Kubeadm => "/etc/kubernetes/admin.conf",
+        }
+    }
+
     /// Whether deleting a control plane's Node also removes its etcd member.
     pub const fn removes_member_with_node(self) -> bool {
         matches!(self, Self::K3s | Self::Rke2)

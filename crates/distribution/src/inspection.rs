@@ -2,7 +2,7 @@
 
 use nico_etcd::Report;
 
-use crate::Distribution;
+use crate::{Distribution, etcd_answers};
 
 /// The state of Kubernetes on one control-plane host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,7 +18,8 @@ pub struct Inspection {
 /// The state of a host's own API server.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ApiServer {
-    /// NICO cannot check it on this host: the distribution is unknown, or `curl` is missing.
+    /// NICO cannot check it on this host: the distribution is unknown, `curl` is missing, or the
+    /// API server is disabled.
     #[default]
     Unknown,
     /// `/readyz` succeeds.
@@ -30,7 +31,8 @@ pub enum ApiServer {
 /// The state of a host's own etcd member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum LocalEtcd {
-    /// NICO cannot check it on this host, for example because `curl` is missing.
+    /// NICO cannot check it on this host, for example because `curl` is missing or the data
+    /// directory is not the default one.
     #[default]
     Unknown,
     /// The host has no etcd data: it has not joined, was emptied, or uses another datastore.
@@ -39,4 +41,90 @@ pub enum LocalEtcd {
     Down(String),
     /// The member answers.
     Running(Report),
+}
+
+/// The output of [`script::inspect`](crate::script::inspect) cannot be parsed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParseError {
+    /// A line is missing: the script did not finish.
+    #[error("the inspection of the host has no line {0:?}")]
+    Missing(&'static str),
+    /// A line has an unexpected value.
+    #[error("the inspection of the host has an invalid line {0:?}")]
+    Invalid(&'static str),
+}
+
+impl Inspection {
+    /// Parses the standard output of [`script::inspect`](crate::script::inspect). Other lines,
+    /// such as a greeting of the login shell, are ignored.
+    pub fn parse(output: &str) -> Result<Self, ParseError> {
+        Ok(Self {
+            distribution: line(output, "distribution", |name, _| match name {
+                "none" => Some(None),
+                name => Distribution::parse(name).map(Some),
+            })?,
+            api_server: line(output, "api-server", |state, cause| match state {
+                "unknown" => Some(ApiServer::Unknown),
+                "ready" => Some(ApiServer::Ready),
+                "not-ready" => Some(ApiServer::NotReady(cause.to_owned())),
+                _ => None,
+            })?,
+            etcd: line(output, "etcd", |state, rest| match state {
+                "unknown" => Some(LocalEtcd::Unknown),
+                "no-data" => Some(LocalEtcd::NoData),
+                "down" => Some(LocalEtcd::Down(rest.to_owned())),
+                "running" => {
+                    let (status, members) = first_word(rest);
+                    etcd_answers::report(status, members).map(LocalEtcd::Running)
+                }
+                _ => None,
+            })?,
+        })
+    }
+}
+
+/// Parses the last line of the form `KEY: WORD REST`.
+fn line<T>(
+    output: &str,
+    key: &'static str,
+    parse: impl FnOnce(&str, &str) -> Option<T>,
+) -> Result<T, ParseError> {
+    let mut lines = output.lines().rev();
+    let value = lines.find_map(|line| line.strip_prefix(key)?.strip_prefix(": "));
+    let (word, rest) = first_word(value.ok_or(ParseError::Missing(key))?);
+    parse(word, rest).ok_or(ParseError::Invalid(key))
+}
+
+fn first_word(text: &str) -> (&str, &str) {
+    let text = text.trim();
+    text.split_once(' ').unwrap_or((text, ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_greeting_before_the_output_is_ignored() {
+        let output = "Welcome\ndistribution: k0s\napi-server: not-ready no answer\netcd: no-data\n";
+        let expected = Inspection {
+            distribution: Some(Distribution::K0s),
+            api_server: ApiServer::NotReady("no answer".to_owned()),
+            etcd: LocalEtcd::NoData,
+        };
+        assert_eq!(Inspection::parse(output), Ok(expected));
+    }
+
+    #[test]
+    fn incomplete_output_is_an_error() {
+        for (etcd, error) in [
+            ("", ParseError::Missing("etcd")),
+            ("etcd: no-da", ParseError::Invalid("etcd")),
+            ("etcd: running", ParseError::Invalid("etcd")),
+            ("etcd: running AAAAAAkK", ParseError::Invalid("etcd")),
+        ] {
+            let output = format!("distribution: none\napi-server: unknown\n{etcd}");
+            assert_eq!(Inspection::parse(&output), Err(error), "{etcd}");
+        }
+    }
 }

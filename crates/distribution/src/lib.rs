@@ -1,9 +1,15 @@
 //! The Kubernetes distributions that NICO knows: their paths, units and operations.
 //!
 //! This crate does no I/O: it writes scripts for hosts and parses their output.
+//!
+//! - [`Distribution`]: paths, units and packages
+//! - [`script`]: the operations on a host
+//! - [`Inspection`]: the state of a host's own API server and etcd member
 
 mod distribution;
+mod etcd_answers;
 mod inspection;
+pub mod script;
 
 pub use distribution::Distribution;
-pub use inspection::{ApiServer, Inspection, LocalEtcd};
+pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError};

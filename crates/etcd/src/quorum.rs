@@ -22,9 +22,14 @@ pub enum Effect {
 }
 
 impl Quorum {
+    /// The number of healthy voters that a quorum needs.
+    pub fn majority(self) -> usize {
+        self.voters / 2 + 1
+    }
+
     /// Whether a majority of the voters is healthy.
     pub fn holds(self) -> bool {
-        self.healthy > self.voters / 2
+        self.healthy >= self.majority()
     }
 
     /// The effect of stopping a voter that stays in the member list.

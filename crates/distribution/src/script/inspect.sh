@@ -1,0 +1,123 @@
+# shellcheck shell=sh disable=SC2154
+# Checks the host's own API server and etcd member. Follows host.sh and etcd.sh.
+#
+# Output:
+#   distribution: NAME | none
+#   api-server: unknown | ready | not-ready CAUSE
+#   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
+# STATUS and MEMBER-LIST are gRPC responses in base64.
+
+request_timeout=3
+
+# usage: credential KEY
+# Prints the path of a file with a certificate or key of the kubeconfig.
+credential() {
+  if sed -n "/^[ -]*$1-data:/{s/^[^:]*:[ \"]*\([^\"]*\).*/\1/p;q;}" "$kubeconfig" |
+    base64 -d >"$work/$1" 2>/dev/null && [ -s "$work/$1" ]; then
+    echo "$work/$1"
+  else
+    echo "$root$(sed -n "/^[ -]*$1:/{s/^[^:]*:[ \"]*\([^\"]*\).*/\1/p;q;}" "$kubeconfig")"
+  fi
+}
+
+url_host() {
+  case $1 in
+  *:*) echo "[$1]" ;;
+  *) echo "$1" ;;
+  esac
+}
+
+# The kubeconfig of such a server leads to the API servers of other hosts.
+is_api_server_disabled() {
+  printf '%s\n' "$settings" |
+    grep -qE -e "--disable-apiserver(=true|[^=]|\$)|disable-apiserver[\"']?: *[\"']?true"
+}
+
+# Sets $api_url and $connect_to, or prints the result and fails.
+locate_api_server() {
+  connect_to=::
+  if [ "$distribution" = kubeadm ]; then
+    # admin.conf names the cluster's endpoint, at which any control plane may answer.
+    if ! manifest=$(cat "$manifests/kube-apiserver.yaml" 2>/dev/null); then
+      echo 'not-ready the static Pod manifest of kube-apiserver does not exist'
+      return 1
+    fi
+    address=$(value_of --advertise-address "$manifest")
+    port=$(value_of --secure-port "$manifest")
+    api_url=https://$(url_host "$address"):${port:-6443}
+    bound=$(value_of --bind-address "$manifest")
+    case $bound in
+    '' | 0.0.0.0 | ::) ;;
+    *) connect_to=::$(url_host "$bound"): ;;
+    esac
+    [ -z "$address" ] || [ ! -s "$kubeconfig" ] || return 0
+  elif [ "$distribution" = none ] || is_api_server_disabled; then
+    :
+  elif [ "$distribution" = k0s ] && has_custom_data_directory; then
+    :
+  elif [ -s "$kubeconfig" ]; then
+    api_url=$(sed -n '/^[ -]*server:/{s/^[^:]*:[ "]*\([^"]*\).*/\1/p;q;}' "$kubeconfig")
+    [ -z "$api_url" ] || return 0
+  elif ! has_custom_data_directory && [ -z "$(value_of write-kubeconfig "$settings")" ]; then
+    echo "not-ready $distribution has not written ${kubeconfig#"$root"}"
+    return 1
+  fi
+  echo unknown
+  return 1
+}
+
+check_api_server() {
+  if ! command -v curl >/dev/null; then
+    echo unknown
+    return
+  fi
+  locate_api_server || return 0
+  status=$(request readyz "$request_timeout" --write-out '%{http_code}' --connect-to "$connect_to" \
+    --cacert "$(credential certificate-authority)" --cert "$(credential client-certificate)" \
+    --key "$(credential client-key)" "${api_url%/}/readyz")
+  exit_code=$?
+  if is_local_failure "$exit_code"; then
+    echo unknown
+  elif [ "$exit_code" != 0 ]; then
+    printf 'not-ready %s\n' "$(curl_error readyz)"
+  elif [ "$status" = 200 ]; then
+    echo ready
+  else
+    # 403 counts too: an API server refuses requests until it has read the RBAC rules from etcd.
+    checks=$(grep -oE '\[-\][A-Za-z0-9/_.-]+' "$work/readyz.body" | sed -n '1,5s/^...//p' | paste -sd, -)
+    echo "not-ready /readyz returned status $status${checks:+ (failed checks: $checks)}"
+  fi
+}
+
+check_etcd() {
+  find_etcd
+  if [ "$etcd_state" != has-data ]; then
+    echo "$etcd_state"
+    return
+  fi
+  call_etcd members "$request_timeout" Cluster/MemberList &
+  member_list=$!
+  if call_etcd status "$request_timeout" Maintenance/Status; then
+    # A learner refuses to list the members.
+    wait "$member_list" || : >"$work/members.body"
+    echo "running $(base64 -w0 "$work/status.body") $(base64 -w0 "$work/members.body")"
+    return
+  fi
+  wait
+  case $code in
+  # These gRPC statuses come from a running member that has authentication enabled.
+  local | 3 | 7 | 16) echo unknown ;;
+  *) printf 'down %s\n' "$error" ;;
+  esac
+}
+
+inspect() {
+  make_work_directory
+  detect_distribution
+  load_settings
+  check_api_server >"$work/api-server" &
+  etcd=$(check_etcd)
+  wait
+  read -r api_server <"$work/api-server"
+  printf 'distribution: %s\napi-server: %s\netcd: %s\n' "$distribution" "$api_server" "$etcd"
+}

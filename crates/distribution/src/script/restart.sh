@@ -1,0 +1,57 @@
+# shellcheck shell=sh disable=SC2154
+# Restarts Kubernetes. Follows host.sh.
+
+is_running() {
+  grep -qs '^[0-9]* (.*) [^Z]' "$root/proc/$1/stat"
+}
+
+# Ends the processes of the given static Pods, which the kubelet then starts again. Moving the
+# manifests away would do the same, but an interruption would leave the control plane stopped.
+stop_static_pods() {
+  network=$(readlink "$root/proc/1/ns/net")
+  pids=''
+  for component; do
+    [ -e "$manifests/$component.yaml" ] || continue
+    # The kernel keeps 15 characters of a name.
+    name=$(printf %.15s "$component")
+    for process in "$root"/proc/[0-9]*; do
+      { read -r comm <"$process/comm"; } 2>/dev/null || continue
+      # An ordinary Pod may run the same binary, but in a network namespace of its own.
+      if [ "$comm" = "$name" ] && [ "$(readlink "$process/ns/net")" = "$network" ]; then
+        pids="$pids ${process##*/}"
+        kill -TERM "${process##*/}"
+      fi
+    done
+  done
+  # The default grace period of a Pod.
+  deadline=$(($(date +%s) + 30))
+  for pid in $pids; do
+    while is_running "$pid" && [ "$(date +%s)" -lt "$deadline" ]; do sleep 0.2; done
+    ! is_running "$pid" || kill -KILL "$pid"
+  done
+}
+
+restart_kubernetes() {
+  detect_distribution
+  [ "$distribution" != none ] ||
+    fail 'cannot restart Kubernetes: the host runs none of k3s, RKE2, k0s and kubeadm'
+  [ "$distribution" != kubeadm ] || units=kubelet
+  set --
+  for unit in $units; do
+    ! has_unit "$unit" || set -- "$@" "$unit.service"
+  done
+  # Some packages install the units of both roles; the unused one must not be started.
+  if [ $# -gt 1 ]; then
+    for unit; do
+      shift
+      [ "$(systemctl show --property=ActiveState --value "$unit")" = inactive ] || set -- "$@" "$unit"
+    done
+  fi
+  [ $# != 0 ] || fail "cannot restart $distribution: none of its services is in use ($units)"
+  systemctl restart "$@" || fail "cannot restart $distribution: systemctl restart $* failed"
+  if [ "$distribution" = kubeadm ]; then
+    # The API server needs etcd to shut down cleanly.
+    stop_static_pods kube-apiserver kube-controller-manager kube-scheduler
+    stop_static_pods etcd
+  fi
+}

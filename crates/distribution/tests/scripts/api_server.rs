@@ -1,0 +1,160 @@
+//! The check of the host's own API server, against a fake one that demands a client certificate.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use nico_distribution::Distribution::{self, K0s, K3s, Kubeadm, Rke2};
+use nico_distribution::{ApiServer, LocalEtcd};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
+
+use crate::host::{Certificates, Host, has};
+
+/// Answers `GET /readyz` until the test ends, and returns the port.
+fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
+    let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let mut roots = RootCertStore::empty();
+    roots.add(certificate(&tls.ca)).unwrap();
+    let clients = WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone());
+    let key = PrivateKeyDer::from_pem_slice(tls.key.as_bytes()).unwrap();
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(clients.build().unwrap())
+        .with_single_cert(vec![certificate(&tls.certificate)], key);
+    let config = Arc::new(config.unwrap());
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    thread::spawn(move || {
+        for socket in listener.incoming().flatten() {
+            let connection = ServerConnection::new(config.clone()).unwrap();
+            let mut stream = StreamOwned::new(connection, socket);
+            let lines = BufReader::new(&mut stream).lines().map_while(Result::ok);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            if head
+                .first()
+                .is_some_and(|it| it.starts_with("GET /readyz "))
+            {
+                let length = body.len();
+                let _ = write!(
+                    stream,
+                    "HTTP/1.1 {status} \r\ncontent-length: {length}\r\n\r\n{body}"
+                );
+                let _ = stream.flush();
+            }
+        }
+    });
+    port
+}
+
+fn control_plane(distribution: Distribution, tls: &Certificates, port: u16) -> Host {
+    let host = Host::with_unit(distribution);
+    let [ca, certificate, key] =
+        [&tls.ca, &tls.certificate, &tls.key].map(|it| BASE64_STANDARD.encode(it));
+    let kubeconfig = format!(
+        "clusters:\n- cluster:\n    certificate-authority-data: {ca}\n    \
+         server: https://127.0.0.1:{port}\nusers:\n- name: default\n  user:\n    \
+         client-certificate-data: {certificate}\n    client-key-data: {key}\n"
+    );
+    host.write(distribution.kubeconfig_path(), &kubeconfig);
+    host
+}
+
+#[test]
+fn the_server_of_the_kubeconfig_is_asked() {
+    if !has(&["curl"]) {
+        return;
+    }
+    let tls = Certificates::new("localhost");
+    let port = serve(&tls, 200, "ok");
+    for distribution in [K3s, Rke2, K0s] {
+        let host = control_plane(distribution, &tls, port);
+        assert_eq!(host.inspect().api_server, ApiServer::Ready);
+        fs::remove_file(host.command("curl")).unwrap();
+        assert_eq!(host.inspect().api_server, ApiServer::Unknown);
+    }
+}
+
+#[test]
+fn kubeadm_is_asked_at_its_own_address_and_not_at_the_endpoint() {
+    if !has(&["curl"]) {
+        return;
+    }
+    let tls = Certificates::new("127.0.0.2");
+    let host = control_plane(Kubeadm, &tls, serve(&tls, 200, "ok"));
+    let body = "[+]ping ok\n[-]etcd failed: reason withheld\n[-]informer-sync failed\n";
+    let port = serve(&tls, 500, body);
+    for (advertised, bound) in [("127.0.0.1", "::"), ("127.0.0.2", "127.0.0.1")] {
+        let manifest = format!(
+            "    - --advertise-address={advertised}\n    - --bind-address={bound}\n    \
+             - --secure-port={port}\n"
+        );
+        host.write("/etc/kubernetes/manifests/kube-apiserver.yaml", &manifest);
+        let cause = "/readyz returned status 500 (failed checks: etcd,informer-sync)";
+        assert_eq!(
+            host.inspect().api_server,
+            ApiServer::NotReady(cause.to_owned())
+        );
+    }
+}
+
+#[test]
+fn a_disabled_api_server_is_unknown() {
+    if !has(&["curl"]) {
+        return;
+    }
+    let tls = Certificates::new("localhost");
+    let port = serve(&tls, 200, "ok");
+    for (flags, config, expected) in [
+        ("--disable-apiserver", "", ApiServer::Unknown),
+        ("", r#"{"disable-apiserver":true}"#, ApiServer::Unknown),
+        (
+            "--disable-apiserver=false",
+            "disable-apiserver: false",
+            ApiServer::Ready,
+        ),
+    ] {
+        let host = control_plane(K3s, &tls, port);
+        host.unit("k3s", &format!("ExecStart=k3s server {flags}"));
+        host.write("/etc/rancher/k3s/config.yaml", config);
+        assert_eq!(host.inspect().api_server, expected, "{flags} {config}");
+    }
+}
+
+#[test]
+fn servers_that_hang_are_asked_concurrently() {
+    if !has(&["curl"]) {
+        return;
+    }
+    let tls = Certificates::new("localhost");
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap();
+    let host = control_plane(K3s, &tls, address.port());
+    host.configure_etcd(K3s, &tls, &format!("https://{address}"));
+    host.write("/var/lib/rancher/k3s/server/db/etcd/member/snap/db", "data");
+
+    let start = Instant::now();
+    let found = host.inspect();
+    assert!(
+        start.elapsed() < Duration::from_secs(6),
+        "two timeouts passed"
+    );
+    assert!(
+        matches!(&found.api_server, ApiServer::NotReady(cause) if cause.contains("time")),
+        "{found:?}"
+    );
+    assert!(
+        matches!(&found.etcd, LocalEtcd::Down(cause) if cause.contains("time")),
+        "{found:?}"
+    );
+
+    fs::remove_file(host.path("/var/lib/rancher/k3s/server/tls/etcd/server-ca.crt")).unwrap();
+    assert_eq!(host.inspect().etcd, LocalEtcd::Unknown);
+}

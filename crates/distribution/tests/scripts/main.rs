@@ -1,0 +1,10 @@
+//! Runs the scripts with the real `sh`, `curl` and `etcd`, on hosts that are temporary directories.
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+mod api_server;
+mod cluster;
+mod detection;
+mod etcd;
+mod host;
+mod restart;
