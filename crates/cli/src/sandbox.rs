@@ -6,11 +6,12 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
+use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::netmaker::NetmakerServer;
-use nico_sandbox::{DemoOptions, UpOptions};
+use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -20,10 +21,13 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Take five hosts from nothing to a Ready cluster and back.
+    /// Form a cluster on five hosts, roll out a good and a bad commit, and delete the cluster.
+    ///
+    /// Uses real Kubernetes if its binaries are in the PATH and this machine can run containers.
+    /// Otherwise it says why, and forms and deletes a cluster of simulated k3s.
     Demo(Demo),
     /// Make five hosts and a management cluster, and keep them until Ctrl-C.
-    Up,
+    Up(Up),
     /// Remove what a sandbox left that was killed.
     Clean,
     /// Serve a stand-in for a Netmaker server, in memory.
@@ -33,6 +37,9 @@ enum Command {
     /// Run a stand-in for k3s.
     #[command(hide = true, name = "k3s")]
     K3s(K3s),
+    /// Run the load balancer in front of the API servers of a sandbox.
+    #[command(hide = true)]
+    LoadBalancer(LoadBalancer),
 }
 
 #[derive(Args)]
@@ -43,6 +50,34 @@ struct Demo {
     /// Ask nothing.
     #[arg(long)]
     yes: bool,
+    /// Use the simulated k3s instead of real Kubernetes.
+    #[arg(long)]
+    simulated: bool,
+}
+
+#[derive(Args)]
+struct Up {
+    /// The Kubernetes that the flake installs on the hosts.
+    #[arg(long, value_name = "KIND", default_value = "simulated")]
+    kubernetes: KubernetesKind,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum KubernetesKind {
+    /// A simulated k3s that runs no Pods.
+    Simulated,
+    /// Real Kubernetes with kubeadm and containerd, from the binaries in the PATH.
+    Kubeadm,
+}
+
+#[derive(Args)]
+struct LoadBalancer {
+    /// Address and port to listen on.
+    #[arg(long, value_name = "ADDR:PORT")]
+    listen: SocketAddr,
+    /// The API servers.
+    #[arg(value_name = "ADDR:PORT")]
+    servers: Vec<SocketAddr>,
 }
 
 #[derive(Args)]
@@ -71,22 +106,42 @@ struct K3s {
 pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
     tokio::runtime::Runtime::new()?.block_on(async {
         match arguments.command {
-            Command::Demo(Demo { keep, yes }) => Ok(nico_sandbox::demo(DemoOptions {
+            Command::Demo(Demo {
+                keep,
+                yes,
+                simulated,
+            }) => Ok(nico_sandbox::demo(DemoOptions {
                 nico: this_program()?,
                 keep,
                 yes,
+                simulated,
             })
             .await?),
-            Command::Up => Ok(nico_sandbox::up(UpOptions {
-                nico: this_program()?,
-            })
-            .await?),
+            Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
             Command::Netmaker(arguments) => netmaker(&arguments).await,
             Command::Talos(arguments) => talos::run(arguments).await,
+            Command::LoadBalancer(LoadBalancer { listen, servers }) => {
+                let listener = tokio::net::TcpListener::bind(listen).await;
+                let listener = listener.with_context(|| format!("cannot listen on {listen}"))?;
+                Ok(load_balancer::serve(listener, &servers).await?)
+            }
             Command::K3s(K3s { release, arguments }) => k3s(&release, &arguments).await,
         }
     })
+}
+
+async fn up(arguments: &Up) -> anyhow::Result<()> {
+    // Detection needs root, so its error would otherwise hide that cause.
+    tools::check(tools::FOR_CLUSTERS)?;
+    let kubernetes = match arguments.kubernetes {
+        KubernetesKind::Simulated => Kubernetes::Simulated,
+        KubernetesKind::Kubeadm => {
+            Kubernetes::Kubeadm(Kubeadm::detect().context("real Kubernetes cannot run here")?)
+        }
+    };
+    let nico = this_program()?;
+    Ok(nico_sandbox::up(UpOptions { nico, kubernetes }).await?)
 }
 
 #[expect(clippy::print_stdout, reason = "the answer of a command-line program")]

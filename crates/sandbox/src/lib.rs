@@ -6,7 +6,8 @@
 //! - [`Sandbox`]: hosts ([`host`]) on a network of their own ([`network`]), and a Git repository
 //!   with a flake that needs no nixpkgs ([`flake`]); removed as a whole ([`state`])
 //! - [`k3s`](k3s()): a stand-in for k3s that refuses, keeps and forgets what the real one does
-//! - [`stack`]: API server and operator as processes
+//! - [`containers`], [`kubeadm`]: real containers and real Kubernetes on the hosts
+//! - [`stack`]: API server, operator and [`load_balancer`] as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
 //! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
 //!   no root
@@ -17,6 +18,7 @@
 mod api;
 mod background;
 mod command;
+pub mod containers;
 mod control_group;
 mod daemon;
 mod demo;
@@ -24,7 +26,9 @@ pub mod flake;
 pub mod flux;
 pub mod host;
 mod k3s;
+pub mod kubeadm;
 pub mod kubectl;
+pub mod load_balancer;
 pub mod manifests;
 pub mod netmaker;
 pub mod network;
@@ -38,6 +42,6 @@ pub mod tools;
 mod workloads;
 
 pub use command::CommandError;
-pub use demo::{DemoError, DemoOptions, UpOptions, demo, up};
+pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
 pub use k3s::{K3sError, k3s};
 pub use sandbox::{FIVE_HOSTS, Sandbox, SandboxError, clean};

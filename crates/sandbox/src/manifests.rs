@@ -35,6 +35,20 @@ pub fn cluster(sandbox: &Sandbox) -> String {
         .replace("examples/flake", flake::SUBDIRECTORY)
 }
 
+/// The same cluster for the [kubeadm flake](crate::kubeadm), with timeouts that suit an audience.
+pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
+    let endpoint = sandbox.network().control_plane_endpoint();
+    format!(
+        "{}  controlPlaneEndpoint: {{host: {}, port: {}}}
+  secretDelivery: Host
+  rollout: {{nodeReadyTimeout: 40s, minHealthyTime: 5s}}
+",
+        cluster(sandbox),
+        endpoint.ip(),
+        endpoint.port()
+    )
+}
+
 /// The same cluster with other roles: both workers are control planes, and two control planes workers.
 pub fn exchanged_cluster(sandbox: &Sandbox) -> String {
     exchange(&cluster(sandbox))

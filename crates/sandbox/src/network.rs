@@ -5,7 +5,7 @@
 //! firewall of this machine, and container engines set that to drop what they do not know.
 //! Hosts have no default route: they reach each other and this machine, nothing else.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use crate::command::{CommandError, run, run_with_input};
 use crate::state::{self, StateError};
@@ -103,6 +103,11 @@ impl Network {
     /// hosts.
     pub fn management(&self) -> Ipv4Addr {
         self.address(2)
+    }
+
+    /// Where the load balancer for the API servers of the hosts listens, if the sandbox has one.
+    pub fn control_plane_endpoint(&self) -> SocketAddr {
+        (self.management(), 7443).into()
     }
 
     /// The address of this machine as the hosts see it.

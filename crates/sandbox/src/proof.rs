@@ -12,11 +12,12 @@ use crate::host::{Host, HostError};
 /// The files that a cluster puts on a host, and what it makes of the host besides.
 const FILES: &str = "\
 find /etc/rancher /run/flannel /run/k3s /var/lib/cni /var/lib/kubelet /var/lib/nio /var/lib/rancher \
+  /etc/kubernetes /run/containerd /var/lib/containerd /var/lib/etcd \
   -mindepth 1 ! -type d 2>/dev/null || true";
 const TRACES: &str = "\
-ls /sys/class/net | grep -x -e cni0 -e flannel.1
+ls /sys/class/net | grep -x -e cni0 -e flannel.1 -e 'veth.*'
 grep /var/lib/kubelet/ /proc/self/mounts
-iptables-save | grep -e KUBE- -e CNI- || true";
+{ iptables-save; iptables-legacy-save; } | grep -e KUBE- -e CNI- || true";
 
 /// How the names of the programs begin that each host runs.
 const OF_A_HOST: [&str; 2] = ["sshd", "systemd"];

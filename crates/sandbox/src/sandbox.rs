@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use russh::keys::PrivateKey;
 use russh::keys::ssh_key::{self, LineEnding};
 
+use crate::containers::{Containers, ContainersError, Preparation};
 use crate::flake::{Repository, RepositoryError};
 use crate::host::{Host, HostError, HostOptions};
 use crate::network::{Network, NetworkError};
@@ -25,6 +26,9 @@ pub enum SandboxError {
     /// Its repository.
     #[error(transparent)]
     Repository(#[from] RepositoryError),
+    /// What its hosts need for containers.
+    #[error(transparent)]
+    Containers(#[from] ContainersError),
     /// The key pair with which hosts are reached.
     #[error("cannot make a key pair for SSH")]
     Key(#[from] ssh_key::Error),
@@ -49,6 +53,7 @@ pub struct Sandbox {
     key: PrivateKey,
     network: Network,
     repository: Repository,
+    containers: Option<Preparation>,
     hosts: Vec<Host>,
     removal: Removal,
 }
@@ -72,9 +77,22 @@ impl Sandbox {
             id,
             directory,
             nico: nico.to_owned(),
+            containers: None,
             hosts: Vec::new(),
             removal,
         })
+    }
+
+    /// Lets the hosts that are added from now on run [containers](crate::containers).
+    ///
+    /// # Errors
+    /// When the base image or the boot files cannot be written.
+    pub fn enable_containers(
+        &mut self,
+        containers: &Containers,
+    ) -> Result<&Preparation, SandboxError> {
+        let preparation = containers.prepare(&self.directory.join("containers"))?;
+        Ok(self.containers.insert(preparation))
     }
 
     /// Makes hosts, all at once, and powers them on.
@@ -92,6 +110,7 @@ impl Sandbox {
                         number: *number,
                         authorized_key: authorized_key.clone(),
                         nico: self.nico.clone(),
+                        containers: self.containers.clone(),
                     };
                     let (id, directory, network) = (&self.id, &self.directory, &self.network);
                     scope.spawn(move || Host::create(id, directory, network, options))

@@ -145,9 +145,7 @@ pub(crate) fn leftovers() -> Vec<String> {
 /// called for a sandbox that was made in part, and again after a failure.
 pub(crate) fn remove(id: &str) -> Result<(), StateError> {
     kill_processes(id)?;
-    for group in control_group::of_sandbox(id) {
-        control_group::remove(&group)?;
-    }
+    control_group::remove(&control_groups(id))?;
     for namespace in namespaces(id) {
         run("ip", &["netns", "delete", &namespace])?;
     }
@@ -204,6 +202,11 @@ pub fn processes(id: &str) -> Vec<u32> {
             })
         })
         .collect()
+}
+
+/// The control groups of the hosts of a sandbox, in all hierarchies.
+pub fn control_groups(id: &str) -> Vec<PathBuf> {
+    control_group::of_sandbox(id)
 }
 
 /// The children of a process, and theirs, and so on.

@@ -91,11 +91,18 @@ pub fn skip_unpackaged(why: &str) {
     eprintln!("SKIPPED, nothing was tested: {why}");
 }
 
-/// Where a program is. Users other than root often have no `/usr/sbin` in their path.
-pub(crate) fn find(program: &str) -> Option<PathBuf> {
+/// The directories of the `PATH`. Users other than root often have no `/usr/sbin` in theirs.
+pub(crate) fn directories() -> Vec<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     env::split_paths(&path)
         .chain(["/usr/sbin".into(), "/sbin".into()])
+        .collect()
+}
+
+/// Where a program is.
+pub fn find(program: &str) -> Option<PathBuf> {
+    directories()
+        .into_iter()
         .map(|directory| directory.join(program))
         .find(|candidate| candidate.is_file())
 }

@@ -1,30 +1,40 @@
 //! The demo: five machines from nothing to a Ready Kubernetes cluster and back, told step by
 //! step, with the commands that a user would type.
 
+mod availability;
+mod narrator;
+mod rollouts;
 mod story;
 mod terminal;
 mod view;
 
 use std::io::{self, BufRead, Write};
 use std::path::PathBuf;
-use std::time::Instant;
 
+use nico_runtime::causes;
 use nico_runtime::shutdown::{self, SecondSignal};
 use tokio::task;
 
-use story::Story;
-use terminal::{Style, Terminal};
+use narrator::Narrator;
+use terminal::Style;
 
+use crate::flake::RepositoryError;
 use crate::host::HostError;
+use crate::kubeadm::Kubeadm;
 use crate::kubectl::KubectlError;
 use crate::sandbox::SandboxError;
 use crate::stack::StackError;
 use crate::state::StateError;
 use crate::tools::{self, MissingTools};
 
-/// Steps of the whole story, and of its beginning alone.
-const STEPS: usize = 8;
-const STEPS_UP: usize = 3;
+/// The Kubernetes that the hosts run.
+#[derive(Clone, Debug)]
+pub enum Kubernetes {
+    /// The simulated k3s, which runs no Pods.
+    Simulated,
+    /// Real Kubernetes, installed by kubeadm.
+    Kubeadm(Kubeadm),
+}
 
 /// What the demo does.
 #[derive(Clone, Debug)]
@@ -35,6 +45,8 @@ pub struct DemoOptions {
     pub keep: bool,
     /// Ask nothing.
     pub yes: bool,
+    /// Use the simulated k3s even if real Kubernetes can run.
+    pub simulated: bool,
 }
 
 /// What `nico sandbox up` does.
@@ -42,6 +54,8 @@ pub struct DemoOptions {
 pub struct UpOptions {
     /// The `nico` binary that is run.
     pub nico: PathBuf,
+    /// What the flake installs.
+    pub kubernetes: Kubernetes,
 }
 
 /// Why the demo did not come to its end.
@@ -78,7 +92,7 @@ pub enum DemoError {
     #[error("cannot encode a manifest")]
     Encode(#[from] serde_json::Error),
     /// The cluster is there, but its Nodes are not as they should be.
-    #[error("the new cluster has {ready} Ready Nodes: {nodes}; there should be {wanted}")]
+    #[error("the workload cluster has {ready} Ready Nodes: {nodes}; there should be {wanted}")]
     Nodes {
         /// How many are Ready.
         ready: usize,
@@ -87,6 +101,15 @@ pub enum DemoError {
         /// All of them.
         nodes: String,
     },
+    /// A commit cannot be made.
+    #[error(transparent)]
+    Repository(#[from] RepositoryError),
+    /// The API server of a host cannot be probed.
+    #[error("cannot create a client for the API server of a host")]
+    Probe(#[source] io::Error),
+    /// A rollout did not do what the demo claims.
+    #[error("{0}")]
+    Rollout(String),
     /// Something is left after the deletion.
     #[error("something is left after the deletion: {0}")]
     Left(String),
@@ -104,18 +127,19 @@ pub enum DemoError {
 /// When one step was not right, or on Ctrl-C.
 pub async fn demo(options: DemoOptions) -> Result<(), DemoError> {
     tools::check(tools::FOR_CLUSTERS)?;
-    let mut terminal = Terminal::new();
     if !options.yes && !task::spawn_blocking(is_wanted).await? {
         return Err(DemoError::Declined);
     }
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
-    let started = Instant::now();
-    let mut story = Story {
-        steps: STEPS,
-        terminal: &mut terminal,
-        stop: &stop,
+    let (kubernetes, announcement) = task::block_in_place(|| choose_kubernetes(options.simulated));
+    let steps = match kubernetes {
+        Kubernetes::Simulated => 7,
+        Kubernetes::Kubeadm(_) => 8,
     };
-    let result = story.tell(&options, started).await;
+    let mut narrator = Narrator::new(steps, stop);
+    narrator.terminal.line(Style::Plain, &announcement);
+    let result = narrator.tell(&options, &kubernetes).await;
+    let terminal = &mut narrator.terminal;
     match &result {
         Ok(()) => {}
         Err(DemoError::Interrupted) => {
@@ -127,34 +151,49 @@ pub async fn demo(options: DemoOptions) -> Result<(), DemoError> {
     result
 }
 
+/// Real Kubernetes if it is desired and possible, and a sentence that tells the user which it is.
+fn choose_kubernetes(simulated: bool) -> (Kubernetes, String) {
+    const SIMULATED: &str = "The hosts run a simulated k3s, with a real etcd and no Pods.";
+    if simulated {
+        return (Kubernetes::Simulated, SIMULATED.to_owned());
+    }
+    match Kubeadm::detect() {
+        Ok(kubeadm) => {
+            let version = kubeadm.settings().version;
+            let text = format!(
+                "The hosts run real Kubernetes {version}, with kubeadm, containerd and etcd."
+            );
+            (Kubernetes::Kubeadm(kubeadm), text)
+        }
+        Err(error) => {
+            let why = causes::chain(&error);
+            let text = format!("Real Kubernetes cannot run here: {why}.\n{SIMULATED}");
+            (Kubernetes::Simulated, text)
+        }
+    }
+}
+
 /// Makes hosts, API server and operator, describes the machines, and stays up until Ctrl-C.
 ///
 /// # Errors
 /// When a part cannot be started or removed.
 pub async fn up(options: UpOptions) -> Result<(), DemoError> {
     tools::check(tools::FOR_CLUSTERS)?;
-    let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
-    let mut terminal = Terminal::new();
-    let mut story = Story {
-        steps: STEPS_UP,
-        terminal: &mut terminal,
-        stop: &stop,
-    };
-    let mut stack = story.make(options.nico).await?;
-    let kubectl = stack.kubectl();
-    story
-        .terminal
-        .step(3, STEPS_UP, "Five machines, free to be used");
-    story.describe_machines(&stack, &kubectl).await?;
-    story.write_cluster(&stack, &kubectl)?;
-    story.stay_up(&mut stack, false).await?;
+    let mut narrator = Narrator::new(3, shutdown::on_signal(SecondSignal::ChangesNothing)?);
+    narrator.is_verbose = true;
+    let mut stack = narrator.start(&options.nico, &options.kubernetes).await?;
+    narrator.step("Five machines, free to be used");
+    narrator
+        .describe_machines(&stack, &options.kubernetes)
+        .await?;
+    narrator.stay_up(&mut stack, false).await?;
     task::spawn_blocking(|| stack.remove()).await??;
     Ok(())
 }
 
 fn is_wanted() -> bool {
-    let question = "This makes six network namespaces, one network interface and a file system in \
-                    memory,\nand removes them at the end. Go on? [Y/n] ";
+    let question = "This makes six network namespaces, one network interface, control groups and a file \
+                    system in memory,\nand removes them at the end. Go on? [Y/n] ";
     let mut output = io::stdout().lock();
     let asked = output
         .write_all(question.as_bytes())

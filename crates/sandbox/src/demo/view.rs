@@ -1,5 +1,6 @@
 //! The state of a cluster as a table: one row for each machine. Pure: objects in, text out.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kube::ResourceExt;
@@ -15,16 +16,19 @@ pub(super) struct Snapshot {
     pub(super) machines: Vec<Machine>,
     pub(super) configurations: Vec<NixosConfiguration>,
     pub(super) cluster: Option<KubernetesCluster>,
+    /// Whether the API server of each control plane is ready, if the demo probes them.
+    pub(super) api_servers: Option<BTreeMap<String, bool>>,
 }
 
-/// The columns behind the name of the machine.
-const COLUMNS: [&str; 4] = ["ssh", "role", "configuration", "node"];
+/// The columns behind the name of the machine. The last one is optional.
+const COLUMNS: [&str; 5] = ["ssh", "role", "configuration", "node", "API server"];
+const FIRST_MILESTONE_COLUMN: usize = 3;
 
 /// One machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Row {
     machine: String,
-    cells: [String; 4],
+    cells: Vec<String>,
 }
 
 /// One row for each machine, by name.
@@ -34,12 +38,20 @@ pub(super) fn rows(snapshot: &Snapshot) -> Vec<Row> {
         .iter()
         .map(|machine| {
             let name = machine.name_any();
-            let cells = [
+            let mut cells = vec![
                 reachability(machine),
                 machine.label(labels::ROLE).unwrap_or("free").to_owned(),
                 configuration(snapshot, &name),
                 node(snapshot, machine),
             ];
+            if let Some(api_servers) = &snapshot.api_servers {
+                let state = match api_servers.get(&name) {
+                    Some(true) => "ready",
+                    Some(false) => "down",
+                    None => "-",
+                };
+                cells.push(state.to_owned());
+            }
             Row {
                 machine: name,
                 cells,
@@ -61,8 +73,13 @@ pub(super) fn headline(snapshot: &Snapshot, elapsed: Duration) -> String {
     let phase = status
         .phase
         .map_or_else(|| "Pending".to_owned(), |phase| format!("{phase:?}"));
-    let message = condition::find(&status.conditions, cluster_conditions::READY)
-        .map(|ready| ready.message.clone())
+    let of_interest = match condition::is_true(&status.conditions, cluster_conditions::ROLLING_OUT)
+    {
+        true => cluster_conditions::ROLLING_OUT,
+        false => cluster_conditions::READY,
+    };
+    let message = condition::find(&status.conditions, of_interest)
+        .map(|condition| condition.message.clone())
         .unwrap_or_default();
     format!(
         "{seconds:5.1} s  {name}: {phase}  control plane {}  workers {}  {message}",
@@ -73,13 +90,16 @@ pub(super) fn headline(snapshot: &Snapshot, elapsed: Duration) -> String {
 
 /// The rows under their titles, in columns.
 pub(super) fn table(rows: &[Row]) -> Vec<String> {
-    let titles = ["machine"].into_iter().chain(COLUMNS);
+    let columns = rows.first().map_or(0, |row| row.cells.len());
+    let titles = ["machine"]
+        .into_iter()
+        .chain(COLUMNS.into_iter().take(columns));
     let mut lines: Vec<Vec<String>> = vec![titles.map(str::to_uppercase).collect()];
     for row in rows {
         let cells = std::iter::once(&row.machine).chain(&row.cells);
         lines.push(cells.cloned().collect());
     }
-    let widths: Vec<usize> = (0..=COLUMNS.len())
+    let widths: Vec<usize> = (0..=columns)
         .map(|column| {
             let cells = lines.iter().map(|line| line[column].chars().count());
             cells.max().unwrap_or(0)
@@ -97,22 +117,19 @@ pub(super) fn table(rows: &[Row]) -> Vec<String> {
         .collect()
 }
 
-/// What is different now, one line for each machine that changed.
-pub(super) fn changes(before: &[Row], after: &[Row]) -> Vec<String> {
-    after
-        .iter()
-        .filter_map(|row| {
-            let old = before.iter().find(|old| old.machine == row.machine);
-            let changed: Vec<String> = COLUMNS
-                .iter()
-                .zip(&row.cells)
-                .enumerate()
-                .filter(|(column, (_, cell))| old.is_none_or(|old| old.cells[*column] != **cell))
-                .map(|(_, (title, cell))| format!("{title} {cell}"))
-                .collect();
-            (!changed.is_empty()).then(|| format!("{}: {}", row.machine, changed.join(", ")))
-        })
-        .collect()
+/// The changes of Nodes and API servers, one line for each machine, for output that cannot be redrawn.
+pub(super) fn milestones(before: &[Row], after: &[Row]) -> Vec<String> {
+    let milestone = |row: &Row| {
+        let old = before.iter().find(|old| old.machine == row.machine)?;
+        let cells = COLUMNS.iter().zip(old.cells.iter().zip(&row.cells));
+        let changed: Vec<String> = cells
+            .skip(FIRST_MILESTONE_COLUMN)
+            .filter(|(_, (old, new))| old != new && *new != "-")
+            .map(|(title, (_, new))| format!("{title} {new}"))
+            .collect();
+        (!changed.is_empty()).then(|| format!("{}: {}", row.machine, changed.join(", ")))
+    };
+    after.iter().filter_map(milestone).collect()
 }
 
 fn reachability(machine: &Machine) -> String {
@@ -177,7 +194,16 @@ fn node(snapshot: &Snapshot, machine: &Machine) -> String {
         .any(|plane| plane.ready_machines.contains(&machine.name_any()));
     // A cluster that is being deleted still says what was true before a machine was freed.
     let is_claimed = machine.label(labels::ROLE).is_some();
-    if is_ready && is_claimed { "ready" } else { "-" }.to_owned()
+    let rollout = status.and_then(|status| status.rollout.as_ref());
+    let name = machine.name_any();
+    let state = match rollout {
+        _ if !is_claimed => "-",
+        Some(rollout) if rollout.failed.contains(&name) => "failed",
+        Some(rollout) if rollout.current.contains(&name) => "updating",
+        _ if is_ready => "ready",
+        _ => "-",
+    };
+    state.to_owned()
 }
 
 #[cfg(test)]
@@ -207,7 +233,7 @@ mod tests {
     }
 
     fn cells(snapshot: &Snapshot) -> Vec<String> {
-        rows(snapshot)[0].cells.to_vec()
+        rows(snapshot)[0].cells.clone()
     }
 
     #[test]
@@ -245,7 +271,7 @@ mod tests {
         let mut snapshot = Snapshot {
             machines: vec![machine("a", &claimed, &json!({"discoverable": true}))],
             configurations: vec![configuration("a", &status)],
-            cluster: None,
+            ..Snapshot::default()
         };
         assert_eq!(
             cells(&snapshot),
@@ -257,22 +283,37 @@ mod tests {
     }
 
     #[test]
-    fn only_what_changed_is_told() {
-        let row = |machine: &str, ssh: &str| Row {
+    fn only_changes_of_nodes_and_api_servers_are_milestones() {
+        let row = |machine: &str, cells: [&str; 3]| Row {
             machine: machine.to_owned(),
-            cells: [ssh, "free", "-", "-"].map(str::to_owned),
+            cells: ["connected", "worker"]
+                .iter()
+                .chain(&cells)
+                .map(ToString::to_string)
+                .collect(),
         };
-        let before = [row("a", "-"), row("b", "-")];
-        let after = [row("a", "connected"), row("b", "-")];
-        assert_eq!(changes(&before, &after), ["a: ssh connected"]);
-        assert_eq!(changes(&after, &after), Vec::<String>::new());
+        let before = [
+            row("a", ["copy", "-", "down"]),
+            row("b", ["build", "-", "-"]),
+        ];
+        let after = [
+            row("a", ["confirm", "ready", "ready"]),
+            row("b", ["copy", "-", "-"]),
+        ];
+        assert_eq!(
+            milestones(&before, &after),
+            ["a: node ready, API server ready"]
+        );
+        assert_eq!(milestones(&after, &after), Vec::<String>::new());
     }
 
     #[test]
     fn columns_line_up() {
         let rows = [Row {
             machine: "cp-01".to_owned(),
-            cells: ["connected", "control-plane", "build", "-"].map(str::to_owned),
+            cells: ["connected", "control-plane", "build", "-"]
+                .map(str::to_owned)
+                .into(),
         }];
         assert_eq!(
             table(&rows),

@@ -29,6 +29,14 @@ const FILES: &[(&str, &str)] = &[
     ("system.nix", include_str!("system.nix")),
 ];
 
+/// The files from which any flake of a sandbox builds its systems.
+const SYSTEM_FILES: [&str; 4] = [
+    "activate.sh",
+    "platform.nix",
+    "switch-to-configuration.sh",
+    "system.nix",
+];
+
 /// Where the flake is in the repository.
 pub const SUBDIRECTORY: &str = "clusters/home";
 
@@ -70,6 +78,26 @@ impl Repository {
         }
         repository.commit("Add the clusters of the sandbox")?;
         Ok(repository)
+    }
+
+    /// Commits another flake, given as names and contents. Of the old one, only `system.nix` and the
+    /// files that it needs remain.
+    ///
+    /// # Errors
+    /// When a file cannot be written or `git` fails.
+    pub fn replace_flake(
+        &self,
+        files: &[(&str, &str)],
+        message: &str,
+    ) -> Result<String, RepositoryError> {
+        self.git(&["rm", "-r", "--quiet", SUBDIRECTORY])?;
+        for path in SYSTEM_FILES {
+            self.restore(path)?;
+        }
+        for (path, content) in files {
+            self.write(path, content)?;
+        }
+        self.commit(message)
     }
 
     /// The URL that goes into `gitRepo`; the operator must allow file URLs.

@@ -2,19 +2,28 @@
 # The first process of a host: builds its file system, leaves the real one, activates the system
 # of the profile, and becomes systemd, or sshd alone.
 #
-# usage: boot.sh ROOT DISK NICO INIT
+# usage: boot.sh ROOT DISK NICO INIT CONTAINERS [GROUP…]
 #   ROOT  an empty directory, where the file system is put together
 #   DISK  what the host keeps over a reboot: nix, etc, var, root, home, tmp
 #   NICO  the nico binary
-#   INIT  systemd or sshd; for systemd, this process is in a control group of the host's own
+#   INIT  systemd or sshd
+#   CONTAINERS  a directory with prepare.sh if the host runs containers, otherwise empty
+#   GROUP the control groups of the host; systemd needs one in cgroup v2
 #
 # Runs as pid 1 of a new pid namespace, with its own mount, network and uts namespaces. What a
 # host writes ends in DISK or in memory: of the real file system it has only /usr and a few
 # directories of /etc, read-only, and after pivot_root it cannot even name the rest.
 set -eu
 
-root=$1 disk=$2 nico=$3 init=$4
+root=$1 disk=$2 nico=$3 init=$4 containers=$5
+shift 5
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root
+
+# The parent process stays outside: a cgroup v2 that has processes cannot enable controllers for its
+# children.
+for group in "$@"; do
+  echo 0 >"$group/cgroup.procs"
+done
 
 bind() {
   mount --bind "$1" "$2"
@@ -82,12 +91,15 @@ ln -s /proc/self/fd/2 "$root/dev/stderr"
 
 ip link set lo up
 
+[ -z "$containers" ] || sh "$containers/prepare.sh" "$root"
+
 mkdir "$root/real"
 cd "$root"
 pivot_root . real
 cd /
 umount -l /real
 rmdir /real
+[ -z "$containers" ] || mount --make-rshared /
 
 mkdir -p /run/sshd
 

@@ -19,6 +19,7 @@ use std::time::Duration;
 use russh::keys::PrivateKey;
 
 use crate::command::{self, CommandError, MARK, wait_for};
+use crate::containers::Preparation;
 use crate::control_group;
 use crate::network::{Network, NetworkError};
 use crate::state::{self, StateError, file_error};
@@ -76,6 +77,8 @@ pub struct HostOptions {
     pub authorized_key: String,
     /// The `nico` binary, which the host sees as `/opt/nico/bin/nico`.
     pub nico: PathBuf,
+    /// Set if the host can run containers.
+    pub containers: Option<Preparation>,
 }
 
 /// The first process of a host.
@@ -97,8 +100,8 @@ pub struct Host {
     directory: PathBuf,
     public_key: String,
     init: Init,
-    /// The control group of a host that is on and has systemd.
-    group: Option<PathBuf>,
+    /// The control groups of a host that is on and has systemd.
+    groups: Vec<PathBuf>,
     power: Option<Child>,
 }
 
@@ -132,7 +135,7 @@ impl Host {
             directory,
             public_key,
             init: Init::default(),
-            group: None,
+            groups: Vec::new(),
             power: None,
         };
         host.power_on()?;
@@ -189,9 +192,15 @@ impl Host {
             .append(true)
             .open(self.console_file())
             .map_err(file_error("open", &self.console_file()))?;
-        let mut command = self.ip()?;
+        let containers = self.options.containers.as_ref();
+        if self.init == Init::Systemd {
+            let v1 = containers.map_or(&[][..], |it| &it.v1);
+            self.groups = control_group::create(&self.sandbox, &self.options.name, v1)?;
+        }
+        // Unlike `ip netns exec`, this leaves /sys/fs/cgroup visible to the boot script.
+        let mut command = Command::new("nsenter");
         command
-            .args(["netns", "exec", &self.namespace()])
+            .arg(format!("--net=/run/netns/{}", self.namespace()))
             .args(["unshare", "--mount", "--uts", "--ipc", "--pid", "--fork"])
             .args(["--kill-child", "sh"])
             .arg(script)
@@ -202,6 +211,8 @@ impl Host {
                 Init::Sshd => "sshd",
                 Init::Systemd => "systemd",
             })
+            .arg(containers.map_or(Path::new(""), |it| &it.directory))
+            .args(&self.groups)
             .env(MARK, &self.sandbox)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
@@ -237,9 +248,7 @@ impl Host {
         {
             tracing::warn!(host = self.options.name, %error, "cannot power off");
         }
-        if let Some(group) = self.group.take()
-            && let Err(error) = control_group::remove(&group)
-        {
+        if let Err(error) = control_group::remove(&std::mem::take(&mut self.groups)) {
             tracing::warn!(host = self.options.name, %error, "something of the host remains");
         }
     }
@@ -360,21 +369,6 @@ impl Host {
 
     fn console_file(&self) -> PathBuf {
         self.directory.join("console.log")
-    }
-
-    /// The program `ip`, to be given arguments; in a control group of the host's own if the host
-    /// needs one.
-    fn ip(&mut self) -> Result<Command, StateError> {
-        if self.init == Init::Sshd {
-            return Ok(Command::new("ip"));
-        }
-        let group = control_group::create(&self.sandbox, &self.options.name)?;
-        let mut command = Command::new("sh");
-        command
-            .args(["-c", r#"echo $$ >"$0/cgroup.procs" && exec ip "$@""#])
-            .arg(&group);
-        self.group = Some(group);
-        Ok(command)
     }
 }
 

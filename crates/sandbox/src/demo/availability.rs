@@ -1,0 +1,66 @@
+//! Probes the API server of each control plane, independently of what NICO reports about it.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::host::Host;
+use crate::load_balancer::ReadinessProbe;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The results of the probes of one API server.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Probes {
+    pub(super) passed: usize,
+    pub(super) failed: usize,
+    pub(super) is_ready: bool,
+}
+
+/// Probes `/readyz` until it is dropped.
+pub(super) struct Availability {
+    results: watch::Sender<BTreeMap<String, Probes>>,
+    _tasks: JoinSet<()>,
+}
+
+impl Availability {
+    pub(super) fn start(control_planes: &[&Host]) -> io::Result<Self> {
+        let results = watch::Sender::new(BTreeMap::<String, Probes>::new());
+        let mut tasks = JoinSet::new();
+        for host in control_planes {
+            let probe = ReadinessProbe::new((host.address(), 6443).into())?;
+            let (name, results) = (host.name().to_owned(), results.clone());
+            tasks.spawn(async move {
+                loop {
+                    let is_ready = probe.is_ready().await;
+                    results.send_modify(|results| {
+                        let probes = results.entry(name.clone()).or_default();
+                        probes.is_ready = is_ready;
+                        probes.passed += usize::from(is_ready);
+                        probes.failed += usize::from(!is_ready);
+                    });
+                    tokio::time::sleep(INTERVAL).await;
+                }
+            });
+        }
+        Ok(Self {
+            results,
+            _tasks: tasks,
+        })
+    }
+
+    /// The results so far by host, updated with each probe.
+    pub(super) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Probes>> {
+        self.results.subscribe()
+    }
+
+    /// The result of the last probe, by host.
+    pub(super) fn readiness(&self) -> BTreeMap<String, bool> {
+        let results = self.results.borrow();
+        let last = results.iter().map(|(host, it)| (host.clone(), it.is_ready));
+        last.collect()
+    }
+}

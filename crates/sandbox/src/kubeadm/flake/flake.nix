@@ -1,0 +1,64 @@
+# kubeadm on the hosts of `nico sandbox`, without nixpkgs. Edit settings.nix and push to start a rollout.
+#
+# The operator puts `cluster.nix` beside this file. Without it the flake still has `minimal`.
+{
+  description = "A kubeadm cluster for the hosts of `nico sandbox`";
+
+  outputs =
+    { self }:
+    let
+      platform = import ./platform.nix;
+      system = import ./system.nix { inherit platform; };
+      settings = import ./settings.nix;
+
+      cluster =
+        if builtins.pathExists ./cluster.nix then
+          import ./cluster.nix
+        else
+          {
+            controlPlane = [ ];
+            workers = [ ];
+          };
+
+      # Named as in nixpkgs, because NICO reads the version of Kubernetes from the closure.
+      kubernetes = derivation {
+        name = "kubernetes-${settings.version}";
+        system = platform;
+        builder = "/bin/sh";
+        args = [
+          "-c"
+          "/bin/mkdir $out && /bin/ln -s /opt/kubernetes/${settings.version} $out/bin"
+        ];
+      };
+
+      configuration = options: { config.system.build.toplevel = system options; };
+
+      member = role: node: {
+        inherit (node) name;
+        value = configuration (
+          import ./node.nix {
+            inherit
+              cluster
+              kubernetes
+              node
+              role
+              settings
+              ;
+          }
+        );
+      };
+    in
+    {
+      nixosConfigurations =
+        builtins.listToAttrs (
+          map (member "control-plane") cluster.controlPlane ++ map (member "worker") cluster.workers
+        )
+        // {
+          minimal = configuration {
+            name = "minimal";
+            hostName = "nixos";
+            activation = "sh ${./leave.sh}";
+          };
+        };
+    };
+}

@@ -1,0 +1,143 @@
+# The system of one node: containerd, the kubelet, and a unit that runs kubeadm.
+{
+  cluster,
+  kubernetes,
+  node,
+  role,
+  settings,
+}:
+let
+  # Each node has the Pod network 10.244.N.0/24, where N is the last number of its address.
+  address = builtins.match "(.*)[.]([0-9]+)" node.ip;
+  hostNetwork = builtins.elemAt address 0;
+  podNetwork = "10.244.${builtins.elemAt address 1}.0/24";
+
+  path = "/opt/kubernetes/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+  unit = text: {
+    inherit text;
+    wantedBy = [ "multi-user.target" ];
+  };
+
+  # The images link to the binaries in this directory.
+  binaries = builtins.toJSON {
+    type = "bind";
+    source = "/opt/kubernetes";
+    destination = "/opt/kubernetes";
+    options = [
+      "rbind"
+      "ro"
+    ];
+  };
+  baseSpec = builtins.toFile "base-spec.sh" ''
+    ctr oci spec |
+      sed -e 's|"mounts": \[|&${binaries},|' -e '/RLIMIT_NOFILE/,/}/s/1024/4096/' >/run/base-spec.json
+  '';
+
+  kubelet = ''
+    [Unit]
+    Description=kubelet
+    After=containerd.service
+    ConditionPathExists=/var/lib/kubelet/config.yaml
+    # kubeadm.service restarts it, after the control plane was upgraded.
+    X-RestartIfChanged=false
+
+    [Service]
+    Environment=PATH=${path}
+    EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
+    ExecStart=/opt/nico/bin/with-cgroups ${kubernetes}/bin/kubelet \
+      --config=/var/lib/kubelet/config.yaml \
+      --kubeconfig=/etc/kubernetes/kubelet.conf \
+      --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf \
+      $KUBELET_KUBEADM_ARGS ${toString settings.kubeletFlags}
+    Restart=always
+    RestartSec=3
+  '';
+
+  kubeadmFiles = import ./configuration.nix {
+    inherit
+      cluster
+      node
+      role
+      settings
+      ;
+  };
+  inputs = builtins.hashString "sha256" (kubelet + builtins.toJSON kubeadmFiles);
+in
+{
+  inherit (node) name;
+
+  units."containerd.service" = unit ''
+    [Unit]
+    Description=containerd
+
+    [Service]
+    Type=notify
+    Environment=PATH=${path}
+    ExecStartPre=/bin/sh ${baseSpec}
+    ExecStart=/opt/nico/bin/with-cgroups containerd
+    KillMode=process
+    Delegate=yes
+    Restart=always
+  '';
+
+  units."kubelet.service" = unit kubelet;
+
+  # The activation waits for this unit and fails with it. INPUTS makes it run again after a change.
+  units."kubeadm.service" = unit ''
+    [Unit]
+    Description=Initialize, join, upgrade or reconfigure this node
+    After=containerd.service kubelet.service
+
+    [Service]
+    Type=oneshot
+    RemainAfterExit=yes
+    Environment=PATH=${kubernetes}/bin:${path} HOME=/root
+    Environment=ROLE=${role} VERSION=${settings.version} INPUTS=${inputs}
+    ExecStart=/bin/sh ${./node.sh}
+  '';
+
+  # Routes to all possible nodes, so that no system changes when a machine joins or leaves.
+  activation = ''
+    {
+      echo "route replace 10.96.0.0/12 dev eth0"
+      for number in $(seq 3 254); do
+        [ "${hostNetwork}.$number" = ${node.ip} ] ||
+          echo "route replace 10.244.$number.0/24 via ${hostNetwork}.$number"
+      done
+    } | ip -batch -
+  '';
+
+  etc = kubeadmFiles // {
+    "kubeadm/first-command" = if cluster.join.name == node.name then "init" else "join";
+
+    "cni/net.d/10-sandbox.conflist" = builtins.toJSON {
+      cniVersion = "1.0.0";
+      name = "sandbox";
+      plugins = [
+        {
+          type = "ptp";
+          ipam = {
+            type = "host-local";
+            subnet = podNetwork;
+            routes = [ { dst = "0.0.0.0/0"; } ];
+          };
+        }
+      ];
+    };
+
+    "containerd/config.toml" = ''
+      version = 2
+
+      [plugins."io.containerd.grpc.v1.cri"]
+      sandbox_image = "localhost/sandbox/pause:3.10"
+      # Lowering the OOM score needs CAP_SYS_RESOURCE, and AppArmor profiles belong to the whole machine.
+      restrict_oom_score_adj = true
+      disable_apparmor = true
+      cni.bin_dir = "/opt/cni/bin"
+
+      [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+      runtime_type = "io.containerd.runc.v2"
+      base_runtime_spec = "/run/base-spec.json"
+    '';
+  };
+}
