@@ -3,7 +3,7 @@
 mod talos;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
@@ -11,6 +11,7 @@ use nico_runtime::shutdown::{self, SecondSignal};
 use nico_runtime::telemetry;
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::netmaker::NetmakerServer;
+use nico_sandbox::real_k3s::RealK3s;
 use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools};
 
 #[derive(Args)]
@@ -53,6 +54,9 @@ struct Demo {
     /// Use the simulated k3s instead of real Kubernetes.
     #[arg(long)]
     simulated: bool,
+    /// Use the real k3s: the binary of a release.
+    #[arg(long, value_name = "PATH", conflicts_with = "simulated")]
+    k3s: Option<PathBuf>,
 }
 
 #[derive(Args)]
@@ -60,6 +64,9 @@ struct Up {
     /// The Kubernetes that the flake installs on the hosts.
     #[arg(long, value_name = "KIND", default_value = "simulated")]
     kubernetes: KubernetesKind,
+    /// Install the real k3s instead: the binary of a release.
+    #[arg(long, value_name = "PATH", conflicts_with = "kubernetes")]
+    k3s: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -110,11 +117,13 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
                 keep,
                 yes,
                 simulated,
+                k3s,
             }) => Ok(nico_sandbox::demo(DemoOptions {
                 nico: this_program()?,
                 keep,
                 yes,
                 simulated,
+                k3s: k3s.as_deref().map(real_k3s).transpose()?,
             })
             .await?),
             Command::Up(arguments) => up(&arguments).await,
@@ -131,12 +140,18 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
     })
 }
 
+fn real_k3s(path: &Path) -> anyhow::Result<RealK3s> {
+    tools::check(tools::FOR_CLUSTERS)?;
+    RealK3s::detect(path).context("the real k3s cannot run here")
+}
+
 async fn up(arguments: &Up) -> anyhow::Result<()> {
     // Detection needs root, so its error would otherwise hide that cause.
     tools::check(tools::FOR_CLUSTERS)?;
-    let kubernetes = match arguments.kubernetes {
-        KubernetesKind::Simulated => Kubernetes::Simulated,
-        KubernetesKind::Kubeadm => {
+    let kubernetes = match (&arguments.k3s, arguments.kubernetes) {
+        (Some(path), _) => Kubernetes::K3s(real_k3s(path)?),
+        (None, KubernetesKind::Simulated) => Kubernetes::Simulated,
+        (None, KubernetesKind::Kubeadm) => {
             Kubernetes::Kubeadm(Kubeadm::detect().context("real Kubernetes cannot run here")?)
         }
     };

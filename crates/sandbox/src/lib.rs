@@ -6,7 +6,7 @@
 //! - [`Sandbox`]: hosts ([`host`]) on a network of their own ([`network`]), and a Git repository
 //!   with a flake that needs no nixpkgs ([`flake`]); removed as a whole ([`state`])
 //! - [`k3s`](k3s()): a stand-in for k3s that refuses, keeps and forgets what the real one does
-//! - [`containers`], [`kubeadm`]: real containers and real Kubernetes on the hosts
+//! - [`containers`], [`kubeadm`], [`real_k3s`]: real containers and real Kubernetes on the hosts
 //! - [`stack`]: API server, operator and [`load_balancer`] as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
 //! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
@@ -33,6 +33,7 @@ pub mod manifests;
 pub mod netmaker;
 pub mod network;
 pub mod proof;
+pub mod real_k3s;
 pub mod registry;
 mod sandbox;
 pub mod stack;

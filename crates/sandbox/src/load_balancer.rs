@@ -16,17 +16,22 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks one API server for `/readyz`, anonymously and without verifying its certificate.
+/// Asks one API server for `/readyz`, without verifying its certificate.
 pub(crate) struct ReadinessProbe(Client);
 
 impl ReadinessProbe {
-    pub(crate) fn new(server: SocketAddr) -> io::Result<Self> {
+    /// `identity` names the files of a client certificate and its key; without it the probe is anonymous.
+    pub(crate) fn new(server: SocketAddr, identity: Option<[String; 2]>) -> io::Result<Self> {
         let url = format!("https://{server}").parse();
         let mut config = Config::new(url.map_err(io::Error::other)?);
         config.accept_invalid_certs = true;
         // Otherwise each client loads the certificate authorities of the machine.
         config.root_cert = Some(Vec::new());
         config.default_retry = false;
+        if let Some([certificate, key]) = identity {
+            config.auth_info.client_certificate = Some(certificate);
+            config.auth_info.client_key = Some(key);
+        }
         Client::try_from(config).map(Self).map_err(io::Error::other)
     }
 
@@ -56,7 +61,7 @@ pub async fn serve(listener: TcpListener, servers: &[SocketAddr]) -> io::Result<
         .collect();
     let mut tasks = JoinSet::new();
     for (index, server) in servers.iter().enumerate() {
-        let (probe, backends) = (ReadinessProbe::new(*server)?, backends.clone());
+        let (probe, backends) = (ReadinessProbe::new(*server, None)?, backends.clone());
         tasks.spawn(async move {
             loop {
                 let is_ready = probe.is_ready().await;

@@ -49,6 +49,12 @@ pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
     )
 }
 
+/// The same cluster for the [real k3s](crate::real_k3s), with timeouts that suit an audience.
+pub fn real_k3s_cluster(sandbox: &Sandbox) -> String {
+    let rollout = "rollout: {nodeReadyTimeout: 90s, minHealthyTime: 5s}";
+    format!("{}  {rollout}\n", cluster(sandbox))
+}
+
 /// The same cluster with other roles: both workers are control planes, and two control planes workers.
 pub fn exchanged_cluster(sandbox: &Sandbox) -> String {
     exchange(&cluster(sandbox))

@@ -8,4 +8,5 @@ mod etcd_rollouts;
 mod examples;
 mod health_command;
 mod least_privilege;
+mod real_k3s;
 mod status_command;

@@ -20,6 +20,13 @@ pub(super) struct Probes {
     pub(super) is_ready: bool,
 }
 
+/// The administrator's certificate and key, on a host with k3s, which rejects anonymous requests.
+fn k3s_identity(host: &Host) -> Option<[String; 2]> {
+    let tls = host.disk().join("var/lib/rancher/k3s/server/tls");
+    let file = |extension| format!("{}/client-admin.{extension}", tls.display());
+    tls.exists().then(|| ["crt", "key"].map(file))
+}
+
 /// Probes `/readyz` until it is dropped.
 pub(super) struct Availability {
     results: watch::Sender<BTreeMap<String, Probes>>,
@@ -31,7 +38,7 @@ impl Availability {
         let results = watch::Sender::new(BTreeMap::<String, Probes>::new());
         let mut tasks = JoinSet::new();
         for host in control_planes {
-            let probe = ReadinessProbe::new((host.address(), 6443).into())?;
+            let probe = ReadinessProbe::new((host.address(), 6443).into(), k3s_identity(host))?;
             let (name, results) = (host.name().to_owned(), results.clone());
             tasks.spawn(async move {
                 loop {

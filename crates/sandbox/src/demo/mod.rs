@@ -22,6 +22,7 @@ use crate::flake::RepositoryError;
 use crate::host::HostError;
 use crate::kubeadm::Kubeadm;
 use crate::kubectl::KubectlError;
+use crate::real_k3s::RealK3s;
 use crate::sandbox::SandboxError;
 use crate::stack::StackError;
 use crate::state::StateError;
@@ -34,6 +35,8 @@ pub enum Kubernetes {
     Simulated,
     /// Real Kubernetes, installed by kubeadm.
     Kubeadm(Kubeadm),
+    /// The real k3s.
+    K3s(RealK3s),
 }
 
 /// What the demo does.
@@ -47,6 +50,8 @@ pub struct DemoOptions {
     pub yes: bool,
     /// Use the simulated k3s even if real Kubernetes can run.
     pub simulated: bool,
+    /// Use this k3s instead of kubeadm or the simulation.
+    pub k3s: Option<RealK3s>,
 }
 
 /// What `nico sandbox up` does.
@@ -131,10 +136,10 @@ pub async fn demo(options: DemoOptions) -> Result<(), DemoError> {
         return Err(DemoError::Declined);
     }
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
-    let (kubernetes, announcement) = task::block_in_place(|| choose_kubernetes(options.simulated));
+    let (kubernetes, announcement) = task::block_in_place(|| choose_kubernetes(&options));
     let steps = match kubernetes {
         Kubernetes::Simulated => 7,
-        Kubernetes::Kubeadm(_) => 8,
+        Kubernetes::Kubeadm(_) | Kubernetes::K3s(_) => 8,
     };
     let mut narrator = Narrator::new(steps, stop);
     narrator.terminal.line(Style::Plain, &announcement);
@@ -152,9 +157,13 @@ pub async fn demo(options: DemoOptions) -> Result<(), DemoError> {
 }
 
 /// Real Kubernetes if it is desired and possible, and a sentence that tells the user which it is.
-fn choose_kubernetes(simulated: bool) -> (Kubernetes, String) {
+fn choose_kubernetes(options: &DemoOptions) -> (Kubernetes, String) {
     const SIMULATED: &str = "The hosts run a simulated k3s, with a real etcd and no Pods.";
-    if simulated {
+    if let Some(k3s) = &options.k3s {
+        let text = format!("The hosts run the real k3s {}.", k3s.settings().version);
+        return (Kubernetes::K3s(k3s.clone()), text);
+    }
+    if options.simulated {
         return (Kubernetes::Simulated, SIMULATED.to_owned());
     }
     match Kubeadm::detect() {

@@ -72,8 +72,10 @@ impl Narrator {
             self.step("Five hosts, each with its own address, sshd, host key, /nix and /etc");
         let sandbox = task::block_in_place(|| {
             let mut sandbox = Sandbox::create(nico)?;
-            if let Kubernetes::Kubeadm(kubeadm) = kubernetes {
-                kubeadm.install(&mut sandbox)?;
+            match kubernetes {
+                Kubernetes::Simulated => {}
+                Kubernetes::Kubeadm(kubeadm) => kubeadm.install(&mut sandbox)?,
+                Kubernetes::K3s(k3s) => k3s.install(&mut sandbox)?,
             }
             sandbox.add_hosts(FIVE_HOSTS)?;
             Ok::<_, SandboxError>(sandbox)
@@ -132,6 +134,10 @@ impl Narrator {
             Kubernetes::Kubeadm(kubeadm) => {
                 self.deploy_workload(stack, begun).await?;
                 self.tell_of_rollouts(stack, kubeadm.settings()).await?;
+            }
+            Kubernetes::K3s(k3s) => {
+                self.deploy_workload(stack, begun).await?;
+                self.tell_of_rollouts(stack, k3s.settings()).await?;
             }
         }
 
@@ -199,6 +205,10 @@ impl Narrator {
             Kubernetes::Kubeadm(_) => {
                 write(&directory.join("web.yaml"), kubeadm::WORKLOAD)?;
                 manifests::kubeadm_cluster(sandbox)
+            }
+            Kubernetes::K3s(_) => {
+                write(&directory.join("web.yaml"), kubeadm::WORKLOAD)?;
+                manifests::real_k3s_cluster(sandbox)
             }
         };
         write(&directory.join("cluster.yaml"), &cluster)?;

@@ -26,16 +26,17 @@ done
 
 cut -d ' ' -f 2 /proc/self/mounts | sort -r | while read -r path; do
   case $path in
-  /run/k3s/* | /var/lib/rancher/k3s/* | /var/lib/kubelet/pods/* | /var/lib/kubelet/plugins/* | /run/netns/cni-*)
+  /run/k3s/* | /var/lib/rancher/k3s/* | /var/lib/kubelet/pods/* | /var/lib/kubelet/plugins/* | */run/netns/cni-*)
     umount "$path" && rm -rf "$path"
     ;;
   esac
 done
 
-for interface in cni0 flannel.1; do
+for interface in /sys/class/net/cni0/brif/* cni0 flannel.1; do
+  interface=${interface##*/}
   [ ! -e "/sys/class/net/$interface" ] || ip link delete "$interface"
 done
 rm -rf /var/lib/cni
 for family in iptables ip6tables; do
-  "$family-save" | grep -v -e KUBE- -e CNI- | "$family-restore"
+  "$family-save" | grep -v -i -e KUBE- -e CNI- -e flannel | "$family-restore"
 done

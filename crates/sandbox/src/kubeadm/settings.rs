@@ -1,4 +1,4 @@
-//! The file `settings.nix` of the kubeadm flake, which commits change to cause a rollout.
+//! The file `settings.nix` of the flakes for kubeadm and the real k3s, which commits change to cause a rollout.
 
 use crate::flake::{Repository, RepositoryError};
 
@@ -16,7 +16,7 @@ pub struct Settings {
 impl Settings {
     pub(super) const FILE: &str = "settings.nix";
 
-    pub(super) fn new(version: &str) -> Self {
+    pub(crate) fn new(version: &str) -> Self {
         Self {
             version: version.to_owned(),
             kubelet_flags: Vec::new(),

@@ -1,0 +1,37 @@
+#!/bin/sh
+# Runs the real k3s on a host of the sandbox, which has no Internet access and no D-Bus.
+set -eu
+
+k3s=/opt/k3s/bin/k3s
+case ${1-} in
+server | agent) role=$1 ;;
+*) exec $k3s "$@" ;;
+esac
+shift
+
+agent=/var/lib/rancher/k3s/agent
+mkdir -p $agent/images $agent/etc/containerd
+cp /opt/images/*.tar $agent/images/
+cp -f "${0%/*}/../share/config.toml.tmpl" $agent/etc/containerd/
+
+# Services need a default route, even one that leads nowhere: https://docs.k3s.io/installation/airgap
+if [ -z "$(ip route show default)" ]; then
+  network=$(ip route show dev eth0 | sed -n '1s|\.0/24 .*||p')
+  ip route add default via "$network.254"
+fi
+
+# The disks of all hosts share one tmpfs, so its usage says nothing about this node.
+set -- --pause-image=localhost/sandbox/pause:3.10 --flannel-iface=eth0 \
+  --kubelet-arg=eviction-hard= --kubelet-arg=image-gc-high-threshold=100 \
+  --kubelet-arg=fail-swap-on=false --kube-proxy-arg=oom-score-adj=0 "$@"
+if [ "$role" = server ]; then
+  # As with kubeadm, workloads run on the workers.
+  set -- --node-taint=node-role.kubernetes.io/control-plane:NoSchedule "$@"
+  # The images of the add-ons cannot be pulled. The Service network is that of the kubeadm flake.
+  set -- --disable=coredns,local-storage,metrics-server,servicelb,traefik --disable-helm-controller \
+    --disable-network-policy --flannel-backend=host-gw --service-cidr=10.96.0.0/16 "$@"
+fi
+
+# With this variable k3s chooses the cgroup driver `systemd`, which needs D-Bus.
+unset INVOCATION_ID
+exec /opt/nico/bin/with-cgroups $k3s "$role" "$@"

@@ -1,0 +1,31 @@
+//! The demo on the real k3s. No package source has k3s, so `NICO_E2E_K3S` has to name its binary.
+
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use nico_e2e::{nico_binary, say, skipped};
+use nico_sandbox::tools;
+
+/// The demo checks each of its claims on the workload cluster, and fails if one is not true.
+#[test]
+fn a_good_commit_rolls_out_and_a_bad_one_is_contained() -> Result<()> {
+    let Some(k3s) = std::env::var_os("NICO_E2E_K3S") else {
+        tools::skip_unpackaged("NICO_E2E_K3S does not name a k3s binary");
+        return Ok(());
+    };
+    if skipped() {
+        return Ok(());
+    }
+    let demo = Command::new(nico_binary()?)
+        .args(["sandbox", "demo", "--yes", "--k3s"])
+        .arg(k3s)
+        .output()?;
+    let output = String::from_utf8_lossy(&demo.stdout);
+    say(&output);
+    let errors = String::from_utf8_lossy(&demo.stderr);
+    ensure!(demo.status.success(), "{}: {errors}", demo.status);
+    for claim in ["The hosts run the real k3s", "served throughout"] {
+        ensure!(output.contains(claim), "the output lacks: {claim}");
+    }
+    Ok(())
+}
