@@ -35,13 +35,13 @@ pub fn cluster(sandbox: &Sandbox) -> String {
         .replace("examples/flake", flake::SUBDIRECTORY)
 }
 
-/// The same cluster for the [kubeadm flake](crate::kubeadm), with timeouts that suit an audience.
+/// The same cluster for the [kubeadm flake](crate::kubeadm), with a short health check.
 pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
     let endpoint = sandbox.network().control_plane_endpoint();
     format!(
         "{}  controlPlaneEndpoint: {{host: {}, port: {}}}
   secretDelivery: Host
-  rollout: {{nodeReadyTimeout: 40s, minHealthyTime: 5s}}
+  rollout: {{minHealthyTime: 5s}}
 ",
         cluster(sandbox),
         endpoint.ip(),

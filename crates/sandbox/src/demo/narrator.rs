@@ -59,8 +59,7 @@ impl Narrator {
         kubectl: &Kubectl,
         arguments: &[&str],
     ) -> Result<String, DemoError> {
-        self.terminal
-            .command(&format!("kubectl {}", arguments.join(" ")));
+        self.terminal.command(&command_line(arguments));
         let output = self.unless_interrupted(kubectl.run(arguments)).await??;
         self.terminal.output(&output);
         Ok(output)
@@ -72,8 +71,7 @@ impl Narrator {
         kubectl: &Kubectl,
         arguments: &[&str],
     ) -> Result<(), DemoError> {
-        self.terminal
-            .command(&format!("kubectl {}", arguments.join(" ")));
+        self.terminal.command(&command_line(arguments));
         let output = self.unless_interrupted(kubectl.run(arguments)).await??;
         if self.is_verbose {
             self.terminal.output(&output);
@@ -89,8 +87,7 @@ impl Narrator {
         client: &Client,
         since: Instant,
     ) -> Result<(), DemoError> {
-        self.terminal
-            .command(&format!("kubectl {}", arguments.join(" ")));
+        self.terminal.command(&command_line(arguments));
         self.with_view(client, since, kubectl.run(arguments))
             .await??;
         Ok(())
@@ -236,6 +233,17 @@ impl Narrator {
         }
         Ok(())
     }
+}
+
+/// A `kubectl` command as it would be typed into a shell.
+fn command_line(arguments: &[&str]) -> String {
+    let quoted = arguments
+        .iter()
+        .map(|argument| match argument.contains('"') {
+            true => format!(" '{argument}'"),
+            false => format!(" {argument}"),
+        });
+    format!("kubectl{}", quoted.collect::<String>())
 }
 
 async fn snapshot(client: &Client) -> Result<Snapshot, kube::Error> {

@@ -25,6 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(420);
 const MAX_PODS: &str = "--max-pods=64";
 const MISTYPED_FLAG: &str = "--audit-log-maxagee=30";
 
+const PATCH: [&str; 5] = ["patch", "kcluster", CLUSTER_NAME, "--type=merge", "-p"];
 const KUBECONFIG: &str = "--kubeconfig=home.kubeconfig";
 
 /// How a rollout ended.
@@ -76,8 +77,18 @@ impl Narrator {
         );
 
         let begun = self.step("A bad commit: a mistyped flag of the API server");
+        // The default would make the audience wait ten minutes for the rollback.
+        let timeout = r#"{"spec":{"rollout":{"nodeReadyTimeout":"20s"}}}"#;
+        self.routine(&stack.kubectl(), &[&PATCH[..], &[timeout]].concat())
+            .await?;
         self.stop_bad_commit(stack, settings.clone()).await?;
         self.roll_out(stack, &settings, "Revert the flag").await?;
+        // With `--keep`, the user's own rollouts may need longer.
+        let default = r#"{"spec":{"rollout":{"nodeReadyTimeout":null}}}"#;
+        stack
+            .kubectl()
+            .run(&[&PATCH[..], &[default]].concat())
+            .await?;
         self.check_client(stack).await?;
         self.terminal.done(
             begun.elapsed(),

@@ -126,7 +126,13 @@ let
     ))
   ];
 
-  containerPatch = container: builtins.toJSON { spec.containers = [ container ]; };
+  containerPatch =
+    container:
+    builtins.toJSON {
+      spec.containers = [ container ];
+      # Open watches would keep a stopping API server alive for the default 30 seconds.
+      spec.terminationGracePeriodSeconds = 3;
+    };
   earlyStartupProbe = {
     initialDelaySeconds = 1;
     periodSeconds = 2;

@@ -13,9 +13,10 @@ kubelet_unit=/etc/systemd/system/kubelet.service
 configuration=/run/kubeadm.yaml
 trap 'rm -f $configuration' EXIT
 
+# Of all releases, because an upgrade replaces kube-proxy on a worker before it reaches that worker.
 import_images() {
-  for archive in base etcd "kubernetes-$VERSION"; do
-    ctr --namespace k8s.io images import "/opt/images/$archive.tar"
+  for archive in /opt/images/*.tar; do
+    ctr --namespace k8s.io images import "$archive"
   done
 }
 
@@ -32,6 +33,7 @@ write_configuration() (
 init_or_join() {
   # NICO retries a failed activation, and kubeadm refuses to run on its own leftovers.
   [ ! -e /var/lib/kubelet/config.yaml ] || kubeadm reset --force
+  mkdir -p /etc/kubernetes/manifests
   command=$(cat /etc/kubeadm/first-command)
   write_configuration "$command"
   if [ "$command" = init ]; then
@@ -72,7 +74,6 @@ if [ ! -e $applied/version ]; then
   mkdir -p $applied
   cat $kubelet_unit >$applied/kubelet.service
 elif [ "$(cat $applied/version)" != "$VERSION" ]; then
-  import_images
   upgrade
 elif [ "$ROLE" = control-plane ] && ! cmp -s $api_server_flags $applied/api-server-flags; then
   reconfigure_api_server
