@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use kube::api::Api;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
+use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::kubectl::Kubectl;
 use nico_sandbox::stack::Stack;
 use nico_sandbox::{Sandbox, manifests, proof, tools};
@@ -43,6 +44,18 @@ pub fn skipped_without(programs: &[(&'static str, &'static str)]) -> bool {
     };
     tools::skip(&missing.to_string());
     true
+}
+
+/// Real Kubernetes, or `None` after saying why the test is skipped.
+///
+/// # Panics
+/// When `NICO_REQUIRE_ALL=1` forbids to skip.
+pub fn kubeadm_or_skip() -> Option<Kubeadm> {
+    if skipped() {
+        return None;
+    }
+    let skip = |error| tools::skip(&format!("{:#}", anyhow::Error::new(error)));
+    Kubeadm::detect().map_err(skip).ok()
 }
 
 /// Writes a line beside the result of the test.
@@ -99,6 +112,14 @@ impl Lab {
             sandbox.add_hosts(hosts)?;
             anyhow::Ok(Stack::start_with(sandbox, environment, options)?)
         })?;
+        Self::on(stack).await
+    }
+
+    /// Applies the CRDs to a management cluster that is running.
+    ///
+    /// # Errors
+    /// What `kubectl` says.
+    pub async fn on(stack: Stack) -> Result<Self> {
         let lab = Self {
             kubectl: stack.kubectl(),
             client: stack.client().await?,

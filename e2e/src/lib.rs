@@ -17,7 +17,7 @@ mod waiting;
 
 pub use api::{ApiServer, Client, with_each_kubectl};
 pub use helm::Helm;
-pub use lab::{Lab, nico_binary, say, skipped, skipped_without};
+pub use lab::{Lab, kubeadm_or_skip, nico_binary, say, skipped, skipped_without};
 pub use old_kubectl::old_kubectl;
 pub use one_host::OneHost;
 pub use process::{Process, output};

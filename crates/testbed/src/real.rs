@@ -1,7 +1,7 @@
 //! A control plane of real binaries: `etcd`, `kube-apiserver`, and `kube-controller-manager` if it
 //! is there.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub struct Real {
     controllers: Option<Process>,
     apiserver: Process,
     etcd: Process,
-    port: u16,
+    url: String,
     kubeconfig: String,
     _files: Files,
 }
@@ -55,7 +55,8 @@ impl Real {
         apiserver
             .wait_for(async || certificate.is_file().then_some(()))
             .await?;
-        let kubeconfig = files.kubeconfig(&url(port))?;
+        let url = url(address, port);
+        let kubeconfig = files.kubeconfig(&url)?;
         apiserver
             .wait_for(async || is_ready(&kubeconfig).await.then_some(()))
             .await?;
@@ -67,15 +68,15 @@ impl Real {
             controllers,
             apiserver,
             etcd,
-            port,
+            url,
             kubeconfig,
             _files: files,
         })
     }
 
-    /// The URL on the loopback.
+    /// The URL of the API server.
     pub fn url(&self) -> String {
-        url(self.port)
+        self.url.clone()
     }
 
     /// An administrator's kubeconfig.
@@ -100,8 +101,13 @@ impl Real {
     }
 }
 
-fn url(port: u16) -> String {
-    format!("https://127.0.0.1:{port}")
+/// The URL with the loopback address if the server listens on all addresses.
+fn url(address: [u8; 4], port: u16) -> String {
+    let address = match Ipv4Addr::from(address) {
+        Ipv4Addr::UNSPECIFIED => Ipv4Addr::LOCALHOST,
+        address => address,
+    };
+    format!("https://{address}:{port}")
 }
 
 fn start_etcd(folder: &Path, files: &Files) -> Result<(SocketAddr, Process), TestbedError> {
@@ -138,7 +144,7 @@ fn start_apiserver(
         "kube-apiserver",
         files.path("kube-apiserver.log"),
         [
-            format!("--bind-address={}", std::net::Ipv4Addr::from(address)),
+            format!("--bind-address={}", Ipv4Addr::from(address)),
             format!("--secure-port={port}"),
             format!("--etcd-servers=http://{etcd}"),
             format!("--cert-dir={}", path("certificates")),

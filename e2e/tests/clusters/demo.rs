@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::{eventually, nico_binary, say, skipped};
+use nico_e2e::{eventually, kubeadm_or_skip, nico_binary, say, skipped};
 use nico_sandbox::state;
 
 struct Demo {
@@ -16,9 +16,17 @@ struct Demo {
 }
 
 impl Demo {
-    fn start() -> Result<Self> {
-        let mut child = Command::new(nico_binary()?)
-            .args(["sandbox", "demo", "--yes"])
+    fn simulated() -> Result<Self> {
+        Self::start(&["--simulated"])
+    }
+
+    fn start(options: &[&str]) -> Result<Self> {
+        let mut command = Command::new(nico_binary()?);
+        Self::spawn(command.args(["sandbox", "demo", "--yes"]).args(options))
+    }
+
+    fn spawn(command: &mut Command) -> Result<Self> {
+        let mut child = command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()?;
@@ -93,6 +101,8 @@ fn remains(id: &str) -> Vec<String> {
             .filter(|name| name.contains(id))
             .map(|name| format!("namespace {name}")),
     );
+    let groups = state::control_groups(id);
+    remains.extend(groups.iter().map(|group| group.display().to_string()));
     for path in [
         state::directory_of(id),
         Path::new("/sys/class/net").join(format!("nico-{id}")),
@@ -105,11 +115,11 @@ fn remains(id: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_demo_ends_with_success_and_leaves_nothing() -> Result<()> {
+async fn the_simulated_demo_ends_with_success_and_leaves_nothing() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let mut demo = Demo::start()?;
+    let mut demo = Demo::simulated()?;
     demo.read_until("all answer on port 22")?;
     let id = demo.id()?;
     let (status, output) = demo.end()?;
@@ -129,7 +139,7 @@ async fn an_interrupted_demo_leaves_nothing_and_does_not_claim_success() -> Resu
         ("INT", "sandbox "),
         ("TERM", "kubectl wait --for=condition=Ready"),
     ] {
-        let mut demo = Demo::start()?;
+        let mut demo = Demo::simulated()?;
         demo.read_until(moment)?;
         let id = demo.id()?;
         demo.signal(signal)?;
@@ -148,7 +158,7 @@ async fn an_impatient_user_does_not_keep_the_demo_from_cleaning_up() -> Result<(
     if skipped() {
         return Ok(());
     }
-    let mut demo = Demo::start()?;
+    let mut demo = Demo::simulated()?;
     demo.read_until("kubectl apply -f machines.yaml")?;
     let id = demo.id()?;
     demo.signal_until_it_ends("INT")?;
@@ -163,7 +173,7 @@ async fn what_a_killed_demo_leaves_is_removed_by_clean() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let mut demo = Demo::start()?;
+    let mut demo = Demo::simulated()?;
     demo.read_until("both are ready")?;
     let id = demo.id()?;
     demo.signal("KILL")?;
@@ -172,12 +182,85 @@ async fn what_a_killed_demo_leaves_is_removed_by_clean() -> Result<()> {
         !remains(&id).is_empty(),
         "a killed demo cannot have cleaned up"
     );
+    clean(&id).await
+}
+
+async fn clean(id: &str) -> Result<()> {
     eventually("everything is removed", async || {
         let cleaned = Command::new(nico_binary()?)
             .args(["sandbox", "clean"])
             .status()?;
         ensure!(cleaned.success(), "clean ended with {cleaned}");
-        Ok(remains(&id).is_empty().then_some(()))
+        Ok(remains(id).is_empty().then_some(()))
     })
     .await
+}
+
+/// The demo checks each of its claims on the workload cluster, and fails if one is not true.
+#[tokio::test(flavor = "multi_thread")]
+async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained() -> Result<()> {
+    if kubeadm_or_skip().is_none() {
+        return Ok(());
+    }
+    let mut demo = Demo::start(&[])?;
+    demo.read_until("all answer on port 22")?;
+    let id = demo.id()?;
+    let (status, output) = demo.end()?;
+    say(&output);
+    ensure!(status.success(), "{status}");
+    for claim in [
+        "The hosts run real Kubernetes",
+        "✓ every node runs the commit, and no request failed",
+        "which was rolled back and serves again",
+        "served throughout",
+        "✓ the cluster is gone",
+    ] {
+        ensure!(output.contains(claim), "the output lacks: {claim}");
+    }
+    assert_eq!(remains(&id), Vec::<String>::new());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_containers_of_a_killed_demo_are_removed_by_clean() -> Result<()> {
+    if kubeadm_or_skip().is_none() {
+        return Ok(());
+    }
+    let mut demo = Demo::start(&[])?;
+    demo.read_until("kubectl wait --for=condition=Ready")?;
+    let id = demo.id()?;
+    let log = state::directory_of(&id).join("hosts/cp-01/disk/var/log/containers");
+    let started = eventually("a container has started on cp-01", async || {
+        Ok(std::fs::read_dir(&log)?.next().map(drop))
+    })
+    .await;
+    let groups = state::control_groups(&id);
+    let has_pods = groups.iter().any(|group| group.join("kubepods").exists());
+    demo.signal("KILL")?;
+    demo.end()?;
+    clean(&id).await?;
+    started?;
+    ensure!(has_pods, "no control group of a host has Pods: {groups:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_the_binaries_of_kubernetes_the_demo_says_why_and_simulates() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let directories = std::env::split_paths(&path).filter(|it| !it.join("kube-apiserver").exists());
+    let mut command = Command::new(nico_binary()?);
+    command
+        .args(["sandbox", "demo", "--yes"])
+        .env("PATH", std::env::join_paths(directories)?);
+    let mut demo = Demo::spawn(&mut command)?;
+    demo.read_until(
+        "Real Kubernetes cannot run here: no directory in the PATH has all of kubeadm",
+    )?;
+    demo.read_until("The hosts run a simulated k3s")?;
+    demo.read_until("all answer on port 22")?;
+    demo.signal("INT")?;
+    demo.end().map(drop)
 }

@@ -1,0 +1,124 @@
+//! The operator with the chart's ServiceAccount, against a real kube-apiserver.
+
+use std::os::unix::fs::symlink;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use nico_e2e::{Helm, Lab, kubeadm_or_skip};
+use nico_sandbox::kubeadm::Kubeadm;
+use nico_sandbox::kubectl::Kubectl;
+use nico_sandbox::{FIVE_HOSTS, tools};
+use nico_testbed::ControlPlane;
+use serde_json::json;
+
+use crate::cluster;
+
+const NAMESPACE: &str = "nico-system";
+
+/// The hosts run the simulated k3s: only the management cluster has to be real here.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_real_api_server_refuses_no_request_of_the_operator_under_the_charts_rbac() -> Result<()>
+{
+    let Some(kubeadm) = kubeadm_or_skip().filter(|_| !Helm::is_missing()) else {
+        return Ok(());
+    };
+    let mut lab = Lab::prepare(FIVE_HOSTS, &[("NICO_NAMESPACE", NAMESPACE)], &[]).await?;
+    let directory = lab.stack.sandbox().directory().to_owned();
+    let address = lab.stack.sandbox().network().gateway().octets();
+    link_binaries(&kubeadm, &directory)?;
+    let real = ControlPlane::start_from(&directory, address).await?;
+    let administrator = directory.join("real.kubeconfig");
+    std::fs::write(&administrator, real.kubeconfig())?;
+    lab.kubectl = lab.kubectl.with_kubeconfig(&administrator);
+    lab.client = real.client().await?;
+
+    let install = format!("install nico charts/nico --namespace {NAMESPACE} --create-namespace");
+    Helm::new(&administrator).run(&install)?;
+    lab.kubectl(&["wait", "--for=condition=Established", "crd", "--all"])
+        .await?;
+    let kubeconfig = directory.join("operator.kubeconfig");
+    write_operator_kubeconfig(&lab, real.kubeconfig(), &kubeconfig).await?;
+
+    // Shows that this identity is restricted, and that a refusal is counted.
+    let before = refusals(&lab).await?;
+    let operator = Kubectl::new(&kubeconfig, &directory);
+    ensure!(
+        operator
+            .run(&["get", "--raw", "/api/v1/pods"])
+            .await
+            .is_err()
+    );
+    let expected = refusals(&lab).await?;
+    ensure!(expected > before, "a refused request is not counted");
+
+    lab.stack.set_operator_kubeconfig(kubeconfig);
+    lab.restart_operator()?;
+    lab.run(async |lab| {
+        form_update_shrink_and_delete(lab).await?;
+        let refused = refusals(lab).await? - expected;
+        ensure!(refused == 0, "{refused} requests were refused");
+        Ok(())
+    })
+    .await
+}
+
+async fn form_update_shrink_and_delete(lab: &Lab) -> Result<()> {
+    lab.create_machines().await?;
+    lab.apply(&(lab.cluster("home") + "  rollout: {minHealthyTime: 1s}\n"))
+        .await?;
+    cluster::wait_for(lab, "the cluster is Ready", cluster::is_settled).await?;
+
+    let repository = lab.stack.sandbox().repository();
+    repository.write("kubernetes-version.nix", "\"1.32.5+k3s1\"\n")?;
+    let commit = repository.commit("Upgrade")?;
+    cluster::patch(
+        lab,
+        &json!({"spec": {"controlPlane": {"machines": ["cp-01", "cp-02"]}}}),
+    )
+    .await?;
+    cluster::wait_for(
+        lab,
+        "the cluster is upgraded and cp-03 has left",
+        |status| {
+            cluster::is_settled(status)
+                && status
+                    .revision
+                    .as_ref()
+                    .is_some_and(|it| it.commit == commit)
+                && !status.applied_machines.contains_key("cp-03")
+        },
+    )
+    .await?;
+
+    lab.kubectl(&["delete", "kcluster", "home", "--timeout=3m"])
+        .await?;
+    lab.assert_nothing_is_left().await
+}
+
+fn link_binaries(kubeadm: &Kubeadm, directory: &Path) -> Result<()> {
+    for name in ["kube-apiserver", "kube-controller-manager"] {
+        symlink(kubeadm.releases()[0].binary(name), directory.join(name))?;
+    }
+    Ok(symlink(
+        tools::find("etcd").context("no etcd")?,
+        directory.join("etcd"),
+    )?)
+}
+
+async fn write_operator_kubeconfig(lab: &Lab, administrator: &str, path: &Path) -> Result<()> {
+    let token = lab
+        .kubectl(&["create", "token", "nico-operator", "--namespace", NAMESPACE])
+        .await?;
+    let mut kubeconfig: serde_json::Value = serde_saphyr::from_str(administrator)?;
+    kubeconfig["users"][0]["user"] = json!({"token": token.trim()});
+    Ok(std::fs::write(path, kubeconfig.to_string())?)
+}
+
+/// How many requests the API server did not authorize. RBAC has "no opinion" on those.
+async fn refusals(lab: &Lab) -> Result<u64> {
+    let metrics = lab.kubectl(&["get", "--raw", "/metrics"]).await?;
+    let series = "authorization_attempts_total{result=\"no-opinion\"} ";
+    let count = metrics.lines().find_map(|line| line.strip_prefix(series));
+    Ok(count.unwrap_or("0").parse()?)
+}
