@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use nico_drain::DrainedPod;
+use nico_etcd::{Alarm, MemberId, Report};
 use nico_talos_config::{Component, Difference, Effect, Installer, Role, Version};
 
 use crate::note::Note;
@@ -124,6 +125,30 @@ pub struct EtcdView {
     pub members: Vec<Member>,
     /// The alarms of all members: their id, and `NOSPACE` or `CORRUPT`.
     pub alarms: Vec<(u64, String)>,
+}
+
+impl EtcdView {
+    /// This view in the form that the shared health rule takes.
+    pub(crate) fn report(&self) -> Report {
+        let members = self.members.iter().map(|member| nico_etcd::Member {
+            id: MemberId(member.id),
+            name: member.hostname.clone(),
+            peer_urls: Vec::new(),
+            is_learner: member.is_learner,
+        });
+        let alarms = self.alarms.iter().map(|(member, name)| Alarm {
+            member: MemberId(*member),
+            name: name.clone(),
+        });
+        Report {
+            id: MemberId(self.id),
+            leader: (self.leader != 0).then_some(MemberId(self.leader)),
+            term: self.term,
+            applied_index: self.applied_index,
+            members: members.collect(),
+            alarms: alarms.collect(),
+        }
+    }
 }
 
 /// A member of etcd.

@@ -2,11 +2,10 @@
 //!
 //! Since Talos 1.13 neither the node nor talosctl checks etcd before a reboot.
 
+use nico_etcd::{Effect, Health, Quorum};
+
 use crate::cluster::{Cluster, Etcd, EtcdView, Machine, Node, NodeObject};
 use crate::request::{Goal, Request};
-
-/// How far a member may be behind the leader, in entries of the Raft log.
-const LAG: u64 = 1_000;
 
 /// What an action does to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +73,15 @@ pub fn doubts(
 
 /// The refusal to take down one of two control planes.
 pub fn outage(request: &Request, other_control_planes: usize) -> Option<String> {
-    (other_control_planes == 1 && !request.accepts_outage).then(|| {
+    // The gate has already refused if any other control plane is unhealthy.
+    let voters = other_control_planes + 1;
+    let quorum = Quorum {
+        voters,
+        healthy: voters,
+    };
+    // The owner of a single control plane expects the outage, and the plan has a remark on it.
+    let is_interrupted = voters > 1 && quorum.stopping(true) != Effect::Kept;
+    (is_interrupted && !request.accepts_outage).then(|| {
         "with two control planes, etcd has no quorum while one is down: add a third, \
          or say --accept-outage"
             .to_owned()
@@ -165,13 +172,12 @@ pub fn member_trouble(cluster: &Cluster, node: &Node) -> Option<String> {
     };
     let mut views = cluster.control_planes().filter_map(Node::etcd);
     let leader = views.find(|other| other.id == view.leader);
-    let lag = leader.map_or(0, |it| it.applied_index.saturating_sub(view.applied_index));
-    if view.leader == 0 {
-        Some("knows no leader of etcd".to_owned())
-    } else if let Some((_, alarm)) = view.alarms.iter().find(|(id, _)| *id == view.id) {
-        Some(format!("has the etcd alarm {alarm}"))
-    } else {
-        (lag > LAG).then(|| format!("is {lag} entries behind the leader of etcd"))
+    match view.report().health(leader.map(EtcdView::report).as_ref()) {
+        Health::Healthy => None,
+        Health::NoAnswer => Some("has an etcd that does not answer".to_owned()),
+        Health::NoLeader => Some("knows no leader of etcd".to_owned()),
+        Health::Alarm(alarm) => Some(format!("has the etcd alarm {alarm}")),
+        Health::Lagging(lag) => Some(format!("is {lag} entries behind the leader of etcd")),
     }
 }
 
