@@ -135,7 +135,7 @@ impl Thresholds {
 }
 
 impl Span {
-    const fn minutes(minutes: i64) -> Self {
+    pub(crate) const fn minutes(minutes: i64) -> Self {
         Self(SignedDuration::from_mins(minutes))
     }
 

@@ -11,5 +11,6 @@ pub mod nico;
 pub mod node;
 pub mod platform;
 pub mod pod;
+pub mod scheduling;
 pub mod talos;
 pub mod workload;

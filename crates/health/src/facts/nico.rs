@@ -1,8 +1,9 @@
 //! The objects of NICO, as far as their health goes.
 
 use jiff::Timestamp;
+use nico_api::kubernetes_cluster::conditions::ETCD_HEALTHY;
 use nico_api::labels;
-use nico_api::reason::ConfigurationReason as Reason;
+use nico_api::reason::{ClusterReason, ConfigurationReason as Reason};
 use serde::Deserialize;
 
 use super::meta::{Condition, Object, condition, null_is_default};
@@ -61,6 +62,58 @@ pub struct NicoStatus {
     pub has_configuration: bool,
     /// What a rollout does.
     pub rollout: Option<Rollout>,
+    /// The reasons for which a cluster's changes are waiting.
+    #[serde(deserialize_with = "null_is_default")]
+    pub blockers: Vec<Blocker>,
+    /// The API servers of a cluster's control planes.
+    #[serde(deserialize_with = "null_is_default")]
+    pub api_servers: Vec<ApiServer>,
+    /// A cluster's etcd, if the operator can observe it.
+    pub etcd: Option<Etcd>,
+}
+
+/// A reason for which a change is waiting.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Blocker {
+    /// The machine whose change is waiting.
+    pub machine: Option<String>,
+    /// The reason in one word.
+    pub reason: String,
+}
+
+/// The API server of one control plane.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ApiServer {
+    /// The control plane.
+    pub machine: String,
+    /// Whether `/readyz` succeeds.
+    pub ready: bool,
+}
+
+/// The etcd of a cluster.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Etcd {
+    /// The member list.
+    #[serde(deserialize_with = "null_is_default")]
+    pub members: Vec<EtcdMember>,
+    /// The types of the active alarms.
+    #[serde(deserialize_with = "null_is_default")]
+    pub alarms: Vec<String>,
+}
+
+/// A member of a cluster's etcd.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct EtcdMember {
+    /// The Machine that runs the member, if any does.
+    pub machine: Option<String>,
+    /// Whether the member does not vote yet.
+    pub learner: bool,
+    /// Whether the member is healthy.
+    pub healthy: bool,
 }
 
 /// What a rollout does.
@@ -84,6 +137,22 @@ impl<P> Object<P, NicoStatus> {
     /// Whether the controller has seen the newest spec.
     pub fn is_observed(&self) -> bool {
         self.metadata.generation.unwrap_or(0) <= self.status.observed_generation.unwrap_or(i64::MAX)
+    }
+}
+
+impl Cluster {
+    /// The condition `EtcdHealthy`, if it says that etcd has lost its quorum.
+    pub fn lost_quorum(&self) -> Option<&Condition> {
+        condition(&self.status.conditions, ETCD_HEALTHY)
+            .filter(|etcd| etcd.is_false() && etcd.has_reason(&[ClusterReason::EtcdQuorumLost]))
+    }
+
+    /// Whether the machine is one of this cluster's control planes.
+    pub fn has_control_plane(&self, machine: &Machine) -> bool {
+        let metadata = &machine.metadata;
+        metadata.namespace == self.metadata.namespace
+            && metadata.label(labels::CLUSTER) == Some(self.metadata.name.as_str())
+            && metadata.label(labels::ROLE) == Some("control-plane")
     }
 }
 

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::meta::{Condition, Nothing, Object, null_is_default};
+use super::scheduling::Resources;
 
 /// A Node.
 pub type Node = Object<NodeSpec, NodeStatus>;
@@ -72,6 +73,10 @@ pub struct NodeSpec {
 pub struct Taint {
     /// Its name.
     pub key: String,
+    /// The taint's value.
+    pub value: String,
+    /// `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
+    pub effect: String,
     /// Since when.
     pub time_added: Option<Timestamp>,
 }
@@ -83,6 +88,9 @@ pub struct NodeStatus {
     /// Its conditions.
     #[serde(deserialize_with = "null_is_default")]
     pub conditions: Vec<Condition>,
+    /// The resources that are available to Pods.
+    #[serde(deserialize_with = "null_is_default")]
+    pub allocatable: Resources,
     /// Its software.
     pub node_info: NodeInfo,
     /// Where it is reached.

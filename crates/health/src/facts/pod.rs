@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::meta::{Condition, Object, condition, null_is_default};
+use super::scheduling::{Container, Toleration};
 
 /// A Pod.
 pub type Pod = Object<PodSpec, PodStatus>;
@@ -19,6 +20,15 @@ pub struct PodSpec {
     /// What is mounted.
     #[serde(deserialize_with = "null_is_default")]
     pub volumes: Vec<Volume>,
+    /// The containers, without init containers.
+    #[serde(deserialize_with = "null_is_default")]
+    pub containers: Vec<Container>,
+    /// The labels that its Node must have.
+    #[serde(deserialize_with = "null_is_default")]
+    pub node_selector: BTreeMap<String, String>,
+    /// The taints that its Node may have.
+    #[serde(deserialize_with = "null_is_default")]
+    pub tolerations: Vec<Toleration>,
 }
 
 /// Something that is mounted, as far as it comes from another object.
@@ -80,8 +90,18 @@ pub struct ContainerStatus {
 pub struct ContainerState {
     /// It is not started yet, or not again.
     pub waiting: Option<Waiting>,
+    /// The container is running.
+    pub running: Option<Running>,
     /// It ended.
     pub terminated: Option<Terminated>,
+}
+
+/// The current run of a container.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Running {
+    /// The start of the run.
+    pub started_at: Option<Timestamp>,
 }
 
 /// Why a container is not started.
@@ -100,6 +120,8 @@ pub struct Waiting {
 pub struct Terminated {
     /// In one word.
     pub reason: String,
+    /// The container's termination message, or the runtime's error if it could not be started.
+    pub message: String,
     /// What its process gave back.
     pub exit_code: i32,
     /// When it had been started.

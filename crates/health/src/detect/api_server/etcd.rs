@@ -1,5 +1,7 @@
 //! Members of etcd that run as Pods. Talos runs etcd outside of Pods; its own layer looks at those.
 
+use nico_etcd::Quorum;
+
 use crate::detect::{Context, Detector, Found};
 use crate::issue::{Layer, ObjectRef};
 
@@ -24,15 +26,19 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     if ready == members.len() {
         return;
     }
-    let quorum = members.len() / 2 + 1;
+    let quorum = Quorum {
+        voters: members.len(),
+        healthy: ready,
+    };
     let object = ObjectRef::new("Etcd", "kube-system", "etcd");
     let message = format!(
-        "{ready} of {} members of etcd are ready, {quorum} are needed",
-        members.len()
+        "{ready} of {} members of etcd are ready, {} are needed",
+        quorum.voters,
+        quorum.majority()
     );
-    let issue = match ready < quorum {
-        true => found.critical(object, message),
-        false => found.warning(object, message),
+    let issue = match quorum.holds() {
+        false => found.critical(object, message),
+        true => found.warning(object, message),
     };
     let lost = members.iter().filter(|member| !member.is_ready());
     let nodes = lost.map(|member| ObjectRef::new("Node", "", &member.spec.node_name));

@@ -1,7 +1,9 @@
 //! A cluster that is not what it should be, or whose rollout stands still.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use super::control_plane;
 use crate::detect::{Context, Detector, Found};
 use crate::facts::meta::{Condition, condition, gist};
 use crate::facts::nico::Cluster;
@@ -11,8 +13,8 @@ use nico_api::reason::ClusterReason as Reason;
 pub(super) static DETECTOR: Detector = Detector {
     id: "cluster-not-ready",
     layer: Layer::Nico,
-    finds: "A KubernetesCluster is not Ready for long, or its rollout stopped or waits. One that rolls out or is paused is healthy.",
-    severity: "critical when a rollout stopped or the cluster is not Ready, a warning while a rollout waits",
+    finds: "The API of a KubernetesCluster does not answer, one of its API servers or etcd members is unhealthy, it is not Ready for long, or its rollout stopped or waits. A rollout or a pause is no issue by itself.",
+    severity: "critical when the API is down, a rollout stopped or the cluster is not Ready; otherwise a warning",
     fix: "`nico status` shows the machines, `nico plan` what would be done next",
     detect,
 };
@@ -23,35 +25,69 @@ const STOPPED: &[Reason] = &[Reason::NodeFailed, Reason::VersionChangeRefused];
 /// A rollout goes on by itself once something else has changed.
 const WAITING: &[Reason] = &[Reason::DrainBlocked, Reason::ClusterNotHealthy];
 
+/// One problem of a cluster. A cluster has one issue, which names all of its problems.
+pub(super) struct Problem<'a> {
+    pub(super) severity: Severity,
+    pub(super) summary: &'static str,
+    pub(super) condition: &'a Condition,
+    pub(super) suspects: Vec<ObjectRef>,
+}
+
 fn detect(context: &Context<'_>, found: &mut Found) {
-    for cluster in context
-        .world
-        .clusters
-        .iter()
-        .filter(|cluster| cluster.is_observed())
-    {
-        let conditions = &cluster.status.conditions;
-        let rolling = condition(conditions, "RollingOut");
-        let ready = condition(conditions, "Ready").filter(|ready| !ready.is_true());
-        let stop = rolling.filter(|one| one.has_reason(STOPPED));
-        let wait = rolling.filter(|one| one.has_reason(WAITING));
-        let is_rolling = rolling.is_some_and(Condition::is_true);
-        let (severity, why, what) = match (stop, wait, ready) {
-            (Some(stop), _, _) => (Severity::Critical, stop, "the rollout stopped"),
-            (_, Some(wait), _) => (Severity::Warning, wait, "the rollout waits"),
-            (_, _, Some(ready)) if !is_rolling && !cluster.spec.paused => {
-                if !context.lasts(ready.last_transition_time, context.thresholds.starting) {
-                    continue;
-                }
-                (Severity::Critical, ready, "is not Ready")
-            }
-            _ => continue,
+    for cluster in &context.world.clusters {
+        let problems = [
+            control_plane::unreachable(context, cluster),
+            control_plane::api_servers(context, cluster),
+            progress(context, cluster),
+            control_plane::degraded_etcd(context, cluster),
+        ];
+        let mut problems: Vec<Problem<'_>> = problems.into_iter().flatten().collect();
+        problems.sort_by_key(|problem| Reverse(problem.severity));
+        // `Ready` repeats the reason of another condition.
+        let mut reasons = BTreeSet::new();
+        problems.retain(|problem| reasons.insert(problem.condition.reason.clone()));
+        let Some(worst) = problems.first() else {
+            continue;
         };
-        let message = format!("{what} ({}): {}", why.reason, gist(why.words()));
-        let suspects = suspects(context, cluster, why);
-        let issue = found.add(severity, cluster.reference(), message);
-        issue.since(why.last_transition_time).suspects(suspects);
+        let sentences = problems.iter().map(|problem| {
+            let (reason, details) = (&problem.condition.reason, gist(problem.condition.words()));
+            format!("{} ({reason}): {details}", problem.summary)
+        });
+        let message = sentences.collect::<Vec<_>>().join("; ");
+        found
+            .add(worst.severity, cluster.reference(), message)
+            .since(worst.condition.last_transition_time)
+            .suspects(worst.suspects.iter().cloned());
     }
+}
+
+/// A rollout that has stopped or is waiting, or a cluster that does not become Ready without one.
+fn progress<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'a>> {
+    if !cluster.is_observed() {
+        return None;
+    }
+    let conditions = &cluster.status.conditions;
+    let rolling = condition(conditions, "RollingOut");
+    let ready = condition(conditions, "Ready").filter(|ready| {
+        !ready.is_true() && context.lasts(ready.last_transition_time, context.thresholds.starting)
+    });
+    let stop = rolling.filter(|one| one.has_reason(STOPPED));
+    let wait = rolling.filter(|one| one.has_reason(WAITING));
+    let is_rolling = rolling.is_some_and(Condition::is_true);
+    let (severity, condition, summary) = match (stop, wait, ready) {
+        (Some(stop), _, _) => (Severity::Critical, stop, "the rollout stopped"),
+        (_, Some(wait), _) => (Severity::Warning, wait, "the rollout waits"),
+        (_, _, Some(ready)) if !is_rolling && !cluster.spec.paused => {
+            (Severity::Critical, ready, "is not Ready")
+        }
+        _ => return None,
+    };
+    Some(Problem {
+        severity,
+        summary,
+        condition,
+        suspects: suspects(context, cluster, condition),
+    })
 }
 
 /// Machines of the cluster, and their configurations, that may be the cause: those on which the rollout failed;

@@ -4,7 +4,7 @@ use nico_api::reason::MachineReason as Reason;
 
 use crate::detect::{Context, Detector, Found};
 use crate::facts::meta::{Condition, condition, gist};
-use crate::facts::nico::Machine;
+use crate::facts::nico::{Cluster, Machine};
 use crate::issue::{Layer, Severity};
 
 pub(super) static DETECTOR: Detector = Detector {
@@ -34,14 +34,13 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let Some(why) = silent.or(ready) else {
             continue;
         };
-        let is_changed = is_changed(context, machine);
+        let (namespace, name) = machine.metadata.place();
+        let is_changed = is_changed(context, namespace, name);
         if ready.is_none() && is_changed {
             // It restarts: the rollout is told, and nothing is wrong yet.
             continue;
         }
-        let is_used = machine.status.has_configuration
-            || machine.metadata.label(nico_api::labels::CLUSTER).is_some();
-        let severity = match is_used && ready.is_some() && !is_changed {
+        let severity = match is_used(machine) && ready.is_some() && !is_changed {
             true => Severity::Critical,
             false => Severity::Warning,
         };
@@ -57,19 +56,31 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let (reason, words) = (&why.reason, gist(why.words()));
         let message = format!("{what}{in_hand} ({reason}): {words}");
         let issue = found.add(severity, machine.reference(), message);
-        issue.since(why.last_transition_time);
+        let clusters = context.world.clusters.iter();
+        let without_quorum =
+            clusters.filter(|it| it.lost_quorum().is_some() && it.has_control_plane(machine));
+        issue
+            .since(why.last_transition_time)
+            .suspects(without_quorum.map(Cluster::reference));
         if is_changed {
             issue.fix("wait for the rollout; `nico status` shows where it is");
         } else if why.has_reason(LOGIN) {
             issue.fix(
                 "correct the Secret that the Machine names, or authorize its key on the machine",
             );
+        } else if why.has_reason(&[Reason::InvalidSpec]) {
+            issue.fix("fix the spec of the Machine");
         }
     }
 }
 
-fn is_changed(context: &Context<'_>, machine: &Machine) -> bool {
-    let (namespace, name) = machine.metadata.place();
+/// Whether the machine belongs to a cluster or carries a configuration.
+pub(super) fn is_used(machine: &Machine) -> bool {
+    machine.status.has_configuration || machine.metadata.label(nico_api::labels::CLUSTER).is_some()
+}
+
+/// Whether NICO is changing the machine now.
+pub(super) fn is_changed(context: &Context<'_>, namespace: &str, name: &str) -> bool {
     context.world.configurations.iter().any(|one| {
         one.metadata.namespace == namespace
             && one.spec.machine_ref.name == name

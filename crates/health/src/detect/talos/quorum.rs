@@ -1,5 +1,7 @@
 //! Members of etcd that do not work.
 
+use nico_etcd::Quorum;
+
 use crate::detect::{Context, Detector, Found};
 use crate::facts::talos::{Machine, Reach, Role};
 use crate::issue::Layer;
@@ -35,13 +37,14 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     let is_counted = !super::members(context).is_empty();
     let count = match is_counted {
         true => {
-            let (working, all, quorum) = (votes.all - names.len(), votes.all, votes.quorum());
-            format!("{working} of {all} members of etcd work, {quorum} are needed")
+            let quorum = votes.quorum();
+            let (working, all, needed) = (quorum.healthy, quorum.voters, quorum.majority());
+            format!("{working} of {all} members of etcd work, {needed} are needed")
         }
         false => "no member of etcd can list the others".to_owned(),
     };
     let message = format!("{count}; not working: {}", names.join(", "));
-    let issue = match votes.has_quorum() {
+    let issue = match votes.quorum().holds() {
         true => found.warning(super::etcd(), message),
         false => found.critical(super::etcd(), message).fix(
             "bring members back with their data; if that is impossible, recover etcd from a snapshot",
@@ -58,7 +61,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
 
 /// Whether etcd as a whole is the reason that a machine is not ready, and not the other way round.
 pub(super) fn holds_up(context: &Context<'_>, machine: &Machine) -> bool {
-    waits_for_bootstrap(context) || (machine.has_etcd("Running") && !votes(context).has_quorum())
+    waits_for_bootstrap(context)
+        || (machine.has_etcd("Running") && !votes(context).quorum().holds())
 }
 
 /// Only if every control plane says so: one that is not heard may have a cluster.
@@ -95,11 +99,10 @@ fn is_lost(machine: &Machine) -> bool {
 }
 
 impl Votes<'_> {
-    fn quorum(&self) -> usize {
-        self.all / 2 + 1
-    }
-
-    fn has_quorum(&self) -> bool {
-        self.all - self.lost.len() >= self.quorum()
+    fn quorum(&self) -> Quorum {
+        Quorum {
+            voters: self.all,
+            healthy: self.all - self.lost.len(),
+        }
     }
 }

@@ -7,7 +7,7 @@ pub(super) static DETECTOR: Detector = Detector {
     id: "pod-out-of-memory",
     layer: Layer::Workloads,
     finds: "A container was ended for want of memory lately.",
-    severity: "critical while it is not running again, otherwise a warning",
+    severity: "critical while it is not running again or is in a crash loop, otherwise a warning",
     fix: "raise the limit, or find what needs the memory",
     detect,
 };
@@ -23,7 +23,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let Some((container, end)) = killed else {
             continue;
         };
-        let is_down = container.state.waiting.is_some() || container.state.terminated.is_some();
+        let is_down = container.state.waiting.is_some()
+            || container.state.terminated.is_some()
+            || super::crash_loops::is_looping(context, pod, container);
         if !is_down && !context.is_recent(end.finished_at, context.thresholds.recent_restart) {
             continue;
         }

@@ -8,9 +8,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "replicas-refused",
     layer: Layer::Workloads,
-    finds: "Pods of a workload are refused when they are made: Pod security, quota, a webhook.",
+    finds: "Pods of a workload are refused when they are made: Pod security, quota, a missing ServiceAccount, a webhook.",
     severity: "critical",
-    fix: "allow what the Pods need (label of the namespace, quota), or let them need less",
+    fix: "change the Pod template, or the policy or webhook that the message names",
     detect,
 };
 
@@ -30,10 +30,18 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             format!("its Pods may not be made: {why}"),
         );
         issue.since(since);
+        let namespace = &workload.metadata.namespace;
         if why.contains("violates PodSecurity") {
-            let namespace = &workload.metadata.namespace;
             issue.fix(format!(
                 "let the Pods need less, or label namespace {namespace} with pod-security.kubernetes.io/enforce: privileged"
+            ));
+        } else if why.contains("error looking up service account") {
+            issue.fix(format!(
+                "create the ServiceAccount in namespace {namespace}, or fix serviceAccountName in the Pod template"
+            ));
+        } else if why.contains("exceeded quota") || why.contains("failed quota") {
+            issue.fix(format!(
+                "fit the Pods' requests and limits to the ResourceQuota of namespace {namespace}, or raise it"
             ));
         }
         let services = super::called(&why);

@@ -1,0 +1,39 @@
+//! A cluster whose etcd has lost its quorum.
+
+use crate::detect::{Context, Detector, Found};
+use crate::facts::meta::{condition, gist};
+use crate::issue::Layer;
+
+pub(super) static DETECTOR: Detector = Detector {
+    id: "cluster-etcd-quorum-lost",
+    layer: Layer::Nico,
+    finds: "The etcd of a KubernetesCluster has lost its quorum. Its unreachable control planes are folded into this issue.",
+    severity: "critical, also during a rollout or a pause",
+    fix: "bring the control planes back with their data; otherwise see \"Lost etcd quorum\" in docs/guide/troubleshooting.md",
+    detect,
+};
+
+fn detect(context: &Context<'_>, found: &mut Found) {
+    for cluster in &context.world.clusters {
+        let Some(etcd) = cluster.lost_quorum() else {
+            continue;
+        };
+        let machines = context.world.machines.iter();
+        let mut unreachable: Vec<String> = machines
+            .filter(|machine| cluster.has_control_plane(machine))
+            .filter_map(|machine| {
+                let reachable = condition(&machine.status.conditions, "Reachable");
+                let reason = &reachable.filter(|it| it.is_false())?.reason;
+                Some(format!("{} ({reason})", machine.metadata.name))
+            })
+            .collect();
+        unreachable.sort();
+        let mut message = format!("etcd has lost its quorum: {}", gist(etcd.words()));
+        if !unreachable.is_empty() {
+            message += &format!("; unreachable control planes: {}", unreachable.join(", "));
+        }
+        found
+            .critical(cluster.reference(), message)
+            .since(etcd.last_transition_time);
+    }
+}
