@@ -4,8 +4,8 @@ mod causes;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
+use nico_api::{MachineOperation, NixosConfiguration};
 
 use crate::kubeconfig::Kubeconfig;
 use crate::naming;
@@ -71,6 +71,8 @@ pub enum Action {
     StageConfiguration(Box<NixosConfiguration>),
     /// Tells a machine of another server to join, should it start with an empty disk.
     InformMachine(Box<NixosConfiguration>),
+    /// Stores the progress of a machine's health check on its NixosConfiguration.
+    RecordHealth(Box<NixosConfiguration>),
     /// Removes the notes of a rollout: the machine is back.
     SettleConfiguration(Box<NixosConfiguration>),
     /// Brings a machine on which a rollout failed back to what it ran before.
@@ -136,6 +138,49 @@ pub enum Action {
         /// Name of the Node.
         node: String,
         /// Its uid, so that no other is deleted in its place.
+        uid: String,
+    },
+    /// Deletes the password that k3s or RKE2 remembers of a machine without a Node.
+    DeleteNodePassword {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the Secret in `kube-system`.
+        name: String,
+        /// The Secret's uid.
+        uid: String,
+    },
+    /// Creates a MachineOperation that removes an etcd member.
+    RemoveEtcdMember {
+        /// The operation, for a control plane that stays.
+        operation: Box<MachineOperation>,
+        /// The member's name.
+        member: String,
+    },
+    /// Allows a MachineOperation to take its node down.
+    ApproveOperation {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the operation.
+        name: String,
+        /// The operation's uid.
+        uid: String,
+    },
+    /// Stores the progress of the health check that follows a MachineOperation.
+    RecordOperationHealth {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the operation.
+        name: String,
+        /// The value of the annotation.
+        health_check: String,
+    },
+    /// Deletes a MachineOperation that the cluster created.
+    DeleteOperation {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the operation.
+        name: String,
+        /// The operation's uid.
         uid: String,
     },
     /// Deletes the NixosConfiguration of a machine, which takes it off the machine.
@@ -290,6 +335,42 @@ impl Action {
                 format!("remove Node {node} from the cluster"),
                 format!("{machine} leaves the cluster"),
             ),
+            Self::DeleteNodePassword { machine, name, .. } => step(
+                Some(machine),
+                format!("delete Secret kube-system/{name} in the workload cluster"),
+                format!("{machine} joins with a new node password"),
+            ),
+            Self::RemoveEtcdMember { operation, member } => {
+                let host = &operation.spec.machine_ref.name;
+                Description {
+                    machine: Some(host.clone()),
+                    what: format!("remove the etcd member {member}, from {host}"),
+                    why: "its machine leaves the cluster, or has lost the member's data".to_owned(),
+                }
+            }
+            Self::ApproveOperation { machine, name, .. } => step(
+                Some(machine),
+                format!("approve MachineOperation {name}"),
+                format!("the cluster can spare {machine}"),
+            ),
+            Self::RecordOperationHealth { machine, name, .. } => step(
+                Some(machine),
+                format!("record the health of {machine}"),
+                format!("MachineOperation {name} has restarted it"),
+            ),
+            Self::DeleteOperation { machine, name, .. } => step(
+                Some(machine),
+                format!("delete MachineOperation {name}"),
+                format!("{machine} has finished it, or no longer has to run it"),
+            ),
+            Self::RecordHealth(configuration) => {
+                Description::of(configuration, |machine, revision| {
+                    (
+                        format!("record the health of {machine}"),
+                        format!("it has activated {revision}"),
+                    )
+                })
+            }
             Self::DeleteConfiguration { machine, name, .. } => step(
                 Some(machine),
                 format!("delete NixosConfiguration {name}, which puts #minimal on {machine}"),

@@ -162,6 +162,9 @@ impl World {
                 secrets: Secrets::default(),
                 kubeconfig: KubeconfigState::Missing(None),
                 workload: Workload::NotAsked,
+                inspections: BTreeMap::new(),
+                just_failed: std::collections::BTreeSet::new(),
+                operations: vec![],
             },
         }
     }
@@ -193,7 +196,16 @@ impl World {
 
     /// Lets the control planes that wait join, while the cluster answers.
     pub fn join(&mut self) {
-        while self.observed.configurations.values().any(|it| it.spec.hold) {
+        for round in 0.. {
+            if self
+                .observed
+                .configurations
+                .values()
+                .all(|it| !it.spec.hold)
+            {
+                break;
+            }
+            assert!(round < 100, "stuck: {:?}", self.plan().status.blockers);
             self.observed.workload = answers(self.nodes());
             self.step();
             self.apply_all();
@@ -211,6 +223,8 @@ impl World {
         .map(|it| Node {
             name: it.spec.machine_ref.name.clone(),
             ready: true,
+            // Renewed whenever the operator has written the configuration.
+            lease: it.metadata.generation.map(at),
             ..Node::default()
         })
         .collect()
@@ -284,6 +298,7 @@ impl World {
                 | Action::UpdateConfiguration(configuration)
                 | Action::StageConfiguration(configuration)
                 | Action::InformMachine(configuration)
+                | Action::RecordHealth(configuration)
                 | Action::SettleConfiguration(configuration)
                 | Action::RollBackConfiguration { configuration, .. }
                 | Action::NoteFailure { configuration, .. } => self.store(configuration),

@@ -24,6 +24,11 @@ pub fn kubeconfig(cluster: &str) -> String {
     shorten(format!("{cluster}-kubeconfig"), MAX_NAME)
 }
 
+/// Name of the MachineOperation that removes an etcd member.
+pub fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String {
+    shorten(format!("{cluster}-remove-etcd-{member}"), MAX_NAME)
+}
+
 /// Name of the copy of a Secret for the machines of a cluster. Another content has another name.
 pub fn secret_copy(secret: &str, cluster: &str, content_hash: &str) -> String {
     let hash = content_hash.trim_start_matches("sha256:");

@@ -10,7 +10,8 @@ use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::{CommitId, GitUrl, MachineName};
 use nico_api::reason::ClusterReason;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
+use nico_distribution::Inspection;
 
 use crate::contact::{NOTICING, SILENCE};
 use crate::kubeconfig::{Contents, Kubeconfig};
@@ -55,6 +56,14 @@ pub struct Observed {
     pub kubeconfig: KubeconfigState,
     /// What the new cluster says of itself.
     pub workload: Workload,
+    /// The state of Kubernetes on the hosts that [were to be
+    /// inspected](crate::plan::questions::hosts_to_inspect), or the SSH error.
+    pub inspections: BTreeMap<MachineName, Result<Inspection, String>>,
+    /// The inspected hosts whose API server has been failing for so short a time that it may only be
+    /// slow or restarting.
+    pub just_failed: BTreeSet<MachineName>,
+    /// The MachineOperations of the namespace, oldest first.
+    pub operations: Vec<MachineOperation>,
 }
 
 /// An object as it was read.
@@ -185,7 +194,7 @@ impl Workload {
                 };
                 (now.duration_since(since) < NOTICING).then(|| {
                     format!(
-                        "the API of the new cluster answers again {begun}: what it says of its Nodes may be old"
+                        "the API of the workload cluster answers again {begun}, so the status of its Nodes may be stale"
                     )
                 })
             }
@@ -208,13 +217,15 @@ pub struct View {
     pub nodes: Vec<Node>,
     /// Why its API says that it is not ready; `None` when it is.
     pub not_ready: Option<String>,
-    /// Its etcd members.
+    /// The etcd members that its Nodes and Pods suggest, for hosts that cannot be inspected.
     pub etcd: Etcd,
     /// When an etcd member got its vote last, if that is told.
     pub voted: Option<Timestamp>,
     /// The Pods that a drain has to move, by the name of the Node, for the Nodes that are being
     /// drained.
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
+    /// The Secrets with the passwords of k3s or RKE2 nodes: their uids by name.
+    pub node_passwords: BTreeMap<String, String>,
     /// Since when it answers again, if nothing was known of it for a while.
     pub back_since: Option<Timestamp>,
 }
@@ -268,6 +279,10 @@ pub struct Node {
     pub kubelet_version: Option<String>,
     /// The content of `/etc/machine-id`, which is another one after each installation.
     pub machine_id: Option<String>,
+    /// The `renewTime` of the kubelet's Lease, by the node's clock. Read only during changes.
+    pub lease: Option<Timestamp>,
+    /// Whether the Node has been deleted, and only waits for a finalizer.
+    pub is_deleted: bool,
     /// The drain that this controller began, if there is one.
     pub drain: Option<Drain>,
 }

@@ -1,14 +1,17 @@
 //! Plans the next actions of a cluster and its status: pure functions over one snapshot.
 //!
 //! - [`questions`]: what observation has to ask the new cluster and machines
+//! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
 //! - [`founding`]: the first server, and the servers that the others join
 //! - [`topology`]: the file `cluster.nix`
 //! - [`configuration`]: the NixosConfiguration of each machine
-//! - [`readiness`]: readiness of each machine; [`identity`]: its Node
+//! - [`readiness`]: readiness of each machine; [`identity`]: its Node; [`host`]: its host
+//! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: its version
 //! - [`renewal`]: replaces the published kubeconfig
-//! - [`rollout`]: the next steps of a rollout; [`marks`]: its annotations on a configuration
+//! - [`rollout`]: the next steps of a rollout; [`marks`]: its annotations on a configuration;
+//!   [`attempt`]: its hash
 //! - [`deletion`]: the deletion of a cluster
 //! - [`actions`]: the actions, in their order
 //! - [`history`]: the last rollout; [`status`]: the new status
@@ -16,12 +19,17 @@
 //! No async, no client, no clock, no randomness.
 
 mod actions;
+mod attempt;
 pub mod configuration;
 pub mod deletion;
+pub mod etcd;
 pub mod founding;
+pub mod health_check;
 mod history;
+pub mod host;
 mod identity;
 pub mod installation;
+pub mod inventory;
 pub mod marks;
 pub mod questions;
 pub mod readiness;
@@ -31,16 +39,16 @@ mod secret_actions;
 pub mod selection;
 pub mod status;
 pub mod topology;
+mod version;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Revision};
+use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus};
 use nico_api::names::MachineName;
-use nico_api::{NixosConfiguration, labels};
-use serde_json::json;
+use nico_api::{MachineOperation, NixosConfiguration, labels};
 
 use crate::action::Action;
 use crate::naming;
@@ -50,8 +58,9 @@ use crate::secrets::{Given, key_of};
 
 use configuration::Wanted;
 use installation::Installation;
-use readiness::Member;
-use rollout::{Leaving, Situation, Step};
+use inventory::Inventory;
+use readiness::MachineState;
+use rollout::{Leaving, RolloutInput, RolloutPlan};
 use selection::Selection;
 use topology::Topology;
 
@@ -64,6 +73,27 @@ pub struct Plan {
     pub status: KubernetesClusterStatus,
     /// When to look again if nothing is heard before.
     pub look_again: Duration,
+}
+
+impl Plan {
+    /// Whether an action changes an inspected host or etcd, or judges such a host as healthy.
+    pub fn changes_control_plane(&self, observed: &Observed) -> bool {
+        let is_inspected = |name: &str| observed.inspections.keys().any(|it| it.as_str() == name);
+        self.actions.iter().any(|action| match action {
+            Action::CreateConfiguration(configuration)
+            | Action::UpdateConfiguration(configuration)
+            | Action::RecordHealth(configuration)
+            | Action::RollBackConfiguration { configuration, .. } => {
+                is_inspected(&configuration.spec.machine_ref.name)
+            }
+            Action::DeleteNode { machine, .. }
+            | Action::DeleteConfiguration { machine, .. }
+            | Action::ApproveOperation { machine, .. }
+            | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
+            Action::RemoveEtcdMember { .. } => true,
+            _ => false,
+        })
+    }
 }
 
 /// How often a cluster is looked at when nothing is heard of it.
@@ -95,13 +125,13 @@ pub struct Assessment {
     /// What they should run; `None` while the source is not resolved.
     pub wanted: Option<Wanted>,
     /// The machines that are held and wanted, control plane first.
-    pub members: Vec<Member>,
+    pub members: Vec<MachineState>,
     /// The configuration that each of them should have.
     pub desired: BTreeMap<MachineName, NixosConfiguration>,
     /// Machines that are not touched, with why.
     pub blocked: BTreeMap<MachineName, (Installation, String)>,
     /// What is changed next.
-    pub step: Step,
+    pub rollout: RolloutPlan,
 }
 
 /// Decides what to do next for the cluster.
@@ -119,18 +149,20 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
             look_again: intervals.unready,
         };
     }
-    let assessment = assess(observed, now);
-    let status = status::of(observed, &assessment, now);
+    let inventory = Inventory::of(observed);
+    let assessment = assess(&inventory, now);
+    let status = status::of(&inventory, &assessment, now);
     Plan {
-        actions: actions::of(observed, &assessment, now),
+        actions: actions::of(&inventory, &assessment, now),
         look_again: look_again(observed, &assessment, &status, intervals, now),
         status,
     }
 }
 
 /// Concludes everything that there is to know about a cluster that is to be.
-pub fn assess(observed: &Observed, now: Timestamp) -> Assessment {
-    let selection = selection::select(observed);
+pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
+    let observed = inventory.observed;
+    let selection = selection::select(inventory);
     let wanted = match &observed.source {
         Source::Resolved { repository, commit } => Some(Wanted::new(
             &observed.cluster,
@@ -155,7 +187,7 @@ pub fn assess(observed: &Observed, now: Timestamp) -> Assessment {
     let mut desired = BTreeMap::new();
     for (name, role) in &roles {
         let machine = &observed.machines[name];
-        let existing = observed.configuration_of(name);
+        let existing = inventory.get(name).configuration;
         let installation =
             installation::decide(observed.cluster.spec.install_mode, machine, existing);
         if let Some(why) = installation::advice(machine, installation) {
@@ -163,8 +195,8 @@ pub fn assess(observed: &Observed, now: Timestamp) -> Assessment {
         } else if let Some(wanted) = &wanted {
             let full_install = installation == Installation::Full;
             let control_plane = &selection.control_plane.members;
-            let server = founding::server_of(observed, control_plane, name);
-            let member = configuration::Member {
+            let server = founding::server_of(inventory, control_plane, name);
+            let member = configuration::ConfigurationInput {
                 name,
                 machine,
                 role: *role,
@@ -176,11 +208,11 @@ pub fn assess(observed: &Observed, now: Timestamp) -> Assessment {
             desired.insert(name.clone(), configuration);
         }
     }
-    let members: Vec<Member> = roles
+    let members: Vec<MachineState> = roles
         .iter()
-        .map(|(name, role)| readiness::judge(observed, name, *role, desired.get(name)))
+        .map(|(name, role)| readiness::judge(inventory, name, *role, desired.get(name)))
         .collect();
-    let touchable: Vec<Member> = members
+    let touchable: Vec<MachineState> = members
         .iter()
         .filter(|member| !blocked.contains_key(&member.machine))
         .cloned()
@@ -193,37 +225,36 @@ pub fn assess(observed: &Observed, now: Timestamp) -> Assessment {
     let so_far = target
         .as_ref()
         .and_then(|target| history::rollout_so_far(observed, target));
-    let step = rollout::next_step(&Situation {
-        members: &touchable,
-        leaving: &leaving(observed, &selection),
+    let cluster_label = naming::label_value(&observed.name());
+    let is_requested = |operation: &&MachineOperation| {
+        operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
+            && !operation.spec.type_.is_disruptive()
+    };
+    let rollout = rollout::plan(&RolloutInput {
+        machines: &touchable,
+        leaving: &leaving(inventory, &selection),
+        released: &selection.releases,
         is_complete: selection.control_plane.is_complete() && selection.workers.is_complete(),
         workload: &observed.workload,
+        has_lost_kubeconfig: inventory.has_lost_kubeconfig(),
+        distribution: inventory.distribution,
+        etcd: inventory.etcd.as_ref(),
+        requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
         strategy: &strategy,
-        attempt: &attempt(observed, target.as_ref()),
+        attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: wanted.is_some(),
         order_so_far: so_far.and_then(|rollout| rollout.order),
         paused: observed.cluster.spec.paused,
         now,
     });
     Assessment {
-        step,
+        rollout,
         selection,
         wanted,
         members,
         desired,
         blocked,
     }
-}
-
-/// Names a rollout: what is rolled out, how, and the user's last request to try again.
-fn attempt(observed: &Observed, target: Option<&Revision>) -> String {
-    let cluster = &observed.cluster;
-    let text = json!({
-        "revision": target,
-        "strategy": cluster.spec.rollout,
-        "request": cluster.annotations().get(labels::RECONCILE_AT),
-    });
-    naming::content_hash(&text.to_string())
 }
 
 /// What every machine is told about all the others.
@@ -258,7 +289,8 @@ fn given_to(observed: &Observed, selection: &Selection) -> Given {
 
 /// The machines that have a configuration and are no part of the cluster any more. One that the
 /// spec names and that does not exist is a machine that is missing, and none that leaves.
-fn leaving(observed: &Observed, selection: &Selection) -> Vec<Leaving> {
+fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
+    let observed = inventory.observed;
     let planes = [&selection.control_plane, &selection.workers];
     let named: Vec<String> = [
         Some(observed.cluster.spec.control_plane.clone()),
@@ -278,9 +310,9 @@ fn leaving(observed: &Observed, selection: &Selection) -> Vec<Leaving> {
             let is_named = named.iter().any(|name| name == machine.as_str());
             (!is_member && (is_let_go || !is_named)).then(|| Leaving {
                 has_machine: observed.machines.contains_key(&machine),
-                is_held: is_let_go,
-                member: readiness::judge(
-                    observed,
+                is_claimed: is_let_go,
+                machine: readiness::judge(
+                    inventory,
                     &machine,
                     deletion::role_of(configuration),
                     None,
@@ -312,19 +344,26 @@ fn look_again(
         &status.conditions,
         nico_api::kubernetes_cluster::conditions::READY,
     );
+    let is_waited_for = |blocked: &rollout::Blocked| {
+        matches!(blocked.blocker, rollout::Blocker::EtcdMemberRemains(_))
+            || blocked.change == Change::Reboot
+    };
+    if assessment.rollout.blocked.iter().any(is_waited_for) {
+        return intervals.starting;
+    }
     if ready.is_some_and(|ready| ready.status == "True") {
         return match observed.workload {
             Workload::Unreachable { .. } => intervals.unready,
             Workload::NotAsked | Workload::Answers(_) => intervals.ready,
         };
     }
-    let applied = |member: &Member| {
+    let applied = |member: &MachineState| {
         member.role == Role::ControlPlane
             && member.configuration == readiness::ConfigurationState::Applied
     };
     let is_asked =
         assessment.members.iter().any(applied) || matches!(observed.workload, Workload::Answers(_));
-    if !assessment.step.in_hand.is_empty() {
+    if !assessment.rollout.in_progress.is_empty() {
         return intervals.starting;
     }
     let since = ready.map_or(0, |ready| {

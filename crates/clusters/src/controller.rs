@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Secret;
-use kube::core::PartialObjectMeta;
+use kube::core::{DeserializeGuard, PartialObjectMeta};
 use kube::runtime::controller::{Action, Config as ControllerConfig, Controller};
 use kube::runtime::reflector::{ObjectRef, store};
 use kube::runtime::watcher::Config;
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, ResourceExt};
-use nico_api::labels;
+use nico_api::{MachineOperation, labels};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
@@ -24,6 +24,7 @@ use nico_runtime::unreadable::Unreadable;
 use nico_ssh::Access;
 use tokio::sync::OnceCell;
 
+use crate::inspections::Inspections;
 use crate::kubeconfig::{Hosts, SshHosts};
 use crate::metrics::Metrics;
 use crate::observe::Observer;
@@ -97,6 +98,12 @@ pub async fn run_with(
     )
     .default_backoff()
     .touched_objects();
+    let operation_changes = watcher(
+        Api::<DeserializeGuard<MachineOperation>>::all(client.clone()),
+        Config::default(),
+    )
+    .default_backoff()
+    .touched_objects();
 
     let controller = Controller::new(
         Api::<GuardedCluster>::all(client.clone()),
@@ -116,6 +123,7 @@ pub async fn run_with(
                 configurations,
                 clusters: clusters.clone(),
                 hosts: Some(hosts),
+                inspections: Inspections::default(),
                 workloads: Workloads::default(),
                 kubeconfig_interval: settings.kubeconfig_interval,
             },
@@ -125,6 +133,7 @@ pub async fn run_with(
         },
     });
     let known_clusters = clusters.clone();
+    let clusters_with_operations = clusters.clone();
     let without_clusters = before_sync(context.shutdown.clone(), clusters.clone());
     let concurrency = ControllerConfig::default().concurrency(settings.concurrency.max(1));
     controller
@@ -135,6 +144,9 @@ pub async fn run_with(
         .owns_stream(configuration_changes)
         .watches_stream(secret_changes, move |secret| {
             triggers::cluster_of_secret(&known_clusters, &secret)
+        })
+        .watches_stream(operation_changes, move |operation| {
+            triggers::clusters_of_operation(&clusters_with_operations, &operation)
         })
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
         .run(look, after_failure, state)

@@ -11,7 +11,7 @@ use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::finalizers;
 use rand::RngExt;
@@ -122,6 +122,7 @@ impl<'a> Executor<'a> {
             Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::InformMachine(configuration)
+            | Action::RecordHealth(configuration)
             | Action::SettleConfiguration(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::NoteFailure { configuration, .. } => self.apply(configuration).await,
@@ -143,6 +144,24 @@ impl<'a> Executor<'a> {
             Action::DeleteNode { node, uid, .. } => {
                 let nodes: Api<Node> = Api::all(self.new_cluster()?);
                 delete(&nodes, node, uid).await
+            }
+            Action::DeleteNodePassword { name, uid, .. } => {
+                let secrets: Api<Secret> = Api::namespaced(self.new_cluster()?, "kube-system");
+                delete(&secrets, name, uid).await
+            }
+            Action::RemoveEtcdMember { operation, .. } => self.create_if_absent(&**operation).await,
+            Action::ApproveOperation { name, uid, .. } => {
+                let approval = json!({"uid": uid, "annotations": {labels::APPROVED: "true"}});
+                self.patch_operation(name, approval).await
+            }
+            Action::RecordOperationHealth {
+                name, health_check, ..
+            } => {
+                let record = json!({"annotations": {labels::HEALTH_CHECK: health_check}});
+                self.patch_operation(name, record).await
+            }
+            Action::DeleteOperation { name, uid, .. } => {
+                delete(&self.api::<MachineOperation>(), name, uid).await
             }
             Action::DeleteConfiguration { name, uid, .. } => {
                 delete(&self.api::<NixosConfiguration>(), name, uid).await
@@ -297,7 +316,7 @@ impl<'a> Executor<'a> {
         ]
         .into();
         let secret = self.new_secret(&name, data, BTreeMap::new());
-        self.create_secret(&secret).await
+        self.create_if_absent(&secret).await
     }
 
     /// Makes the Secret with the join token again, with what its copy has.
@@ -305,7 +324,7 @@ impl<'a> Executor<'a> {
         let copy = self.secret(copy).await?;
         let name = naming::join_token(&self.cluster.name_any());
         let secret = self.new_secret(&name, for_machines(&copy), BTreeMap::new());
-        self.create_secret(&secret).await
+        self.create_if_absent(&secret).await
     }
 
     async fn copy_secret(&self, name: &str, copy: &str) -> Result<(), ExecuteError> {
@@ -319,7 +338,7 @@ impl<'a> Executor<'a> {
             immutable: Some(true),
             ..self.new_secret(copy, for_machines(&source), notes)
         };
-        self.create_secret(&secret).await
+        self.create_if_absent(&secret).await
     }
 
     async fn secret(&self, name: &str) -> Result<Secret, ExecuteError> {
@@ -337,7 +356,7 @@ impl<'a> Executor<'a> {
         let notes = [(labels::KUBECONFIG_MACHINE.to_owned(), machine)].into();
         let data = [("kubeconfig", text.clone()), ("value", text)].into();
         let secret = self.new_secret(&name, data, notes);
-        self.create_secret(&secret).await
+        self.create_if_absent(&secret).await
     }
 
     /// Puts another kubeconfig into its Secret, provided that this is still as it was read. Who
@@ -381,18 +400,27 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// Makes a Secret, unless there is one of that name: nothing is ever overwritten.
-    async fn create_secret(&self, secret: &Secret) -> Result<(), ExecuteError> {
+    /// Creates an object, unless there is one of that name: nothing is ever overwritten.
+    async fn create_if_absent<K>(&self, object: &K) -> Result<(), ExecuteError>
+    where
+        K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
+        K: Clone + std::fmt::Debug + serde::Serialize + serde::de::DeserializeOwned,
+    {
         let parameters = PostParams {
             field_manager: Some(labels::CLUSTER_CONTROLLER.to_owned()),
             ..PostParams::default()
         };
-        match self.api::<Secret>().create(&parameters, secret).await {
+        let task = format!("create {} {}", K::kind(&()), object.name_any());
+        match self.api::<K>().create(&parameters, object).await {
             Err(error) if is_status(&error, 409) => Ok(()),
-            other => other
-                .map(drop)
-                .map_err(doing(format!("create Secret {}", secret.name_any()))),
+            other => other.map(drop).map_err(doing(task)),
         }
+    }
+
+    async fn patch_operation(&self, name: &str, metadata: Value) -> Result<(), ExecuteError> {
+        let patch = json!({"metadata": metadata});
+        let task = format!("annotate MachineOperation {name}");
+        patch_if_there(&self.api::<MachineOperation>(), name, &patch, task).await
     }
 
     async fn create(&self, configuration: &NixosConfiguration) -> Result<(), ExecuteError> {

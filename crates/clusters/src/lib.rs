@@ -2,8 +2,9 @@
 //!
 //! Owns `KubernetesCluster`: it selects and claims machines, tells each about all the others,
 //! keeps the order when something changes, checks that the cluster is really alive, hands out
-//! the kubeconfig, and gives everything back. All knowledge of a Kubernetes distribution is in
-//! the user's flake; all work on a machine is done by whoever reconciles `NixosConfiguration`.
+//! the kubeconfig, and gives everything back. The user's flake decides what Kubernetes is, and
+//! `nico-distribution` knows how to inspect the common distributions. All work on a host is requested
+//! through a `NixosConfiguration` or a `MachineOperation`.
 //!
 //! - [`controller`]: watches, triggers, error policy; [`reconcile`]: one reconcile of one cluster
 //! - [`observe`]: reads the current state into one [`observed::Observed`], from which `nico-cluster-plan`
@@ -12,10 +13,11 @@
 //! - [`ownership`]: owner references and labels
 //! - [`report`]: `nico status` and `nico plan`
 //! - [`source`], [`kubeconfig`], [`secrets`], [`workload`]: Git, machines over SSH, Secrets that machines use,
-//!   the new clusters
+//!   the workload clusters; [`inspections`]: API server and etcd on each control plane
 
 pub mod controller;
 pub mod execute;
+pub mod inspections;
 pub mod kubeconfig;
 pub mod metrics;
 pub mod observe;

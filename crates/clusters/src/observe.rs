@@ -16,11 +16,13 @@ use kube::runtime::reflector::Store;
 use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::secrets::Secrets;
+use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 
+use crate::inspections::Inspections;
 use crate::kubeconfig::{self, Contents, Hosts};
 use crate::naming;
 use crate::observed::{
@@ -49,6 +51,8 @@ pub struct Observer {
     pub sources: Sources,
     /// Machines over SSH; `None` when no machine is to be reached.
     pub hosts: Option<Arc<dyn Hosts>>,
+    /// The latest inspections of control planes.
+    pub inspections: Inspections,
     /// The new clusters.
     pub workloads: Workloads,
     /// Time between two looks at a kubeconfig that works, on its machine.
@@ -160,6 +164,9 @@ impl Observer {
             join_token: join_token_state(&belonging, join_token.as_ref()),
             kubeconfig: kubeconfig_state(&belonging, kubeconfig.as_ref()),
             workload: Workload::NotAsked,
+            inspections: BTreeMap::new(),
+            just_failed: BTreeSet::new(),
+            operations: self.operations(namespace).await?,
             gone_clusters,
             cluster,
             machines,
@@ -167,6 +174,9 @@ impl Observer {
         };
         if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
+            if let Some(hosts) = &self.hosts {
+                self.inspections.add_to(&mut observed, hosts.as_ref()).await;
+            }
             match &observed.kubeconfig {
                 KubeconfigState::Published(_) => {
                     observed.workload = self.workload(&observed, kubeconfig.as_ref(), now).await;
@@ -325,6 +335,20 @@ impl Observer {
         Ok(list.items)
     }
 
+    /// The MachineOperations of the namespace, oldest first. There are none while their CRD is not
+    /// installed or may not be read, as right after an upgrade of NICO.
+    async fn operations(&self, namespace: &str) -> Result<Vec<MachineOperation>, ObserveError> {
+        let api: Api<DeserializeGuard<MachineOperation>> =
+            Api::namespaced(self.client.clone(), namespace);
+        let list = match api.list(&ListParams::default()).await {
+            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(vec![]),
+            other => other.map_err(reading(format!("the MachineOperations of {namespace}")))?,
+        };
+        let mut operations: Vec<_> = list.into_iter().filter_map(|it| it.0.ok()).collect();
+        operations.sort_by_key(ResourceExt::creation_timestamp);
+        Ok(operations)
+    }
+
     async fn workload(
         &self,
         observed: &Observed,
@@ -346,6 +370,11 @@ impl Observer {
             kubeconfig: &text,
             version: &version,
             detail,
+            distribution: observed
+                .cluster
+                .status
+                .as_ref()
+                .and_then(|status| Distribution::parse(status.distribution.as_deref()?)),
             was_in_doubt: observed.was_in_doubt(),
         };
         self.workloads.ask(&question, now).await

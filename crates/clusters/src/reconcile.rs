@@ -64,15 +64,19 @@ impl Reconciler {
     /// Looks at a cluster once. Gives when to look again; `None` when it is no more.
     pub async fn reconcile(&self, namespace: &str, name: &str) -> Result<Option<Duration>, Error> {
         let started = Instant::now();
-        let now = Timestamp::now();
-        let Some(observed) = self.observer.observe(namespace, name, now).await? else {
+        let Some((observed, plan, now)) = self.plan(namespace, name, started).await? else {
             self.metrics.forget(namespace, name);
             return Ok(None);
         };
-        let plan = plan::plan(&observed, &self.intervals, now);
         let executed = self.execute(&observed, &plan).await;
+        if plan.changes_control_plane(&observed) {
+            self.observer
+                .inspections
+                .expire(observed.uid(), Instant::now());
+        }
         if executed.is_ok() && plan.actions.contains(&Action::RemoveFinalizer) {
             self.observer.workloads.forget(observed.uid());
+            self.observer.inspections.forget(observed.uid());
             self.metrics.forget(namespace, name);
             return Ok(None);
         }
@@ -82,6 +86,28 @@ impl Reconciler {
         self.count(&observed, &plan, now);
         self.metrics.succeeded(namespace, name, started.elapsed());
         Ok(Some(plan.look_again))
+    }
+
+    /// Observes and plans. Inspections from before `started` are good enough to wait on, but a plan
+    /// that changes a control plane is made again with new ones.
+    async fn plan(
+        &self,
+        namespace: &str,
+        name: &str,
+        started: Instant,
+    ) -> Result<Option<(Observed, Plan, Timestamp)>, ObserveError> {
+        loop {
+            let now = Timestamp::now();
+            let Some(observed) = self.observer.observe(namespace, name, now).await? else {
+                return Ok(None);
+            };
+            let plan = plan::plan(&observed, &self.intervals, now);
+            let is_stale = plan.changes_control_plane(&observed)
+                && self.observer.inspections.expire(observed.uid(), started);
+            if !is_stale {
+                return Ok(Some((observed, plan, now)));
+            }
+        }
     }
 
     async fn execute(&self, observed: &Observed, plan: &Plan) -> Result<(), ExecuteError> {

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::condition;
-use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
-use nico_api::reason::ClusterReason;
+use nico_api::kubernetes_cluster::{
+    BlockerStatus, Change, KubernetesClusterStatus, conditions as kind,
+};
+use nico_api::reason::{BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
 use crate::action::Action;
+use crate::plan::marks::Marks;
 
 /// The event of an action that was done; `None` when nobody needs to hear of it.
 pub fn of_action(action: &Action) -> Option<Event> {
@@ -51,6 +54,37 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 "bringing Machine {} to {}",
                 configuration.spec.machine_ref.name, configuration.spec.reference
             ),
+        ),
+        Action::SettleConfiguration(configuration) => {
+            let (machine, commit) = (
+                &configuration.spec.machine_ref.name,
+                &configuration.spec.reference,
+            );
+            match Marks::of(configuration).failure {
+                None => normal(
+                    "NodeUpdated",
+                    "Reconcile",
+                    format!("Machine {machine} runs the new revision"),
+                ),
+                Some(_) => normal(
+                    "NodeRecovered",
+                    "Reconcile",
+                    format!("Machine {machine} is healthy again at {commit}"),
+                ),
+            }
+        }
+        Action::RemoveEtcdMember { operation, member } => normal(
+            "EtcdMemberRemoving",
+            "Remove",
+            format!(
+                "removing the etcd member {member}, from Machine {}",
+                operation.spec.machine_ref.name
+            ),
+        ),
+        Action::ApproveOperation { machine, name, .. } => normal(
+            "OperationApproved",
+            "Approve",
+            format!("the cluster can spare Machine {machine} for MachineOperation {name}"),
         ),
         Action::RestoreJoinToken { copy } => Some(warning(
             "JoinTokenRestored",
@@ -103,24 +137,10 @@ pub fn of_action(action: &Action) -> Option<Event> {
 /// The events between two states of a status, each told once.
 pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
     let mut events = vec![];
-    let updated = |status: &KubernetesClusterStatus| {
-        status
-            .rollout
-            .as_ref()
-            .map(|rollout| rollout.current.iter().cloned().collect::<BTreeSet<_>>())
-            .unwrap_or_default()
-    };
     for machine in ready_nodes(after).difference(&ready_nodes(before)) {
         events.push(normal("NodeReady", format!("Machine {machine} is ready")));
     }
-    for machine in updated(before).difference(&updated(after)) {
-        if ready_machines(after).contains(machine) {
-            events.push(normal(
-                "NodeUpdated",
-                format!("Machine {machine} runs the new revision"),
-            ));
-        }
-    }
+    events.extend(new_blockers(before, after));
     let became = |kind: &str, status: &str| {
         let found = condition::find(&after.conditions, kind)?;
         let is_new = condition::find(&before.conditions, kind)
@@ -149,6 +169,14 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     if let (None, Some(message)) = (is_blocked(before), is_blocked(after)) {
         events.push(warning("DrainBlocked", message));
     }
+    let lost_quorum = |status: &KubernetesClusterStatus| {
+        condition::find(&status.conditions, kind::ETCD_HEALTHY)
+            .filter(|etcd| etcd.reason == ClusterReason::EtcdQuorumLost.as_str())
+            .map(|etcd| etcd.message.clone())
+    };
+    if let (None, Some(message)) = (lost_quorum(before), lost_quorum(after)) {
+        events.push(warning("EtcdQuorumLost", message));
+    }
     let kubeconfig_trouble = |status: &KubernetesClusterStatus| {
         let found = condition::find(&status.conditions, kind::KUBECONFIG_AVAILABLE)?;
         [
@@ -172,6 +200,34 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         events.push(normal("ClusterReady", ready.message.clone()));
     }
     events
+}
+
+/// A warning for each new blocker that stems from an unhealthy cluster. The others are the normal
+/// course of a change, and `DrainBlocked` has an Event of its own.
+fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
+    const ALARMING: [BlockerReason; 6] = [
+        BlockerReason::StateUnknown,
+        BlockerReason::ControlPlaneUnhealthy,
+        BlockerReason::ApiNotReady,
+        BlockerReason::EtcdMemberUnhealthy,
+        BlockerReason::EtcdQuorumAtRisk,
+        BlockerReason::MaxUnavailable,
+    ];
+    let is_new = |new: &&BlockerStatus| {
+        let mut old = before.blockers.iter();
+        !old.any(|old| {
+            (&old.machine, old.change, &old.reason) == (&new.machine, new.change, &new.reason)
+        })
+    };
+    let blockers = after.blockers.iter().filter(is_new);
+    blockers
+        .filter(|blocker| blocker.change != Change::Join)
+        .filter_map(|blocker| {
+            let reason =
+                BlockerReason::parse(&blocker.reason).filter(|it| ALARMING.contains(it))?;
+            Some(warning(reason.as_str(), blocker.message.clone()))
+        })
+        .collect()
 }
 
 /// How a rollout ended.
@@ -341,6 +397,43 @@ mod tests {
             let is_finished = expected == Some(Outcome::Finished);
             assert_eq!(took, is_finished.then_some(60.0));
         }
+    }
+
+    #[test]
+    fn a_blocker_is_an_event_once_and_only_if_the_cluster_is_unhealthy() {
+        let with = |reason: &str, message: &str| KubernetesClusterStatus {
+            blockers: vec![BlockerStatus {
+                reason: reason.to_owned(),
+                message: message.to_owned(),
+                ..BlockerStatus::default()
+            }],
+            ..KubernetesClusterStatus::default()
+        };
+        let reasons =
+            |before, after| Vec::from_iter(between(before, after).iter().map(|it| it.reason));
+        let (checking, at_risk) = (with("HealthCheck", ""), with("EtcdQuorumAtRisk", "2 of 3"));
+        let reworded = with("EtcdQuorumAtRisk", "3 of 5");
+        assert_eq!(reasons(&checking, &at_risk), ["EtcdQuorumAtRisk"]);
+        assert_eq!(reasons(&at_risk, &reworded), [""; 0]);
+        assert_eq!(reasons(&at_risk, &checking), [""; 0]);
+    }
+
+    #[test]
+    fn a_machine_that_was_rolled_back_is_not_called_updated() {
+        let reason = |failure| {
+            let mut configuration = Box::<nico_api::NixosConfiguration>::default();
+            let mut marks = Marks::default();
+            marks.failure = failure;
+            marks.write_on(&mut configuration);
+            of_action(&Action::SettleConfiguration(configuration))
+                .unwrap()
+                .reason
+        };
+        assert_eq!(reason(None), "NodeUpdated");
+        assert_eq!(
+            reason(Some(crate::action::Failure::default())),
+            "NodeRecovered"
+        );
     }
 
     #[test]

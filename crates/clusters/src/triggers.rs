@@ -14,7 +14,8 @@ use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{Plane, conditions as kind};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::{
-    KubernetesCluster, Machine, NixosConfiguration, NixosConfigurationSpec, condition, labels,
+    KubernetesCluster, Machine, MachineOperation, NixosConfiguration, NixosConfigurationSpec,
+    condition, labels,
 };
 
 use crate::naming;
@@ -28,6 +29,29 @@ pub(crate) type GuardedMachine = DeserializeGuard<Machine>;
 
 /// A configuration, or why it cannot be understood.
 pub type GuardedConfiguration = DeserializeGuard<NixosConfiguration>;
+
+/// The cluster that has configured the machine of an operation.
+pub(crate) fn clusters_of_operation(
+    clusters: &Store<GuardedCluster>,
+    operation: &DeserializeGuard<MachineOperation>,
+) -> Vec<ObjectRef<GuardedCluster>> {
+    let Ok(operation) = &operation.0 else {
+        return vec![];
+    };
+    let has_machine = |cluster: &KubernetesCluster| {
+        let mut statuses = cluster.status.iter();
+        cluster.namespace() == operation.namespace()
+            && statuses.any(|it| {
+                it.applied_machines
+                    .contains_key(&operation.spec.machine_ref.name)
+            })
+    };
+    let clusters = clusters.state().into_iter();
+    clusters
+        .filter(|cluster| cluster.0.as_ref().is_ok_and(has_machine))
+        .map(|cluster| ObjectRef::from_obj(cluster.as_ref()))
+        .collect()
+}
 
 /// Takes from a machine, before it is cached, what is large and decides nothing here.
 pub(crate) fn forget_what_decides_nothing(guard: &mut GuardedMachine) {

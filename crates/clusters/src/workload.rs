@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
+use nico_distribution::Distribution;
 
 use crate::kubeconfig;
 use crate::observed::{Node, Problem, View, Workload};
@@ -44,6 +45,8 @@ pub struct Question<'a> {
     pub version: &'a str,
     /// How much is asked.
     pub detail: Detail,
+    /// The cluster's distribution, if it is known.
+    pub distribution: Option<Distribution>,
     /// Whether the status says that it was not sure how the cluster is: an operator that has
     /// just started knows of a silence from nothing else.
     pub was_in_doubt: bool,
@@ -102,8 +105,8 @@ impl Workloads {
                 since: contact.failed(now),
                 last_nodes: known.last_nodes.clone(),
                 message: match is_refusal {
-                    true => format!("the new cluster does not take its kubeconfig: {message}"),
-                    false => format!("the API of the new cluster does not answer: {message}"),
+                    true => format!("the workload cluster refuses its kubeconfig: {message}"),
+                    false => format!("the API of the workload cluster does not answer: {message}"),
                 },
                 is_refusal,
             },
@@ -144,7 +147,7 @@ impl Workloads {
 impl Known {
     async fn ask(&mut self, question: &Question<'_>) -> Result<View, NoAnswer> {
         let client = self.connect(question.version, question.kubeconfig).await?;
-        tokio::time::timeout(DEADLINE, view::read(&client, question.detail))
+        tokio::time::timeout(DEADLINE, view::read(&client, question))
             .await
             .map_err(|_| NoAnswer {
                 is_refusal: false,

@@ -35,6 +35,7 @@ fn every_reason_is_explained_once_and_no_other() {
         ("Machine", "Machines"),
         ("NixosConfiguration", "Configurations"),
         ("KubernetesCluster", "Clusters"),
+        ("Blocker", "Blockers"),
     ] {
         let reasons: BTreeSet<_> = nico_api::reason::all()
             .into_iter()

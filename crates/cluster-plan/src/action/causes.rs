@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
-    /// The rollout, as [`crate::plan::rollout::Situation::attempt`] names it.
+    /// The rollout, as [`crate::plan::rollout::RolloutInput::attempt`] names it.
     pub attempt: String,
     /// What was being done: a step of an apply, `Drain`, or `NodeReady`.
     pub step: String,

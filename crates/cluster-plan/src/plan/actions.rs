@@ -3,31 +3,41 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::RECONCILE_AT;
+use nico_api::machine_operation::{MachineOperationSpec, OperationType};
 use nico_api::names::MachineName;
-use nico_api::{NixosConfiguration, labels};
+use nico_api::references::LocalReference;
+use nico_api::{MachineOperation, NixosConfiguration, NixosConfigurationSpec, labels};
+use nico_etcd::MemberId;
 
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
 
-use super::configuration::{Wanted, without_fields_of_the_user};
+use super::configuration::{Wanted, owner, without_fields_of_the_user};
+use super::health_check::HealthCheck;
+use super::inventory::Inventory;
 use super::marks::Marks;
 use super::readiness::has_run;
 use super::rollout::Move;
 use super::secret_actions;
-use super::{Assessment, deletion, has_finalizer, identity, renewal};
+use super::{Assessment, deletion, founding, has_finalizer, renewal};
 
 /// What is done now about a cluster that is to be. Machines are given back and claimed before
 /// anything is made for one.
-pub(super) fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
+pub(super) fn of(
+    inventory: &Inventory<'_>,
+    assessment: &Assessment,
+    now: Timestamp,
+) -> Vec<Action> {
+    let observed = inventory.observed;
     if !has_finalizer(observed) {
         return vec![Action::AddFinalizer];
     }
     if !observed.orphans.is_empty() {
         let adopt = |orphan: &ObjectVersion| Action::Adopt {
             orphan: orphan.clone(),
-            ran: has_run_before(observed, &orphan.name),
+            ran: has_run_before(inventory, &orphan.name),
         };
         return observed.orphans.iter().map(adopt).collect();
     }
@@ -43,30 +53,29 @@ pub(super) fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -
         version: version(name),
     });
     let mut actions = secret_actions::set_owners(observed);
-    actions.extend(releases(observed, assessment));
+    actions.extend(releases(inventory, assessment));
     actions.extend(claims);
     let may_start = selection.control_plane.is_complete() || observed.has_started();
     if !selection.claims.is_empty() || !may_start {
         return actions;
     }
-    actions.extend(changes(observed, assessment, now));
-    actions.extend(retries(observed, assessment));
-    actions.extend(installed(observed, assessment));
+    actions.extend(changes(inventory, assessment, now));
+    actions.extend(retries(inventory, assessment));
+    actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions
 }
 
 /// Whether a machine ran a configuration that was restored without its status. A backup may have been made while
 /// the cluster was formed.
-fn has_run_before(observed: &Observed, configuration: &str) -> bool {
+fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
+    let observed = inventory.observed;
     let Some(configuration) = observed.configurations.get(configuration) else {
         return true;
     };
     let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
     match (&observed.workload, machine) {
-        (Workload::Answers(view), Ok(machine)) => {
-            identity::node_of(observed, &view.nodes, &machine).is_some()
-        }
+        (Workload::Answers(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
         // What waits on a machine before the API ever answered waits for its turn to join.
         (Workload::NotAsked, _) => !configuration.spec.hold,
         _ => true,
@@ -74,8 +83,8 @@ fn has_run_before(observed: &Observed, configuration: &str) -> bool {
 }
 
 /// Another try for machines that never joined. Those that run something get theirs from a rollout.
-fn retries(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
-    let cluster = &observed.cluster;
+fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
+    let cluster = &inventory.observed.cluster;
     let request = cluster.annotations().get(RECONCILE_AT);
     let Some(request) = request.filter(|_| !cluster.spec.paused) else {
         return vec![];
@@ -87,13 +96,13 @@ fn retries(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
     stalled
         .filter(|member| {
             assessment
-                .step
+                .rollout
                 .moves
                 .iter()
                 .all(|(name, _)| *name != member.machine)
         })
         .filter_map(|member| {
-            let configuration = observed.configuration_of(&member.machine)?;
+            let configuration = inventory.get(&member.machine).configuration?;
             let is_told = configuration.annotations().get(RECONCILE_AT) == Some(request);
             (!is_told && !has_run(configuration)).then(|| Action::RetryConfiguration {
                 machine: member.machine.clone(),
@@ -123,7 +132,8 @@ fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> O
 }
 
 /// The Secrets that machines use, and what the rollout does now.
-fn changes(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
+fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
+    let observed = inventory.observed;
     let token = naming::join_token(&observed.name());
     let last_copy = observed.secrets.last_copy(&token);
     let join_token = match &observed.join_token {
@@ -140,10 +150,10 @@ fn changes(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Vec<
             copy: copy.to_owned(),
         }),
     };
-    let moves = &assessment.step.moves;
+    let moves = &assessment.rollout.moves;
     let changes = moves
         .iter()
-        .filter_map(|(name, what)| change(observed, assessment, name, what, now));
+        .filter_map(|(name, what)| change(inventory, assessment, name, what, now));
     let (secrets, given) = (
         &observed.secrets,
         assessment.wanted.as_ref().map(Wanted::secrets),
@@ -162,13 +172,13 @@ fn changes(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Vec<
 
 /// The action of one move. None while what the machine should run is not known.
 fn change(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     assessment: &Assessment,
     machine: &MachineName,
     what: &Move,
     now: Timestamp,
 ) -> Option<Action> {
-    let existing = observed.configuration_of(machine);
+    let existing = inventory.get(machine).configuration;
     let marks = existing.map(Marks::of).unwrap_or_default();
     let desired = |hold: bool, marks: &Marks| {
         let mut configuration = assessment.desired.get(machine)?.clone();
@@ -179,14 +189,25 @@ fn change(
         }
         Some(Box::new(configuration))
     };
+    // Another spec than the desired one, which has its own join target.
+    let with_spec = |spec: NixosConfigurationSpec, marks: &Marks| {
+        let mut configuration = desired(false, marks)?;
+        let annotations = configuration.annotations_mut();
+        annotations.remove(labels::JOIN_TARGET);
+        let target = founding::told_by(&spec).map(str::to_owned);
+        annotations.extend(target.map(|target| (labels::JOIN_TARGET.to_owned(), target)));
+        configuration.spec = spec;
+        Some(configuration)
+    };
+    let current_spec = || existing.map(|existing| without_fields_of_the_user(&existing.spec));
     match what {
         Move::Create => desired(false, &Marks::default()).map(Action::CreateConfiguration),
-        Move::TakeUp => desired(true, &Marks::default()).map(|mut configuration| {
+        Move::Readopt => desired(true, &Marks::default()).map(|mut configuration| {
             configuration.spec.full_install = false;
             note_that_it_runs(&mut configuration);
             Action::CreateConfiguration(configuration)
         }),
-        Move::Prepare => match existing {
+        Move::StageJoin => match existing {
             None => desired(true, &Marks::default()).map(Action::CreateConfiguration),
             Some(_) => {
                 // It may have tried to join.
@@ -197,10 +218,10 @@ fn change(
                 desired(true, &marks).map(Action::StageConfiguration)
             }
         },
-        Move::Join | Move::Return => {
+        Move::Join | Move::Unstage => {
             desired(false, &Marks::default()).map(Action::UpdateConfiguration)
         }
-        Move::Inform => desired(false, &marks).map(Action::InformMachine),
+        Move::UpdateJoinTarget => desired(false, &marks).map(Action::InformMachine),
         // The machine may have applied the earlier one since it was looked at.
         Move::Correct => {
             let marks = Marks {
@@ -216,35 +237,43 @@ fn change(
             };
             desired(true, &marks).map(Action::StageConfiguration)
         }
-        Move::Activate => {
+        Move::Activate(health_check) => {
             let marks = Marks {
                 changing_since: Some(now),
+                health_check: health_check.clone(),
                 ..marks
             };
             desired(false, &marks).map(Action::UpdateConfiguration)
         }
-        Move::Settle => existing.and_then(|existing| {
-            let mut configuration = desired(false, &Marks::default())?;
-            configuration.spec = without_fields_of_the_user(&existing.spec);
+        Move::RecordHealth(health_check) => {
+            let marks = Marks {
+                health_check: health_check.clone(),
+                ..marks
+            };
+            with_spec(current_spec()?, &marks).map(Action::RecordHealth)
+        }
+        Move::Complete => {
             let marks = Marks {
                 failure: marks.failure,
                 ..Marks::default()
             };
-            marks.write_on(&mut configuration);
-            Some(Action::SettleConfiguration(configuration))
-        }),
-        Move::RollBack(failure) => marks.previous().and_then(|previous| {
-            let mut configuration = desired(false, &Marks::default())?;
-            configuration.spec = previous;
+            with_spec(current_spec()?, &marks).map(Action::SettleConfiguration)
+        }
+        Move::RollBack(failure) => {
+            let previous = marks.previous()?;
             let marks = Marks {
                 failure: Some(failure.clone()),
+                health_check: HealthCheck::default(),
                 ..marks
             };
-            marks.write_on(&mut configuration);
             Some(Action::RollBackConfiguration {
-                configuration,
+                configuration: with_spec(previous, &marks)?,
                 failure: failure.clone(),
             })
+        }
+        Move::RemoveEtcdMember { id, name } => Some(Action::RemoveEtcdMember {
+            operation: Box::new(member_removal(inventory.observed, machine, *id)),
+            member: name.clone(),
         }),
         Move::NoteFailure(failure) => existing.and_then(|existing| {
             let marks = Marks {
@@ -259,6 +288,24 @@ fn change(
         Move::Remove => existing.and_then(deletion::delete),
         Move::Act(action) => Some(action.clone()),
     }
+}
+
+/// The operation with which `host` removes an etcd member.
+fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> MachineOperation {
+    let cluster = observed.name();
+    let spec = MachineOperationSpec {
+        machine_ref: LocalReference {
+            name: host.to_string(),
+        },
+        type_: OperationType::RemoveEtcdMember,
+        etcd_member: Some(id.to_string()),
+    };
+    let mut operation = MachineOperation::new(&naming::etcd_member_removal(&cluster, id), spec);
+    operation.metadata.namespace = observed.cluster.namespace();
+    operation.metadata.owner_references = owner(&observed.cluster).map(|owner| vec![owner]);
+    let label = (labels::CLUSTER.to_owned(), naming::label_value(&cluster));
+    operation.labels_mut().extend([label]);
+    operation
 }
 
 fn note_that_it_runs(configuration: &mut NixosConfiguration) {
@@ -280,7 +327,7 @@ fn marks_before_a_change(existing: Option<&NixosConfiguration>, marks: Marks) ->
 }
 
 /// Notes on machines that their installation from scratch succeeded.
-fn installed(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
+fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let is_installed = |configuration: &NixosConfiguration| {
         let status = configuration.status.as_ref();
         status.and_then(|status| status.full_disk_install_completed) == Some(true)
@@ -289,8 +336,8 @@ fn installed(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
         .members
         .iter()
         .filter_map(|member| {
-            let machine = &observed.machines[&member.machine];
-            let configuration = observed.configuration_of(&member.machine)?;
+            let machine = inventory.get(&member.machine).machine?;
+            let configuration = inventory.get(&member.machine).configuration?;
             let is_noted = machine
                 .annotations()
                 .contains_key(labels::FULL_INSTALLATION_APPLIED);
@@ -303,9 +350,10 @@ fn installed(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
         .collect()
 }
 
-/// Gives machines back that carry no configuration any more. The Node of one goes before, for
-/// nothing would remember it afterwards.
-fn releases(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
+/// Gives machines back that carry no configuration any more. The etcd member and the Node go first,
+/// because nothing would remember them afterwards.
+fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
+    let observed = inventory.observed;
     if has_unseen_nodes(observed) {
         return vec![];
     }
@@ -314,12 +362,10 @@ fn releases(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
         let mut seen = members.filter_map(|member| member.seen.as_ref());
         seen.any(|seen| seen.name == node.name)
     };
-    let nodes = match &observed.workload {
-        Workload::Answers(view) => view.nodes.as_slice(),
-        Workload::NotAsked | Workload::Unreachable { .. } => &[],
-    };
     let release = |machine: &MachineName| {
-        let deletion = identity::node_of(observed, nodes, machine)
+        let deletion = inventory
+            .get(machine)
+            .node
             .filter(|node| !is_of_a_member(node))
             .map(|node| Action::DeleteNode {
                 machine: machine.clone(),
@@ -334,8 +380,15 @@ fn releases(observed: &Observed, assessment: &Assessment) -> Vec<Action> {
         };
         deletion.into_iter().chain([release])
     };
-    let all = &assessment.selection.releases;
-    all.iter().flat_map(release).collect()
+    let has_member = |machine: &MachineName| {
+        let peer = inventory
+            .etcd
+            .as_ref()
+            .and_then(|etcd| etcd.peer_of(machine));
+        peer.is_some_and(|peer| peer.id.is_some())
+    };
+    let all = assessment.selection.releases.iter();
+    all.filter(|it| !has_member(it)).flat_map(release).collect()
 }
 
 /// Whether there may be Nodes of which nobody can say anything now. While there are, every claim

@@ -53,7 +53,7 @@ pub struct Wanted {
 
 /// A machine for which a configuration is made.
 #[derive(Clone, Copy, Debug)]
-pub struct Member<'a> {
+pub struct ConfigurationInput<'a> {
     /// Its name.
     pub name: &'a MachineName,
     /// The machine.
@@ -133,9 +133,9 @@ impl Wanted {
     pub fn configuration(
         &self,
         cluster: &KubernetesCluster,
-        member: &Member<'_>,
+        member: &ConfigurationInput<'_>,
     ) -> NixosConfiguration {
-        let Member { name, role, .. } = member;
+        let ConfigurationInput { name, role, .. } = member;
         let cluster_name = cluster.name_any();
         let mut configuration = NixosConfiguration::new(
             &naming::configuration(&cluster_name, name.as_str()),
@@ -164,6 +164,9 @@ impl Wanted {
                 ),
                 (labels::ROLE.to_owned(), role.as_str().to_owned()),
             ])),
+            annotations: member.server.map(|server| {
+                BTreeMap::from([(labels::JOIN_TARGET.to_owned(), server.name.clone())])
+            }),
             owner_references: owner(cluster).map(|owner| vec![owner]),
             ..configuration.metadata
         };
@@ -174,7 +177,7 @@ impl Wanted {
         &self,
         cluster_name: &str,
         cluster: &KubernetesCluster,
-        member: &Member<'_>,
+        member: &ConfigurationInput<'_>,
     ) -> Vec<AdditionalFile> {
         let topology = AdditionalFile {
             path: CLUSTER_NIX.to_owned(),
@@ -359,7 +362,7 @@ mod tests {
     }
 
     fn configuration(cluster: &KubernetesCluster, machine: &Machine) -> NixosConfiguration {
-        let member = Member {
+        let member = ConfigurationInput {
             name: &machine.name_any().parse().unwrap(),
             machine,
             role: Role::Worker,

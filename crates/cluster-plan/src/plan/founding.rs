@@ -7,15 +7,17 @@
 
 use std::net::IpAddr;
 
-use nico_api::NixosConfigurationSpec;
+use kube::ResourceExt;
 use nico_api::names::MachineName;
+use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
 
-use crate::observed::{Node, Observed, Workload};
+use crate::observed::Workload;
 use crate::role::Role;
 
 use super::deletion::role_of;
+use super::inventory::Inventory;
+use super::readiness;
 use super::topology::{Member as Server, server_name};
-use super::{identity, readiness};
 
 /// The path of the file with the topology, beside the flake.
 pub const CLUSTER_NIX: &str = "cluster.nix";
@@ -26,51 +28,59 @@ pub const CLUSTER_NIX: &str = "cluster.nix";
 /// A server that it was told before is kept while it works, so that rollouts change no more than they
 /// have to. One that leaves has the cluster's data until others have them, too.
 pub fn server_of(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     control_plane: &[MachineName],
     machine: &MachineName,
 ) -> Option<Server> {
-    let has_data = |name: &&MachineName| has_joined(observed, name);
-    let works = |name: &&MachineName| !readiness::is_down(observed, name);
-    let leaving: Vec<MachineName> = leaving(observed, control_plane).collect();
-    let all = || control_plane.iter().chain(&leaving);
-    let others = || all().filter(|other| *other != machine);
-    let told = observed.configuration_of(machine);
-    let told = told.and_then(|configuration| told_by(&configuration.spec));
+    let has_data = |name: &&MachineName| has_joined(inventory, name);
+    let works = |name: &&MachineName| !inventory.is_down(name);
+    let leaving = leaving(inventory, control_plane);
+    let others = || {
+        control_plane
+            .iter()
+            .chain(&leaving)
+            .filter(|it| *it != machine)
+    };
+    let told = inventory.get(machine).configuration.and_then(join_target);
     let kept = others().find(|other| Some(other.as_str()) == told);
     kept.filter(|server| has_data(server) && works(server))
         .or_else(|| others().filter(has_data).find(works))
         .or_else(|| others().find(has_data))
-        .or_else(|| match has_joined(observed, machine) {
-            // It founded the cluster. The next one is about to have the data, too.
-            true => others().next(),
+        .or_else(|| match has_joined(inventory, machine) {
+            // The init node has created the cluster, and the next control plane is about to join.
+            true if has_ever_answered(inventory) => others().next(),
+            // A configuration that was applied may still have failed to create a cluster.
+            true => control_plane.iter().find(|it| *it == machine),
             false => None,
         })
         .or_else(|| control_plane.first())
-        .map(|server| as_server(observed, server))
+        .map(|server| as_server(inventory, server))
+}
+
+fn has_ever_answered(inventory: &Inventory<'_>) -> bool {
+    let status = inventory.observed.cluster.status.as_ref();
+    inventory.observed.has_answered() || status.is_some_and(|status| status.revision.is_some())
 }
 
 /// Control planes that have a configuration of the cluster and are no part of it any more. Before its
 /// API ever answered there is nothing on them that others could join.
-fn leaving(
-    observed: &Observed,
-    control_plane: &[MachineName],
-) -> impl Iterator<Item = MachineName> {
-    let has_answered = observed.has_answered();
-    let all = observed.configurations.values();
-    let all = all.filter(move |_| has_answered);
-    all.filter(|configuration| role_of(configuration) == Role::ControlPlane)
-        .filter_map(|configuration| configuration.spec.machine_ref.name.parse().ok())
-        .filter(|machine| !control_plane.contains(machine) && has_joined(observed, machine))
+fn leaving(inventory: &Inventory<'_>, control_plane: &[MachineName]) -> Vec<MachineName> {
+    let all = inventory
+        .iter()
+        .filter(|_| inventory.observed.has_answered());
+    all.filter(|(_, view)| view.configuration.map(role_of) == Some(Role::ControlPlane))
+        .filter(|(name, _)| !control_plane.contains(name) && has_joined(inventory, name))
+        .map(|(name, _)| name.clone())
+        .collect()
 }
 
 /// How a server is reached. Where its Machine is no more, its Node tells.
-fn as_server(observed: &Observed, name: &MachineName) -> Server {
-    if let Some(machine) = observed.machines.get(name) {
+fn as_server(inventory: &Inventory<'_>, name: &MachineName) -> Server {
+    let view = inventory.get(name);
+    if let Some(machine) = view.machine {
         return Server::new(name, machine);
     }
-    let node = identity::node_of(observed, nodes(observed), name);
-    let mut addresses = node.into_iter().flat_map(|node| &node.addresses);
+    let mut addresses = view.node.into_iter().flat_map(|node| &node.addresses);
     let address = addresses.find(|address| address.parse::<IpAddr>().is_ok());
     Server {
         name: name.to_string(),
@@ -79,7 +89,16 @@ fn as_server(observed: &Observed, name: &MachineName) -> Server {
     }
 }
 
-/// The server that the machine of a configuration is told to join.
+/// The control plane that the machine of a configuration is told to join.
+pub fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
+    let annotation = configuration.annotations().get(labels::JOIN_TARGET);
+    annotation
+        .map(String::as_str)
+        .or_else(|| told_by(&configuration.spec))
+}
+
+/// The join target in the `cluster.nix` of a spec that has no annotation: a previous spec, or one
+/// that an earlier version of NICO wrote.
 pub fn told_by(spec: &NixosConfigurationSpec) -> Option<&str> {
     let mut files = spec.additional_files.iter();
     let topology = files.find(|file| file.path == CLUSTER_NIX)?;
@@ -87,21 +106,17 @@ pub fn told_by(spec: &NixosConfigurationSpec) -> Option<&str> {
 }
 
 /// Whether a configuration of the cluster ever ran on the machine: then it has the cluster's data.
-fn has_joined(observed: &Observed, machine: &MachineName) -> bool {
-    match observed.configuration_of(machine) {
+fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
+    let view = inventory.get(machine);
+    match view.configuration {
         Some(configuration) => {
             configuration.metadata.deletion_timestamp.is_none() && readiness::has_run(configuration)
         }
         // It may have lost its configuration.
-        None => identity::node_of(observed, nodes(observed), machine).is_some_and(|it| it.ready),
-    }
-}
-
-/// The Nodes that the cluster shows now.
-fn nodes(observed: &Observed) -> &[Node] {
-    match &observed.workload {
-        Workload::Answers(view) => &view.nodes,
-        Workload::NotAsked | Workload::Unreachable { .. } => &[],
+        None => {
+            matches!(inventory.observed.workload, Workload::Answers(_))
+                && view.node.is_some_and(|node| node.ready)
+        }
     }
 }
 
@@ -109,6 +124,7 @@ fn nodes(observed: &Observed) -> &[Node] {
 mod tests {
     use super::*;
     use crate::fixtures::{World, answers, name, named};
+    use crate::observed::Node;
 
     const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
 
@@ -121,7 +137,11 @@ mod tests {
         let control_plane = THREE.map(name);
         ["cp-01", "cp-02", "cp-03", "w-01"]
             .map(|machine| {
-                let server = server_of(&world.observed, &control_plane, &name(machine));
+                let server = server_of(
+                    &Inventory::of(&world.observed),
+                    &control_plane,
+                    &name(machine),
+                );
                 server.unwrap().name
             })
             .to_vec()
@@ -141,12 +161,14 @@ mod tests {
     }
 
     #[test]
-    fn nobody_founds_a_cluster_that_is_there() {
+    fn the_init_node_joins_another_control_plane_only_once_the_api_has_answered() {
         let mut world = world();
         for _ in 0..4 {
             world.step();
         }
         world.apply("cp-01");
+        assert_eq!(servers(&world), ["cp-01"; 4], "no API has answered yet");
+        let world = world.with_secrets();
         assert_eq!(servers(&world), ["cp-02", "cp-01", "cp-01", "cp-01"]);
     }
 
@@ -168,7 +190,7 @@ mod tests {
     fn an_only_control_plane_founds_its_cluster_whenever_its_disk_is_empty() {
         let world = World::of_one_control_plane().applied();
         let only = [name("cp-01")];
-        let server = server_of(&world.observed, &only, &name("cp-01"));
+        let server = server_of(&Inventory::of(&world.observed), &only, &name("cp-01"));
         assert_eq!(server.unwrap().name, "cp-01");
     }
 
@@ -176,7 +198,8 @@ mod tests {
     fn who_takes_the_place_of_an_only_control_plane_joins_it() {
         let mut world = World::of_one_control_plane_and_one_worker().applied();
         let new = [name("cp-02")];
-        let server = |world: &World| server_of(&world.observed, &new, &new[0]).unwrap();
+        let server =
+            |world: &World| server_of(&Inventory::of(&world.observed), &new, &new[0]).unwrap();
         assert_eq!(server(&world).name, "cp-02", "the API never answered");
         world = world.with_secrets();
         assert_eq!(server(&world).ip, "10.0.0.1");

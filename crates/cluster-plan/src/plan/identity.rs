@@ -217,7 +217,7 @@ fn is_machine(observed: &Observed, name: &str) -> bool {
 
 /// Whether two texts are the same address, or the same name: DNS knows no capitals, and a full stop at the end
 /// only says that the name is complete.
-fn is_same(one: &str, other: &str) -> bool {
+pub(super) fn is_same(one: &str, other: &str) -> bool {
     let (one, other) = (without_root(one), without_root(other));
     let is_ipv6 = one.contains(':') || other.contains(':');
     one.eq_ignore_ascii_case(other)

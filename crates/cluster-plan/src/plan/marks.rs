@@ -1,14 +1,14 @@
 //! Annotations of rollouts on a NixosConfiguration, by which another operator goes on with them.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::labels::{CHANGING_SINCE, FAILED_ROLLOUT, PREVIOUS_SPEC};
+use nico_api::labels::{CHANGING_SINCE, FAILED_ROLLOUT, HEALTH_CHECK, PREVIOUS_SPEC};
 use nico_api::{NixosConfiguration, NixosConfigurationSpec};
 use serde::Serialize;
 
 pub use crate::action::Failure;
+
+use super::health_check::HealthCheck;
 
 /// The notes on one configuration. What cannot be read counts as absent: then nothing is gone
 /// back to, and nothing waits for it.
@@ -19,6 +19,8 @@ pub struct Marks {
     pub(super) previous: Option<String>,
     /// Since when a rollout has the machine in hand.
     pub changing_since: Option<Timestamp>,
+    /// The evidence that the machine is healthy after the change.
+    pub health_check: HealthCheck,
     /// How a rollout failed on the machine.
     pub failure: Option<Failure>,
 }
@@ -31,6 +33,7 @@ impl Marks {
         Self {
             previous: json(PREVIOUS_SPEC).map(str::to_owned),
             changing_since: json(CHANGING_SINCE).and_then(|text| text.parse().ok()),
+            health_check: HealthCheck::parse(annotations.get(HEALTH_CHECK)),
             failure: json(FAILED_ROLLOUT).and_then(|text| serde_json::from_str(text).ok()),
         }
     }
@@ -48,21 +51,20 @@ impl Marks {
         }
     }
 
-    /// Writes the notes on `configuration`, in the place of all others.
+    /// Replaces the rollout's annotations on `configuration`.
     pub fn write_on(&self, configuration: &mut NixosConfiguration) {
-        let notes = [
+        let since = self.changing_since;
+        let mut annotations = std::mem::take(configuration.annotations_mut());
+        for (key, value) in [
             (PREVIOUS_SPEC, self.previous.clone()),
-            (
-                CHANGING_SINCE,
-                self.changing_since.map(|since| since.to_string()),
-            ),
+            (CHANGING_SINCE, since.map(|since| since.to_string())),
+            (HEALTH_CHECK, since.map(|_| self.health_check.to_json())),
             (FAILED_ROLLOUT, self.failure.as_ref().map(json)),
-        ];
-        let notes: BTreeMap<String, String> = notes
-            .into_iter()
-            .filter_map(|(key, value)| Some((key.to_owned(), value?)))
-            .collect();
-        configuration.metadata.annotations = (!notes.is_empty()).then_some(notes);
+        ] {
+            annotations.remove(key);
+            annotations.extend(value.map(|value| (key.to_owned(), value)));
+        }
+        configuration.metadata.annotations = (!annotations.is_empty()).then_some(annotations);
     }
 }
 
@@ -83,6 +85,7 @@ mod tests {
         };
         let marks = Marks {
             previous: None,
+            health_check: HealthCheck::default(),
             changing_since: Some(Timestamp::from_second(1000).unwrap()),
             failure: Some(Failure {
                 attempt: "x".to_owned(),

@@ -2,38 +2,79 @@
 //!
 //! Observation asks them and adds the answers; it decides nothing itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
+use nico_api::{Machine, MachineOperation, NixosConfiguration};
 
 use crate::kubeconfig::Contents;
-use crate::observed::{Observed, Published};
+use crate::observed::{Claim, Observed, Published};
+use crate::role::Role;
 
+use super::host::Operation;
+use super::inventory::Inventory;
 use super::marks::Marks;
 use super::renewal::{self, Need};
-use super::{leaving, readiness, selection};
+use super::{deletion, leaving, readiness, selection};
 
 /// Whether a rollout may need more of the new cluster than its Nodes: Pods to evict, members of etcd.
 pub fn is_rollout_under_way(observed: &Observed) -> bool {
     let changes = |configuration: &NixosConfiguration| {
         configuration.spec.hold || Marks::of(configuration) != Marks::default()
     };
-    let selection = selection::select(observed);
+    let inventory = Inventory::of(observed);
+    let selection = selection::select(&inventory);
     let is_to_join = |machine: &MachineName| {
-        let status = observed.configuration_of(machine);
+        let status = inventory.get(machine).configuration;
         let status = status.and_then(|configuration| configuration.status.as_ref());
         status.is_none_or(|status| status.applied_commit.is_none())
     };
     observed.configurations.values().any(changes)
         || selection.control_plane.members.iter().any(is_to_join)
-        || !leaving(observed, &selection).is_empty()
+        || selection.workers.members.iter().any(is_to_join)
+        || !leaving(&inventory, &selection).is_empty()
+        || inventory
+            .iter()
+            .any(|(_, view)| view.operations.iter().copied().any(is_open))
+}
+
+/// Whether an operation is not finished, or its node has not passed the health check yet.
+fn is_open(operation: &MachineOperation) -> bool {
+    Operation::of(operation).is_some_and(|operation| {
+        operation.finished_at.is_none()
+            || operation.is_approved && !operation.health_check.has_passed()
+    })
+}
+
+/// The hosts on which to check the API server and etcd: the control planes, and any other machine
+/// that has an etcd member. None before the first control plane has been configured.
+pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
+    let is_running = |configuration: &NixosConfiguration| {
+        deletion::role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
+    };
+    if !observed.has_answered() && !observed.configurations.values().any(is_running) {
+        return vec![];
+    }
+    let etcd = observed.cluster.status.iter().flat_map(|it| &it.etcd);
+    let members = etcd.flat_map(|etcd| &etcd.members);
+    let with_member: Vec<&str> = members.filter_map(|it| it.machine.as_deref()).collect();
+    let is_inspected =
+        |(name, machine): &(&MachineName, &Arc<Machine>)| match observed.claim(machine) {
+            Claim::Ours(Role::ControlPlane) => true,
+            Claim::Ours(Role::Worker) => with_member.contains(&name.as_str()),
+            Claim::None | Claim::Other { .. } => false,
+        };
+    let machines = observed.machines.iter().filter(is_inspected);
+    machines.map(|(name, _)| name.clone()).collect()
 }
 
 /// The machines to ask for the first kubeconfig, in this order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
-    let control_plane = selection::select(observed).control_plane.members;
+    let control_plane = selection::select(&Inventory::of(observed))
+        .control_plane
+        .members;
     readiness::kubeconfig_sources(observed, &control_plane)
 }
 
@@ -64,7 +105,15 @@ pub fn another_kubeconfig(
     let need = renewal::need(published, &observed.workload, now);
     let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
     let is_due = last.is_none_or(|last| now.as_millisecond() - last.as_millisecond() >= interval);
-    let is_urgent = need.is_some_and(|need| need != Need::Ending);
+    // The machine that the kubeconfig came from may be about to leave the cluster.
+    let is_leaving = published.machine.as_ref().is_some_and(|machine| {
+        let status = observed.cluster.status.iter();
+        let mut selected = status
+            .flat_map(|it| &it.selected_control_plane_machines)
+            .peekable();
+        selected.peek().is_some() && !selected.any(|name| name == machine.as_str())
+    });
+    let is_urgent = is_leaving || need.is_some_and(|need| need != Need::Ending);
     (is_due || is_urgent).then(|| AnotherKubeconfig {
         machines: renewal::sources(published, need, first_kubeconfig(observed)),
         need,

@@ -8,6 +8,7 @@ use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::nixos_configuration::{RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason as Reason;
+use nico_distribution::LocalEtcd;
 
 use crate::naming;
 use crate::observed::{Node, Observed, Workload};
@@ -16,12 +17,14 @@ use crate::secrets::runs_with;
 
 use super::configuration::{asks_for_the_same, follows_a_secret};
 use super::founding;
-use super::identity::{describe_search, node_of};
+use super::host::{Host, Operation};
+use super::identity::describe_search;
+use super::inventory::{Inventory, MachineView};
 use super::marks::Marks;
 
-/// A machine of the cluster, judged.
+/// The state of one machine of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub struct MachineState {
     /// The machine.
     pub machine: MachineName,
     /// What it is in the cluster.
@@ -51,6 +54,12 @@ pub struct Member {
     pub follows_a_secret: bool,
     /// Whether it runs with another join token than the wanted one.
     pub has_old_token: bool,
+    /// Whether the applied system only runs after the next reboot.
+    pub awaits_reboot: bool,
+    /// The state of its host.
+    pub host: Host,
+    /// The reboots and restarts that were requested for it, oldest first.
+    pub operations: Vec<Operation>,
     /// What rollouts noted on its configuration.
     pub marks: Marks,
 }
@@ -122,6 +131,13 @@ pub enum Obstacle {
     Stalled,
 }
 
+impl Obstacle {
+    /// Whether an attempt has failed.
+    pub fn is_failure(self) -> bool {
+        matches!(self, Self::NotActivated | Self::Stalled)
+    }
+}
+
 /// How the Node of a machine is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeState {
@@ -141,7 +157,7 @@ pub enum NodeState {
     },
 }
 
-impl Member {
+impl MachineState {
     /// Whether the machine does its work: what was last brought to it runs, it is not in the
     /// middle of a change, and, once the new cluster can be asked, its Node is Ready.
     pub fn is_ready(&self) -> bool {
@@ -150,7 +166,7 @@ impl Member {
             Applied | Staging(_) | Staged(_) => true,
             Absent | Removing | New(_) | Behind(_) => false,
         };
-        runs_something && self.is_undisturbed() && self.node_is_ready()
+        runs_something && self.runs_pods() && self.host.api_problem().is_none()
     }
 
     /// Whether the machine is ready and runs the wanted revision.
@@ -158,13 +174,17 @@ impl Member {
         self.updated && self.configuration == ConfigurationState::Applied && self.is_ready()
     }
 
-    /// Whether the machine serves the cluster, whatever the machine layer thinks of it.
+    /// Whether the machine serves the cluster, whatever the state of its configuration.
     pub fn is_alive(&self) -> bool {
-        self.is_undisturbed()
-            && match self.node {
-                NodeState::NotAsked => self.is_ready(),
-                _ => self.node_is_ready(),
-            }
+        match self.node {
+            NodeState::NotAsked => self.is_ready(),
+            _ => self.runs_pods() && self.host.api_problem().is_none(),
+        }
+    }
+
+    /// Whether the Node is Ready, and that status is not from before a change.
+    pub fn runs_pods(&self) -> bool {
+        self.is_verified() && self.node_is_ready()
     }
 
     /// Whether the Node is Ready, as far as anybody can be asked.
@@ -175,19 +195,18 @@ impl Member {
         )
     }
 
-    /// Whether no rollout took the machine in hand and left it in an unknown state. What became
-    /// of one that was in hand is told by the cluster itself, not by its last words; before it
-    /// can be asked, by the machine layer.
-    fn is_undisturbed(&self) -> bool {
+    /// Whether the machine has passed the health check of its last change. Before the cluster has
+    /// ever answered, an applied configuration is the only evidence.
+    fn is_verified(&self) -> bool {
         self.marks.changing_since.is_none()
             || match self.node {
                 NodeState::NotAsked => self.configuration == ConfigurationState::Applied,
-                _ => self.is_fresh,
+                _ => self.is_fresh && self.marks.health_check.has_passed(),
             }
     }
 
-    /// Whether the machine has to be told of another server to join before its next change.
-    pub fn has_to_learn(&self) -> bool {
+    /// Whether the machine needs another join target before its next change.
+    pub fn has_stale_join_target(&self) -> bool {
         let runs_something = matches!(
             self.configuration,
             ConfigurationState::Applied | ConfigurationState::Behind(_)
@@ -207,14 +226,20 @@ impl Member {
             | ConfigurationState::Staged(_)
             | ConfigurationState::Applied => match &self.node {
                 NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-                    (!self.is_undisturbed()).then(|| "waits for a change that heals it".to_owned())
+                    match self.host.api_problem() {
+                        Some(cause) => {
+                            Some(format!("has an API server that is not ready: {cause}"))
+                        }
+                        None => (!self.is_verified())
+                            .then(|| "has not passed the health check after its change".to_owned()),
+                    }
                 }
                 NodeState::Unknown { was_ready: false } => {
-                    Some("cannot be asked for in the new cluster".to_owned())
+                    Some("has a Node whose state is unknown".to_owned())
                 }
-                NodeState::Missing(search) => {
-                    Some(format!("has no Node in the new cluster yet ({search})"))
-                }
+                NodeState::Missing(search) => Some(format!(
+                    "has no Node in the workload cluster yet ({search})"
+                )),
                 NodeState::NotReady(message) => Some(format!("Node is not Ready: {message}")),
             },
         }
@@ -242,15 +267,15 @@ impl Member {
     }
 }
 
-/// Judges a machine of the cluster. `desired` is the configuration that it should have, if that
-/// is known.
+/// The state of a machine. `desired` is the configuration that it should have, if that is known.
 pub fn judge(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     machine: &MachineName,
     role: Role,
     desired: Option<&NixosConfiguration>,
-) -> Member {
-    let existing = observed.configuration_of(machine);
+) -> MachineState {
+    let (observed, view) = (inventory.observed, inventory.get(machine));
+    let existing = view.configuration;
     let updated = match (existing, desired) {
         (Some(existing), Some(desired)) => asks_for_the_same(&existing.spec, &desired.spec),
         (existing, _) => existing.is_some(),
@@ -262,15 +287,33 @@ pub fn judge(
         .filter(is_untouched)
         .and_then(|_| Some((marks.previous()?, desired?)))
         .is_some_and(|(runs, desired)| asks_for_the_same(&runs, &desired.spec));
-    let applied = existing
-        .and_then(|existing| existing.status.as_ref())
-        .and_then(|status| status.applied_commit.as_ref());
-    let (node, seen) = node_state(observed, machine);
-    Member {
-        disk: empty_disk(observed, machine, desired, &node, seen.as_ref()),
+    let status = existing.and_then(|existing| existing.status.as_ref());
+    let applied = status.and_then(|status| status.applied_commit.as_ref());
+    let node = node_state(inventory, machine);
+    let host = Host::of(inventory, machine);
+    let configuration = existing.map_or(ConfigurationState::Absent, |existing| {
+        let state = configuration_state(existing);
+        let is_member = inventory
+            .etcd
+            .iter()
+            .any(|etcd| etcd.peer_of(machine).is_some());
+        let has_data = matches!(host.etcd, LocalEtcd::Down(_) | LocalEtcd::Running(_));
+        // A control plane whose first activation failed after it had joined etcd keeps running,
+        // and its member counts. Its next revision is an update, and no join.
+        let has_joined = matches!(&state, ConfigurationState::New(progress)
+            if marks.previous.is_some()
+                || has_data && progress.obstacle.is_failure()
+                || has_data && is_member && (!updated || existing.spec.hold));
+        match has_joined && role == Role::ControlPlane && observed.has_answered() {
+            true => state_of(existing, true),
+            false => state,
+        }
+    });
+    MachineState {
+        disk: empty_disk(view, machine, desired, &node),
         machine: machine.clone(),
         role,
-        configuration: existing.map_or(ConfigurationState::Absent, configuration_state),
+        configuration,
         updated,
         follows_a_secret: existing
             .zip(desired)
@@ -279,9 +322,18 @@ pub fn judge(
         runs_wanted,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
         node,
-        is_fresh: !matches!(observed.workload, Workload::Unreachable { .. }),
+        is_fresh: !matches!(observed.workload, Workload::Unreachable { .. })
+            && !inventory.has_lost_kubeconfig(),
         is_held: existing.is_some_and(|existing| existing.spec.hold),
-        seen,
+        seen: view.node.cloned(),
+        awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
+        host,
+        operations: view
+            .operations
+            .iter()
+            .copied()
+            .filter_map(Operation::of)
+            .collect(),
         marks,
     }
 }
@@ -295,21 +347,20 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
 
 /// A machine that works needs another server only where it would found a second cluster.
 fn empty_disk(
-    observed: &Observed,
+    view: &MachineView<'_>,
     machine: &MachineName,
     desired: Option<&NixosConfiguration>,
     node: &NodeState,
-    seen: Option<&Node>,
 ) -> EmptyDisk {
-    let server = desired.and_then(|desired| founding::told_by(&desired.spec));
-    let existing = observed.configuration_of(machine);
-    let told = existing.and_then(|existing| founding::told_by(&existing.spec));
+    let server = desired.and_then(founding::join_target);
+    let told = view.configuration.and_then(founding::join_target);
     let would_found = told == Some(machine.as_str());
     let is_down = matches!(node, NodeState::Missing(_) | NodeState::NotReady(_));
     let is_another = told.is_some() && server.is_some() && told != server;
-    let installed = observed.machines.get(machine);
-    let installed = installed.and_then(|machine| machine.fact("system.machineId")?.as_str());
-    let registered = seen.and_then(|node| node.machine_id.as_deref());
+    let installed = view
+        .machine
+        .and_then(|machine| machine.fact("system.machineId")?.as_str());
+    let registered = view.node.and_then(|node| node.machine_id.as_deref());
     EmptyDisk {
         founds: server == Some(machine.as_str()),
         has_old_server: is_another && (would_found || is_down),
@@ -318,17 +369,20 @@ fn empty_disk(
     }
 }
 
-/// Whether the cluster says that a machine does no work. While it cannot be asked, none is down.
-pub fn is_down(observed: &Observed, machine: &MachineName) -> bool {
-    last_nodes(observed)
-        .is_some_and(|nodes| node_of(observed, nodes, machine).is_none_or(|node| !node.ready))
-}
-
-/// Control-plane machines that may have a kubeconfig, in the order in which to ask them.
+/// The control planes that may have a kubeconfig, in the order in which to ask them: all that have
+/// ever run, whatever their part in a rollout.
 pub fn kubeconfig_sources(observed: &Observed, control_plane: &[MachineName]) -> Vec<MachineName> {
+    let has_kubeconfig = |existing: &NixosConfiguration| {
+        existing.metadata.deletion_timestamp.is_none()
+            && (has_run(existing) || is_applied(existing))
+    };
     control_plane
         .iter()
-        .filter(|machine| observed.configuration_of(machine).is_some_and(is_applied))
+        .filter(|machine| {
+            observed
+                .configuration_of(machine)
+                .is_some_and(has_kubeconfig)
+        })
         .cloned()
         .collect()
 }
@@ -347,6 +401,10 @@ pub fn has_run(existing: &NixosConfiguration) -> bool {
 
 /// How far a configuration is on its machine.
 pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState {
+    state_of(existing, has_run(existing))
+}
+
+fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState {
     if existing.metadata.deletion_timestamp.is_some() {
         return ConfigurationState::Removing;
     }
@@ -358,7 +416,6 @@ pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState 
         return ConfigurationState::Applied;
     }
     let has_reason = |reason: Reason| ready.is_some_and(|ready| ready.reason == reason.as_str());
-    let ever_ran = has_run(existing);
     if existing.spec.hold && ever_ran && has_reason(Reason::Staged) {
         let activation = existing.spec.activation.as_ref();
         let is_reboot_due = status.reboot_required == Some(true)
@@ -406,32 +463,21 @@ pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState 
     }
 }
 
-/// The Nodes that the cluster shows, or showed when it answered last.
-fn last_nodes(observed: &Observed) -> Option<&[Node]> {
-    match &observed.workload {
-        Workload::NotAsked => None,
-        Workload::Answers(view) => Some(&view.nodes),
-        Workload::Unreachable { last_nodes, .. } => last_nodes.as_deref(),
-    }
-}
-
-fn node_state(observed: &Observed, name: &MachineName) -> (NodeState, Option<Node>) {
-    let Some(nodes) = last_nodes(observed) else {
-        let state = match observed.workload {
-            Workload::NotAsked => NodeState::NotAsked,
+fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
+    let observed = inventory.observed;
+    let Some(nodes) = inventory.nodes else {
+        return match observed.workload {
+            Workload::NotAsked if !inventory.has_lost_kubeconfig() => NodeState::NotAsked,
             _ => NodeState::Unknown {
                 was_ready: was_ready(observed, name),
             },
         };
-        return (state, None);
     };
-    let seen = node_of(observed, nodes, name);
-    let state = match seen {
+    match inventory.get(name).node {
         None => NodeState::Missing(describe_search(observed, nodes, name)),
         Some(node) if node.ready => NodeState::Ready,
         Some(node) => NodeState::NotReady(node.message.clone()),
-    };
-    (state, seen.cloned())
+    }
 }
 
 fn was_ready(observed: &Observed, name: &MachineName) -> bool {
@@ -463,11 +509,11 @@ mod tests {
         }
     }
 
-    fn member(workload: Workload) -> Member {
+    fn member(workload: Workload) -> MachineState {
         let mut observed = World::of_one_control_plane().applied().observed;
         observed.workload = workload;
         judge(
-            &observed,
+            &Inventory::of(&observed),
             &fixtures::name("cp-01"),
             Role::ControlPlane,
             None,
@@ -485,7 +531,7 @@ mod tests {
         assert!(!member.is_ready());
         assert_eq!(
             member.waits_for().unwrap(),
-            "has no Node in the new cluster yet (looked for cp-01, cp-01.lan, 10.0.0.1; it has Nodes that are \
+            "has no Node in the workload cluster yet (looked for cp-01, cp-01.lan, 10.0.0.1; it has Nodes that are \
              called like no Machine: cp)"
         );
     }
@@ -517,7 +563,7 @@ mod tests {
             configuration.metadata.generation = Some(2);
         }
         let member = judge(
-            &world.observed,
+            &Inventory::of(&world.observed),
             &fixtures::name("cp-01"),
             Role::ControlPlane,
             None,

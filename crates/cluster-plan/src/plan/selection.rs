@@ -25,6 +25,7 @@ use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
 use crate::observed::Observed;
+use crate::plan::inventory::Inventory;
 use crate::plan::{deletion, readiness};
 use crate::role::Role;
 
@@ -71,12 +72,13 @@ impl PlaneSelection {
 ///
 /// Pure: the same snapshot gives the same selection. Machines that are held stay, in their
 /// order, while they exist and are wanted.
-pub fn select(observed: &Observed) -> Selection {
+pub fn select(inventory: &Inventory<'_>) -> Selection {
+    let observed = inventory.observed;
     let spec = &observed.cluster.spec;
     let left_to_elders = rivals::left_to_elders(observed);
     let named_workers = names(spec.data_plane().named_machines());
     let search = |role, plane: &Plane, reserved: &BTreeSet<MachineName>| {
-        examine(observed, role, plane, reserved, &left_to_elders)
+        examine(inventory, role, plane, reserved, &left_to_elders)
     };
     let mut control = search(Role::ControlPlane, &spec.control_plane, &named_workers);
     let chosen: BTreeSet<MachineName> = control
@@ -100,8 +102,8 @@ pub fn select(observed: &Observed) -> Selection {
     } else {
         selection.releases.append(&mut workers.members);
     }
-    selection.control_plane = selection.settle(observed, Role::ControlPlane, control);
-    selection.workers = selection.settle(observed, Role::Worker, workers);
+    selection.control_plane = selection.settle(inventory, Role::ControlPlane, control);
+    selection.workers = selection.settle(inventory, Role::Worker, workers);
     selection
 }
 
@@ -118,13 +120,13 @@ impl Selection {
 
     /// Parts the machines that leave into those that can be given back now and those that
     /// still carry a configuration.
-    fn settle(&mut self, observed: &Observed, role: Role, plane: Examined) -> PlaneSelection {
+    fn settle(&mut self, inventory: &Inventory<'_>, role: Role, plane: Examined) -> PlaneSelection {
         let shortage = plane.shortage(role);
-        let kept = plane.kept(observed, role);
+        let kept = plane.kept(inventory, role);
         let (leaving, bare): (Vec<_>, Vec<_>) = plane
             .leaving
             .into_iter()
-            .partition(|name| observed.configuration_of(name).is_some());
+            .partition(|name| inventory.get(name).configuration.is_some());
         self.releases.extend(bare);
         PlaneSelection {
             wanted: plane.wanted,
@@ -159,7 +161,8 @@ impl Examined {
     /// chosen; never the first control plane while others are there.
     ///
     /// Before anything is made for the cluster, machines that match no more are let go of at once.
-    fn let_go(&mut self, observed: &Observed, role: Role) {
+    fn let_go(&mut self, inventory: &Inventory<'_>, role: Role) {
+        let observed = inventory.observed;
         if !observed.has_started() {
             let members = std::mem::take(&mut self.members);
             (self.leaving, self.members) = members
@@ -174,7 +177,7 @@ impl Examined {
         let is_first = |place: usize| role == Role::ControlPlane && place == 0;
         let worth = |(place, name): &(usize, MachineName)| {
             let is_chosen = chosen.iter().any(|chosen| chosen == name.as_str());
-            let works = readiness::judge(observed, name, role, None).is_alive();
+            let works = readiness::judge(inventory, name, role, None).is_alive();
             (
                 is_first(*place),
                 !self.mismatched.contains(name),
@@ -195,12 +198,13 @@ impl Examined {
 
 /// Looks at a plane. `reserved` are machines of the cluster's other plane.
 fn examine(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     role: Role,
     plane: &Plane,
     reserved: &BTreeSet<MachineName>,
     left_to_elders: &BTreeSet<MachineName>,
 ) -> Examined {
+    let observed = inventory.observed;
     let held: BTreeSet<MachineName> = observed.held(role).cloned().collect();
     let wanted = plane.size();
     let mut examined = Examined {
@@ -234,7 +238,7 @@ fn examine(
                 examined.mismatched = held.difference(matching).cloned().collect();
             }
             examined.members = in_order_of_choice(observed, role, held);
-            examined.let_go(observed, role);
+            examined.let_go(inventory, role);
             let matching = matching.unwrap_or_else(|problem| {
                 examined.problem = Some(problem);
                 BTreeSet::new()
@@ -250,11 +254,11 @@ fn examine(
     };
 
     let missing = wanted.saturating_sub(examined.members.len());
-    let claimable = missing + examined.replacements(observed, role);
+    let claimable = missing + examined.replacements(inventory, role);
     // One that lost its claim, and whose configuration is still that of the other role.
     let is_named = examined.is_named;
     let other_role = |name: &MachineName| {
-        let carried = observed.configuration_of(name).map(deletion::role_of);
+        let carried = inventory.get(name).configuration.map(deletion::role_of);
         carried.filter(|carried| *carried != role && !is_named)
     };
     for name in candidates {
@@ -263,7 +267,7 @@ fn examine(
             .machines
             .get(&name)
             .is_some_and(|machine| observed.had(machine, role))
-            && (observed.configuration_of(&name).is_some() || observed.has_answered());
+            && (inventory.get(&name).configuration.is_some() || observed.has_answered());
         let verdict = match other_role(&name) {
             _ if is_back => Verdict::Free,
             Some(other) => Verdict::PassedOver(PassedOver::OtherRole(other)),

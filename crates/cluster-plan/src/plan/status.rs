@@ -1,7 +1,9 @@
 //! The status of a cluster, computed from what was observed and nothing else.
 //!
 //! - [`rollout`]: what it says of a rollout
+//! - [`control_plane`]: distribution, API servers and etcd
 
+mod control_plane;
 mod rollout;
 
 use std::collections::BTreeMap;
@@ -14,6 +16,7 @@ use nico_api::kubernetes_cluster::{
 };
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
+use nico_distribution::Distribution;
 
 use crate::kubeconfig::Contents;
 use crate::naming;
@@ -24,9 +27,10 @@ use super::configuration::JOIN_TOKEN;
 use super::deletion::Deletion;
 use super::history::last_status;
 use super::installation::Installation;
-use super::readiness::{ConfigurationState, Member, NodeState};
+use super::inventory::Inventory;
+use super::readiness::{ConfigurationState, MachineState, NodeState};
 use super::renewal::{self, Need};
-use super::rollout::State;
+use super::rollout::{Blocked, State};
 use super::selection::{Kept, PlaneSelection};
 use super::{Assessment, actions};
 
@@ -53,8 +57,14 @@ impl Verdict {
 }
 
 /// The status of a cluster that is to be.
-pub fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -> KubernetesClusterStatus {
+pub fn of(
+    inventory: &Inventory<'_>,
+    assessment: &Assessment,
+    now: Timestamp,
+) -> KubernetesClusterStatus {
+    let observed = inventory.observed;
     let report = Report {
+        inventory,
         observed,
         assessment,
         now,
@@ -85,6 +95,7 @@ pub fn of(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Kuber
             (kind::DATA_PLANE_READY, data_plane),
             (kind::KUBECONFIG_AVAILABLE, kubeconfig),
             (kind::NODES_HEALTHY, nodes),
+            (kind::ETCD_HEALTHY, report.etcd_healthy()),
             (kind::ROLLING_OUT, rolling_out),
             (kind::PAUSED, report.paused()),
         ],
@@ -103,6 +114,7 @@ pub fn while_deleting(
         phase: Some(Phase::Deleting),
         observed_generation: observed.cluster.metadata.generation,
         applied_machines: applied_machines(observed),
+        blockers: vec![],
         conditions: with_conditions(observed, now, [(kind::READY, ready)]),
         ..last_status(observed)
     }
@@ -140,13 +152,14 @@ fn applied_machines(observed: &Observed) -> BTreeMap<String, String> {
 }
 
 struct Report<'a> {
+    inventory: &'a Inventory<'a>,
     observed: &'a Observed,
     assessment: &'a Assessment,
     now: Timestamp,
 }
 
 impl Report<'_> {
-    fn members(&self, role: Role) -> impl Iterator<Item = &Member> {
+    fn members(&self, role: Role) -> impl Iterator<Item = &MachineState> {
         self.assessment
             .members
             .iter()
@@ -154,7 +167,7 @@ impl Report<'_> {
     }
 
     /// What a machine waits for, after its name; `None` when it is ready.
-    fn waits_for(&self, member: &Member) -> Option<String> {
+    fn waits_for(&self, member: &MachineState) -> Option<String> {
         let blocked = self.assessment.blocked.get(&member.machine);
         let why = match (&member.configuration, blocked) {
             (ConfigurationState::Absent, Some((_, why))) => why.clone(),
@@ -212,7 +225,10 @@ impl Report<'_> {
         if plane.wanted == 0 {
             return Verdict::new(true, Reason::NoWorkers, "the spec asks for no machines");
         }
-        let members: Vec<&Member> = self.members(role).collect();
+        if let Some(lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
+            return lost;
+        }
+        let members: Vec<&MachineState> = self.members(role).collect();
         let ready = members.iter().filter(|member| member.is_ready()).count();
         let count = format!("{ready} of {} machines are ready", plane.wanted);
         if ready == plane.wanted {
@@ -233,20 +249,27 @@ impl Report<'_> {
         Verdict::new(false, self.reason_not_ready(&members, plane), message)
     }
 
-    fn reason_not_ready(&self, members: &[&Member], plane: &PlaneSelection) -> Reason {
-        let is_refused = |member: &&&Member| {
+    fn reason_not_ready(&self, members: &[&MachineState], plane: &PlaneSelection) -> Reason {
+        let is_refused = |member: &&&MachineState| {
             matches!(
                 self.assessment.blocked.get(&member.machine),
                 Some((Installation::Refused, _))
             )
         };
-        let is_applied = |member: &&Member| member.progress().is_none();
+        let is_applied = |member: &&MachineState| member.progress().is_none();
+        let has_failing_api_server = |member: &&MachineState| {
+            is_applied(member)
+                && member.node == NodeState::Ready
+                && member.host.api_problem().is_some()
+        };
         if members.iter().any(|member| member.is_stalled()) {
             Reason::ConfigurationFailed
         } else if members.iter().find(is_refused).is_some() {
             Reason::MachineNotInstallable
         } else if !plane.is_complete() {
             Reason::WaitingForMachines
+        } else if members.iter().any(has_failing_api_server) {
+            Reason::ApiServerNotReady
         } else if members.iter().all(is_applied) {
             Reason::WaitingForNodes
         } else {
@@ -390,6 +413,9 @@ impl Report<'_> {
         if let Some(why) = self.lost_join_token() {
             return Verdict::new(false, Reason::SecretNotFound, why);
         }
+        if let Some(lost) = self.quorum_lost() {
+            return lost;
+        }
         let has_started = self.observed.has_started();
         if has_started && self.is_changing() {
             return Verdict::new(false, rolling_out.reason, &*rolling_out.message);
@@ -420,10 +446,13 @@ impl Report<'_> {
             && self.observed.has_token_on_machines()
             && self.observed.secrets.last_copy(&secret).is_none();
         is_lost.then(|| {
+            let distribution = self.inventory.distribution.unwrap_or(Distribution::K3s);
+            let hint = distribution.token_file().map_or_else(String::new, |file| {
+                format!(". On a control plane of {distribution} the token is in {file}")
+            });
             format!(
                 "Secret {secret} is gone, and no copy of it is left. No other token is made, for the \
-                 machines know this one: make the Secret again, with the key \"{JOIN_TOKEN}\". On a control \
-                 plane of k3s the token is in /var/lib/rancher/k3s/server/token"
+                 machines know this one: make the Secret again, with the key \"{JOIN_TOKEN}\"{hint}"
             )
         })
     }
@@ -434,10 +463,10 @@ impl Report<'_> {
             Source::Resolved { .. } => false,
         };
         let is_stuck = matches!(
-            self.assessment.step.state,
+            self.assessment.rollout.state,
             State::Failed { .. } | State::Refused(_)
         );
-        let is_stalled = self.assessment.members.iter().any(Member::is_stalled);
+        let is_stalled = self.assessment.members.iter().any(MachineState::is_stalled);
         let selection = &self.assessment.selection;
         let before = last_status(self.observed).phase;
         let was = |phases: &[Phase]| before.is_some_and(|before| phases.contains(&before));
@@ -455,7 +484,7 @@ impl Report<'_> {
         let may_serve = !is_in_doubt || was(&[Phase::Ready, Phase::ControlPlaneReady]);
         if ready.holds() {
             Phase::Ready
-        } else if needs_change || is_stuck || is_stalled {
+        } else if needs_change || is_stuck || is_stalled || self.quorum_lost().is_some() {
             Phase::Failed
         } else if is_established && may_be_ready && serves == [true, true] {
             Phase::Ready
@@ -466,23 +495,23 @@ impl Report<'_> {
         }
     }
 
-    /// Whether every machine of the plane is ready, or, once they were, in the hands of the rollout.
+    /// Whether every machine of the plane is ready, or, once they were, being updated.
     fn serves(&self, role: Role, plane: &PlaneSelection, has_served: bool) -> bool {
-        let in_hand = match has_served {
-            true => &*self.assessment.step.in_hand,
+        let in_progress = match has_served {
+            true => &*self.assessment.rollout.in_progress,
             false => &[],
         };
         plane.is_complete()
             && self
                 .members(role)
-                .all(|member| member.is_ready() || in_hand.contains(&member.machine))
+                .all(|member| member.is_ready() || in_progress.contains(&member.machine))
     }
 
     /// What every node runs, or last ran. The first is recorded when the cluster is first ready.
     fn revision(&self, ready: &Verdict) -> Option<Revision> {
         let before = last_status(self.observed).revision;
         let members = &self.assessment.members;
-        let everybody_runs_it = !members.is_empty() && members.iter().all(Member::is_current);
+        let everybody_runs_it = !members.is_empty() && members.iter().all(MachineState::is_current);
         match &self.assessment.wanted {
             Some(wanted) if everybody_runs_it && (before.is_some() || ready.holds()) => {
                 Some(wanted.revision())
@@ -509,14 +538,25 @@ impl Report<'_> {
             selected_control_plane_machines: names(&selection.control_plane),
             selected_data_plane_machines: names(&selection.workers),
             rollout: self.rollout(),
+            blockers: self
+                .assessment
+                .rollout
+                .blocked
+                .iter()
+                .map(Blocked::status)
+                .collect(),
+            distribution: self.distribution(),
+            api_servers: self.api_servers(),
+            etcd: self.etcd(),
             ..KubernetesClusterStatus::default()
         }
     }
 
     fn plane(&self, role: Role, plane: &PlaneSelection) -> PlaneStatus {
+        let is_down = role == Role::ControlPlane && self.quorum_lost().is_some();
         let ready: Vec<String> = self
             .members(role)
-            .filter(|member| member.is_ready())
+            .filter(|member| member.is_ready() && !is_down)
             .map(|member| member.machine.to_string())
             .collect();
         PlaneStatus {

@@ -60,6 +60,7 @@ fn words(world: &World) -> Vec<String> {
             }
             Action::DeleteSecret { name, .. } => format!("delete {name}"),
             Action::RemoveFinalizer => "finish".to_owned(),
+            other => other.describe("home").what,
         })
         .collect()
 }

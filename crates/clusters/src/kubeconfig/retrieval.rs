@@ -1,5 +1,6 @@
 //! From control-plane machines to a kubeconfig that works.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Node;
@@ -10,6 +11,7 @@ use nico_api::Machine;
 use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
+use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
 
 use super::certificate::{self, CertificateNameError};
@@ -21,15 +23,12 @@ const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Prints where a kubeconfig was found, then the kubeconfig. Ends with [`NOT_FOUND`] when there
 /// is none.
-const FIND: Script = Script(
-    r#"for file in \
-  /etc/rancher/k3s/k3s.yaml \
-  /etc/rancher/rke2/rke2.yaml \
-  /var/lib/k0s/pki/admin.conf \
-  /etc/kubernetes/admin.conf \
-  /root/.kube/config \
-  /etc/kubernetes/kubeconfig
-do
+static FIND: LazyLock<String> = LazyLock::new(|| {
+    let known = Distribution::ALL
+        .map(Distribution::kubeconfig_path)
+        .join(" ");
+    format!(
+        r#"for file in {known} /root/.kube/config /etc/kubernetes/kubeconfig; do
   if [ -s "$file" ]; then
     printf '%s\n' "$file"
     exec cat "$file"
@@ -39,9 +38,10 @@ if command -v kubectl >/dev/null 2>&1 && kubectl config current-context >/dev/nu
   printf 'kubectl config view\n'
   exec kubectl config view --raw --flatten
 fi
-exit 44
-"#,
-);
+exit {NOT_FOUND}
+"#
+    )
+});
 
 /// Exit status of [`FIND`] when there is no kubeconfig.
 const NOT_FOUND: u32 = 44;
@@ -211,13 +211,14 @@ async fn find(
     name: &MachineName,
     machine: &Machine,
 ) -> Result<Found, RetrievalError> {
-    let output = hosts
-        .run(machine, FIND)
-        .await
-        .map_err(|source| RetrievalError::Host {
-            machine: name.clone(),
-            source,
-        })?;
+    let output =
+        hosts
+            .run(machine, Script(&FIND))
+            .await
+            .map_err(|source| RetrievalError::Host {
+                machine: name.clone(),
+                source,
+            })?;
     match output.status {
         0 => {}
         NOT_FOUND => {

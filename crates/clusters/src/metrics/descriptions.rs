@@ -21,6 +21,16 @@ pub const DESCRIPTIONS: &[Metric] = &[
         "workers: `ready` and `total`",
     ),
     Metric::gauge(
+        "nico_cluster_etcd_members",
+        &["namespace", "cluster", "status"],
+        "etcd members: `healthy` and `total`; absent if NICO cannot observe etcd",
+    ),
+    Metric::gauge(
+        "nico_cluster_blockers",
+        &["namespace", "cluster", "change", "reason"],
+        "entries of `status.blockers`: the reasons for which updates, reboots, removals and joins wait",
+    ),
+    Metric::gauge(
         "nico_machines_selected",
         &["namespace", "cluster", "role"],
         "machines that the cluster has claimed",

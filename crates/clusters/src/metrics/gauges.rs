@@ -114,6 +114,39 @@ impl Collector for Clusters {
             "Nodes of the rollout that is under way or was the last, by where they stand",
             &nodes,
         )?;
+        let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let members: Family<Vec<(String, String)>, Gauge> = Family::default();
+        for cluster in &clusters {
+            let Some(status) = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref()) else {
+                continue;
+            };
+            let of = |more: &[(&str, &str)]| {
+                let (namespace, name) = (namespace(cluster), cluster.name_any());
+                let own = [
+                    ("namespace", namespace.as_str()),
+                    ("cluster", name.as_str()),
+                ];
+                Vec::from_iter(
+                    own.iter()
+                        .chain(more)
+                        .map(|(name, value)| label(name, value)),
+                )
+            };
+            for blocker in &status.blockers {
+                let change = format!("{:?}", blocker.change);
+                let labels = of(&[("change", &change), ("reason", &blocker.reason)]);
+                blockers.get_or_create(&labels).inc();
+            }
+            for member in status.etcd.iter().flat_map(|etcd| &etcd.members) {
+                members.get_or_create(&of(&[("status", "total")])).inc();
+                let healthy = members.get_or_create(&of(&[("status", "healthy")]));
+                healthy.inc_by(i64::from(member.healthy));
+            }
+        }
+        let help = "Reasons for which changes of a cluster wait";
+        encode(&mut encoder, "nico_cluster_blockers", help, &blockers)?;
+        let help = "Members of a cluster's etcd";
+        encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;
         let version = ConstGauge::new(1_i64);
         let mut info = encoder.encode_descriptor(
             "nico_operator_info",

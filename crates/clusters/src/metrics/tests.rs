@@ -1,6 +1,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::runtime::{reflector, watcher};
-use nico_api::kubernetes_cluster::{Phase, PlaneStatus, RolloutStatus};
+use nico_api::kubernetes_cluster::{
+    BlockerStatus, EtcdClusterStatus, EtcdMemberStatus, Phase, PlaneStatus, RolloutStatus,
+};
 use nico_runtime::metrics::differences;
 use prometheus_client::encoding::text::encode;
 
@@ -18,6 +20,11 @@ fn exported(is_gone: bool) -> String {
     status.data_plane = Some(PlaneStatus {
         total: 1,
         ..PlaneStatus::default()
+    });
+    status.blockers = vec![BlockerStatus::default()];
+    status.etcd = Some(EtcdClusterStatus {
+        members: vec![EtcdMemberStatus::default()],
+        ..EtcdClusterStatus::default()
     });
     status.rollout = Some(RolloutStatus {
         total: 2,

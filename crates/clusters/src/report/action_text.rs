@@ -89,13 +89,13 @@ impl Words<'_> {
 
     /// Why it is the turn of a machine.
     fn of_turn(&self, machine: &MachineName) -> String {
-        let state = self.assessment.map(|assessment| &assessment.step.state);
+        let state = self.assessment.map(|assessment| &assessment.rollout.state);
         if let Some(State::Leaving { .. }) = state {
             return self.of_removal(machine);
         }
         let order = self.assessment.and_then(|assessment| {
             assessment
-                .step
+                .rollout
                 .order
                 .as_ref()
                 .map(|order| OrderReport::of(order).say())
@@ -115,10 +115,10 @@ impl Words<'_> {
     fn of_update(&self, wanted: &NixosConfiguration) -> Option<(String, String)> {
         let machine = &wanted.spec.machine_ref.name;
         let revision = short(&wanted.spec.reference);
-        let mut moves = self.assessment?.step.moves.iter();
-        let (name, planned) = moves.find(|(name, _)| name.as_str() == machine)?;
+        let mut moves = self.assessment?.rollout.moves.iter();
+        let (name, planned) = moves.rfind(|(name, _)| name.as_str() == machine)?;
         Some(match planned {
-            Move::Return => (
+            Move::Unstage => (
                 format!("take back what waits on {machine}"),
                 format!("it runs {revision} already, which is wanted again"),
             ),

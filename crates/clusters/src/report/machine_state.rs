@@ -108,7 +108,12 @@ pub fn of(evidence: &Evidence<'_>) -> Standing {
         MachineState::Missing => waits_for.push("there is no Machine of that name".to_owned()),
         MachineState::Waiting => waits_for.push("nothing is made for it yet".to_owned()),
         MachineState::NotReady if waits_for.is_empty() => {
-            waits_for.push("its Node is not Ready in the new cluster".to_owned());
+            let mut servers = evidence.cluster.api_servers.iter();
+            let own = servers.find(|server| server.machine == evidence.name);
+            waits_for.push(match own.and_then(|server| server.message.as_ref()) {
+                Some(cause) => format!("its API server is not ready: {cause}"),
+                None => "its Node is not Ready in the new cluster".to_owned(),
+            });
         }
         MachineState::Unknown if is_silent(evidence.cluster) => {
             waits_for.push("the new cluster does not say how its Node is".to_owned());

@@ -5,7 +5,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::condition;
-use nico_api::kubernetes_cluster::{Revision, RolloutOrder, conditions as kind};
+use nico_api::kubernetes_cluster::{
+    BlockerStatus, EtcdClusterStatus, Revision, RolloutOrder, conditions as kind,
+};
+use nico_api::reason::ClusterReason;
 use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,7 +16,8 @@ use serde::{Deserialize, Serialize};
 use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Observed, Source, Workload};
-use crate::plan::readiness::{self, Member};
+use crate::plan::inventory::Inventory;
+use crate::plan::readiness::{self, MachineState};
 use crate::plan::rollout::{self, Order, State};
 use crate::plan::selection::Kept;
 use crate::plan::{self, Assessment, Intervals, renewal};
@@ -43,6 +47,9 @@ pub struct PlanReport {
     pub steps: Vec<StepReport>,
     /// What it waits for, a sentence each.
     pub waits_for: Vec<String>,
+    /// The typed reasons for which changes wait, as in the cluster's `status.blockers`.
+    #[serde(default)]
+    pub blockers: Vec<BlockerStatus>,
     /// Machines that are still to be changed when the steps are done, in their order.
     pub later: Vec<String>,
     /// What else a person should know, a sentence each.
@@ -158,7 +165,7 @@ impl PlanState {
 pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanReport {
     let plan = plan::plan(observed, intervals, now);
     let is_deleted = observed.cluster.metadata.deletion_timestamp.is_some();
-    let assessment = (!is_deleted).then(|| plan::assess(observed, now));
+    let assessment = (!is_deleted).then(|| plan::assess(&Inventory::of(observed), now));
     let mut steps: Vec<StepReport> = plan
         .actions
         .iter()
@@ -173,6 +180,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         state: PlanState::Deleting,
         steps: vec![],
         waits_for: vec![],
+        blockers: plan.status.blockers.clone(),
         later: vec![],
         remarks: vec![],
         look_again_seconds: plan.look_again.as_secs(),
@@ -193,27 +201,27 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .wanted
         .as_ref()
         .map(plan::configuration::Wanted::revision);
-    report.order = assessment.step.order.as_ref().map(OrderReport::of);
+    report.order = assessment.rollout.order.as_ref().map(OrderReport::of);
     if plan.actions.contains(&Action::AddFinalizer) {
         let first = "everything else is decided after that";
         report.remarks.push(first.to_owned());
     }
     steps.extend(kubeconfig_step(observed, &assessment, now));
-    report.later = later(&assessment, &steps);
+    report.later = later(&assessment, &steps, plan.status.etcd.as_ref());
     report.waits_for = waits(observed, &assessment);
     if steps.is_empty() {
         report.waits_for.extend(message(kind::MACHINES_SELECTED));
     }
     report
         .remarks
-        .extend(assessment.step.remarks.iter().cloned());
+        .extend(assessment.rollout.remarks.iter().cloned());
     let kept = assessment.selection.kept();
     report.remarks.extend(kept.map(Kept::sentence));
     if observed.cluster.spec.paused && report.state != PlanState::Paused {
         let paused = "spec.paused is true: no other machine is taken in hand";
         report.remarks.push(paused.to_owned());
     }
-    if let State::Failed { machine, failure } = &assessment.step.state {
+    if let State::Failed { machine, failure } = &assessment.rollout.state {
         report.remarks.push(failure.sentence(machine));
     }
     report.remarks.extend(doubts(observed));
@@ -222,8 +230,8 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
 }
 
 fn state_of(assessment: &Assessment) -> PlanState {
-    match &assessment.step.state {
-        State::Finished => PlanState::Settled,
+    match &assessment.rollout.state {
+        State::Finished | State::Joining => PlanState::Settled,
         State::Staging => PlanState::Staging,
         State::Changing => PlanState::Changing,
         State::Unhealthy => PlanState::Unhealthy,
@@ -277,15 +285,26 @@ fn kubeconfig_step(
     })
 }
 
-/// Machines that no step is about and that are not current yet, the role that goes first first.
-fn later(assessment: &Assessment, steps: &[StepReport]) -> Vec<String> {
-    let is_now = |member: &&Member| {
+/// Machines that no step is about and that are not current yet, in the order of the rollout.
+fn later(
+    assessment: &Assessment,
+    steps: &[StepReport],
+    etcd: Option<&EtcdClusterStatus>,
+) -> Vec<String> {
+    let is_now = |member: &&MachineState| {
         steps
             .iter()
             .any(|step| step.machine.as_deref() == Some(member.machine.as_str()))
     };
-    let step = &assessment.step;
-    let is_changing = !matches!(step.state, State::Finished);
+    let leader = etcd.and_then(|etcd| {
+        let mut members = etcd.members.iter();
+        members
+            .find(|it| Some(&it.name) == etcd.leader.as_ref())?
+            .machine
+            .as_deref()
+    });
+    let step = &assessment.rollout;
+    let is_changing = !matches!(step.state, State::Finished | State::Joining);
     let order = match step.order.as_ref().map(|order| order.first) {
         Some(RolloutOrder::ControlPlaneFirst) => [Role::ControlPlane, Role::Worker],
         _ => [Role::Worker, Role::ControlPlane],
@@ -293,13 +312,13 @@ fn later(assessment: &Assessment, steps: &[StepReport]) -> Vec<String> {
     order
         .into_iter()
         .flat_map(|role| {
-            assessment
-                .members
-                .iter()
-                .filter(move |member| member.role == role)
+            let mut members =
+                Vec::from_iter(assessment.members.iter().filter(|it| it.role == role));
+            members.sort_by_key(|member| leader == Some(member.machine.as_str()));
+            members
         })
         .filter(|member| is_changing && step.order.is_some() && !member.is_current())
-        .filter(|member| !is_now(member) && !step.in_hand.contains(&member.machine))
+        .filter(|member| !is_now(member) && !step.in_progress.contains(&member.machine))
         .map(|member| member.machine.to_string())
         .collect()
 }
@@ -309,23 +328,31 @@ fn waits(observed: &Observed, assessment: &Assessment) -> Vec<String> {
     if let Source::Unresolved(problem) = &observed.source {
         waits.push(format!("the source: {}", problem.message));
     }
-    match &assessment.step.state {
+    match &assessment.rollout.state {
         State::Failed { .. } => waits.push(rollout::WAY_ON.to_owned()),
         State::Refused(why) => waits.push(why.clone()),
-        State::Paused => waits.push("spec.paused to be false".to_owned()),
         _ => {}
     }
     if let KubeconfigState::Missing(Some(problem)) = &observed.kubeconfig {
         waits.push(format!("the kubeconfig: {}", problem.message));
     }
+    let etcd = observed
+        .cluster
+        .status
+        .iter()
+        .flat_map(|status| &status.conditions);
+    let lost = etcd.filter(|it| {
+        it.type_ == kind::ETCD_HEALTHY && it.reason == ClusterReason::EtcdQuorumLost.as_str()
+    });
+    waits.extend(lost.map(|lost| format!("a recovery by hand: {}", lost.message)));
     if let Workload::Unreachable { message, .. } = &observed.workload {
         waits.push(message.clone());
     }
     for (machine, (_, why)) in &assessment.blocked {
         waits.push(format!("{machine} {why}"));
     }
-    waits.extend(assessment.step.waits_for.iter().cloned());
-    if matches!(assessment.step.state, State::Finished) {
+    waits.extend(assessment.rollout.blocked.iter().map(ToString::to_string));
+    if matches!(assessment.rollout.state, State::Finished | State::Joining) {
         waits.extend(assessment.members.iter().filter_map(|member| {
             let why = member.waits_for()?;
             let is_told = assessment.blocked.contains_key(&member.machine);

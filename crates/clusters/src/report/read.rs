@@ -8,6 +8,7 @@ use kube::runtime::watcher::Event;
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 
+use crate::inspections::Inspections;
 use crate::observe::{ObserveError, Observer, reading};
 use crate::observed::Observed;
 use crate::settings::Settings;
@@ -38,6 +39,7 @@ pub async fn read(
         clusters,
         sources: Sources::new(client.clone(), settings),
         hosts: None,
+        inspections: Inspections::default(),
         workloads: Workloads::default(),
         kubeconfig_interval: settings.kubeconfig_interval,
     };

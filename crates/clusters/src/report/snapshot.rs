@@ -65,10 +65,10 @@ type Heard<K> = Result<watcher::Event<DeserializeGuard<K>>, watcher::Error>;
 
 /// Something that was heard of one of the kinds.
 enum News {
-    Cluster(Heard<KubernetesCluster>),
-    Machine(Heard<Machine>),
-    Configuration(Heard<NixosConfiguration>),
-    Lease(Heard<Lease>),
+    Cluster(Box<Heard<KubernetesCluster>>),
+    Machine(Box<Heard<Machine>>),
+    Configuration(Box<Heard<NixosConfiguration>>),
+    Lease(Box<Heard<Lease>>),
 }
 
 impl<K> Default for Known<K> {
@@ -120,10 +120,13 @@ impl Snapshot {
         .default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
         let news = stream::select_all([
-            clusters.map(News::Cluster).boxed(),
-            machines.map(News::Machine).boxed(),
-            configurations.map(News::Configuration).boxed(),
-            leases.map(News::Lease).boxed(),
+            clusters.map(Box::new).map(News::Cluster).boxed(),
+            machines.map(Box::new).map(News::Machine).boxed(),
+            configurations
+                .map(Box::new)
+                .map(News::Configuration)
+                .boxed(),
+            leases.map(Box::new).map(News::Lease).boxed(),
         ]);
         news.scan(Self::default(), |snapshot, news| {
             snapshot.hear(news);
@@ -135,10 +138,10 @@ impl Snapshot {
 
     fn hear(&mut self, news: News) {
         match news {
-            News::Cluster(heard) => self.clusters.hear(heard),
-            News::Machine(heard) => self.machines.hear(heard),
-            News::Configuration(heard) => self.configurations.hear(heard),
-            News::Lease(heard) => self.leases.hear(heard),
+            News::Cluster(heard) => self.clusters.hear(*heard),
+            News::Machine(heard) => self.machines.hear(*heard),
+            News::Configuration(heard) => self.configurations.hear(*heard),
+            News::Lease(heard) => self.leases.hear(*heard),
         }
     }
 

@@ -6,7 +6,8 @@ use kube::core::{Selector, SelectorExt};
 use kube::{Resource, ResourceExt};
 use nico_api::condition;
 use nico_api::kubernetes_cluster::{
-    KubernetesClusterStatus, Phase, Plane, PlaneStatus, Revision, RolloutStatus, conditions as kind,
+    BlockerStatus, EtcdClusterStatus, KubernetesClusterStatus, Phase, Plane, PlaneStatus, Revision,
+    RolloutStatus, conditions as kind,
 };
 use nico_api::reason::{ClusterReason, ConfigurationReason};
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
@@ -60,6 +61,15 @@ pub struct ClusterReport {
     /// The rollout that is under way, or stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// The typed reasons for which changes wait.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blockers: Vec<BlockerStatus>,
+    /// The Kubernetes distribution, once it is detected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub distribution: Option<String>,
+    /// The etcd members, if NICO can observe them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<EtcdClusterStatus>,
     /// How many machines are at which step of an apply; absent when none is under way.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
@@ -214,6 +224,9 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
+        blockers: status.blockers.clone(),
+        distribution: status.distribution.clone(),
+        etcd: status.etcd.clone(),
         activity: activity::summary(parts.configurations()),
         waits_for: concerns(&status),
         leaving: parts.leaving(&shown),
@@ -246,6 +259,7 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     };
     let is_well = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
+        kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",
     };

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::Phase;
+use nico_api::kubernetes_cluster::{Change, Phase};
 use nico_api::reason::ClusterReason;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
@@ -121,13 +121,23 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
     notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
     notes.extend(cluster.waits_for.iter().map(|concern| note(concern, now)));
+    // The conditions' messages have the blockers of a rollout, but not those of a reboot.
+    let reboots = cluster
+        .blockers
+        .iter()
+        .filter(|it| it.change == Change::Reboot);
+    notes.extend(reboots.map(|blocker| Span::new(Tone::Faint, &blocker.message)));
     let planes = [
-        ("control plane", &cluster.control_plane),
-        ("workers", &cluster.data_plane),
+        (
+            "control plane",
+            &cluster.control_plane,
+            distribution(cluster),
+        ),
+        ("workers", &cluster.data_plane, None),
     ]
     .into_iter()
-    .filter(|(_, plane)| plane.total > 0 || !plane.machines.is_empty())
-    .map(|(name, plane)| {
+    .filter(|(_, plane, _)| plane.total > 0 || !plane.machines.is_empty())
+    .map(|(name, plane, note)| {
         let is_well = plane.ready == plane.total;
         Branch {
             name: name.into(),
@@ -141,7 +151,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
                     format!("{}/{} new", plane.updated, plane.total),
                 ),
             ],
-            notes: vec![],
+            notes: faint(note.as_slice()),
             branches: machines(&plane.machines, now),
         }
     });
@@ -168,8 +178,30 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
 }
 
+/// The distribution, and a summary of its etcd.
+fn distribution(cluster: &ClusterReport) -> Option<String> {
+    let mut text = match cluster.distribution.as_deref()? {
+        "unknown" => "unknown distribution".to_owned(),
+        name => name.to_owned(),
+    };
+    if let Some(etcd) = &cluster.etcd {
+        let healthy = etcd.members.iter().filter(|member| member.healthy).count();
+        let leader = etcd
+            .members
+            .iter()
+            .find(|it| Some(&it.name) == etcd.leader.as_ref());
+        let leader = leader.map_or("none", |it| it.machine.as_ref().unwrap_or(&it.name));
+        text += &format!(
+            ", etcd {healthy}/{} healthy, leader {leader}",
+            etcd.members.len()
+        );
+    }
+    Some(text)
+}
+
 fn note(concern: &Concern, now: Timestamp) -> Span {
-    const STUCK: [ClusterReason; 4] = [
+    const STUCK: [ClusterReason; 5] = [
+        ClusterReason::EtcdQuorumLost,
         ClusterReason::NodeFailed,
         ClusterReason::VersionChangeRefused,
         ClusterReason::DrainBlocked,

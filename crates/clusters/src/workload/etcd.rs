@@ -1,4 +1,5 @@
-//! The etcd members of a cluster, as far as its API shows them.
+//! Infers the etcd members from Nodes and Pods. The planner falls back on this where it cannot read
+//! the member list on the hosts.
 
 use std::collections::BTreeMap;
 

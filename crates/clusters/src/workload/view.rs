@@ -1,33 +1,70 @@
 //! A read of a cluster's API: its Nodes, its readiness, and the Pods that a drain has to move.
 
+use std::collections::BTreeMap;
+
 use http::Request;
-use k8s_openapi::api::core::v1::{Node as KubernetesNode, NodeCondition};
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{Node as KubernetesNode, NodeCondition, Secret};
+use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels::{CORDONED, DRAINING_FOR, DRAINING_SINCE};
+use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, etcd};
+use super::{Detail, Question, etcd};
 
-/// Reads what `detail` asks for.
-pub(super) async fn read(client: &Client, detail: Detail) -> Result<View, kube::Error> {
+/// Reads what the question asks for.
+pub(super) async fn read(client: &Client, question: &Question<'_>) -> Result<View, kube::Error> {
     let nodes: Api<KubernetesNode> = Api::all(client.clone());
     let list = nodes.list(&ListParams::default()).await?.items;
     let mut view = View {
         nodes: list.iter().map(summary).collect(),
         ..View::default()
     };
-    if detail == Detail::Rollout {
+    if question.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;
         view.voted = etcd::voted(&list);
+        let leases = leases(client).await?;
+        for node in &mut view.nodes {
+            node.lease = leases.get(&node.name).copied();
+        }
+        if let Some(suffix) = question
+            .distribution
+            .and_then(Distribution::node_password_suffix)
+        {
+            view.node_passwords = node_passwords(client, suffix).await?;
+        }
         for node in view.nodes.iter().filter(|node| node.drain.is_some()) {
             let pods = nico_drain::pods::to_move(client, &node.name).await?;
             view.draining.insert(node.name.clone(), pods);
         }
     }
     Ok(view)
+}
+
+/// The `renewTime` of each kubelet's Lease, by the name of its Node.
+async fn leases(client: &Client) -> Result<BTreeMap<String, Timestamp>, kube::Error> {
+    let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-node-lease");
+    let leases = leases.list(&ListParams::default()).await?.into_iter();
+    let renewal = |lease: Lease| Some((lease.name_any(), lease.spec?.renew_time?.0));
+    Ok(leases.filter_map(renewal).collect())
+}
+
+/// The uids of the Secrets with node passwords, by name. Their content is not read.
+async fn node_passwords(
+    client: &Client,
+    suffix: &str,
+) -> Result<BTreeMap<String, String>, kube::Error> {
+    let secrets: Api<Secret> = Api::namespaced(client.clone(), "kube-system");
+    let secrets = secrets.list_metadata(&ListParams::default()).await?;
+    Ok(secrets
+        .into_iter()
+        .filter_map(|secret| secret.metadata.name.zip(secret.metadata.uid))
+        .filter(|(name, _)| name.ends_with(suffix))
+        .collect())
 }
 
 fn summary(node: &KubernetesNode) -> Node {
@@ -64,6 +101,8 @@ fn summary(node: &KubernetesNode) -> Node {
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.machine_id.clone())
             .filter(|id| !id.is_empty()),
+        lease: None,
+        is_deleted: node.metadata.deletion_timestamp.is_some(),
         drain: drain
             .and_then(|since| since.parse().ok())
             .map(|since| Drain {

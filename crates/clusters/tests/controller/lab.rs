@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{ListParams, Patch, PatchParams, PostParams};
+use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Config, Resource, ResourceExt};
@@ -82,26 +82,44 @@ impl Drop for Operator {
 }
 
 /// Every machine has the kubeconfig of the new cluster, as k3s writes it.
-pub(crate) struct Kubeconfigs(Mutex<String>);
+pub(crate) struct Kubeconfigs {
+    text: Mutex<String>,
+    /// The output of the inspection on a machine.
+    inspection: Mutex<Box<Inspect>>,
+}
+
+type Inspect = dyn Fn(&str) -> String + Send;
 
 impl Kubeconfigs {
     pub(crate) fn new(text: String) -> Self {
-        Self(Mutex::new(text))
+        let unknown = |_: &str| "distribution: none\napi-server: unknown\netcd: unknown".to_owned();
+        Self {
+            text: Mutex::new(text),
+            inspection: Mutex::new(Box::new(unknown)),
+        }
     }
 
     /// From now on the machines have this one.
     pub(crate) fn replace(&self, text: String) {
-        *self.0.lock().unwrap() = text;
+        *self.text.lock().unwrap() = text;
+    }
+
+    /// From now on the inspection of a machine has this output.
+    pub(crate) fn inspect_with(&self, output: impl Fn(&str) -> String + Send + 'static) {
+        *self.inspection.lock().unwrap() = Box::new(output);
     }
 }
 
 #[async_trait]
 impl Hosts for Kubeconfigs {
-    async fn run(&self, _: &Machine, script: Script) -> Result<nico_ssh::Output, HostError> {
-        assert!(script.0.contains("/etc/rancher/k3s/k3s.yaml"));
+    async fn run(&self, machine: &Machine, script: Script) -> Result<nico_ssh::Output, HostError> {
+        let stdout = match script.0.contains("kubectl config view") {
+            true => format!("/etc/rancher/k3s/k3s.yaml\n{}", self.text.lock().unwrap()),
+            false => self.inspection.lock().unwrap()(&machine.name_any()),
+        };
         Ok(nico_ssh::Output {
             status: 0,
-            stdout: format!("/etc/rancher/k3s/k3s.yaml\n{}", self.0.lock().unwrap()).into_bytes(),
+            stdout: stdout.into_bytes(),
             stderr: vec![],
         })
     }
@@ -251,12 +269,14 @@ impl Lab {
             .entry("gitRepo")
             .or_insert_with(|| json!("https://git.example/clusters.git"));
         fields.entry("ref").or_insert_with(|| json!(COMMIT));
+        spec["rollout"]["minHealthyTime"] = json!("0s");
         let cluster = json!({
             "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster",
             "metadata": {"name": name}, "spec": spec,
         });
-        let clusters: Api<KubernetesCluster> = self.api();
-        let cluster = serde_json::from_value(cluster).unwrap();
+        let resource = ApiResource::erase::<KubernetesCluster>(&());
+        let clusters = Api::namespaced_with(self.client.clone(), "default", &resource);
+        let cluster: DynamicObject = serde_json::from_value(cluster).unwrap();
         clusters
             .create(&PostParams::default(), &cluster)
             .await

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use futures::{StreamExt, TryStreamExt};
+use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
+use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
@@ -80,6 +83,16 @@ impl MachineLayer {
         self.behaviour.log.lock().unwrap().clone()
     }
 
+    /// A function that tells the commit that a machine runs.
+    pub(crate) fn commits(&self) -> impl Fn(&str) -> Option<String> + Send + use<> {
+        let behaviour = self.behaviour.clone();
+        move |machine| {
+            let log = behaviour.log.lock().unwrap();
+            let last = log.iter().rfind(|(name, _)| name == machine);
+            last.map(|(_, commit)| commit.clone())
+        }
+    }
+
     pub(crate) fn assert_no_rule_was_broken(&self) {
         assert_eq!(*self.behaviour.broken.lock().unwrap(), [""; 0]);
     }
@@ -134,6 +147,11 @@ impl Worker {
                 .await?;
         }
         self.check(&configuration, &machine).await?;
+        // A kubelet renews its Lease all the time. This one does when the operator waits for it.
+        let health_check = configuration.annotations().get(labels::HEALTH_CHECK);
+        if health_check.is_some_and(|check| check.contains("AwaitingLease")) {
+            renew_lease(&self.new_cluster, &machine).await?;
+        }
         self.apply(&configuration, name, &machine).await
     }
 
@@ -331,6 +349,15 @@ impl Worker {
             other => other.map(drop),
         }
     }
+}
+
+/// Renews the Lease of a Node.
+pub(crate) async fn renew_lease(client: &Client, node: &str) -> Result<(), kube::Error> {
+    let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-node-lease");
+    let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "spec": {"renewTime": MicroTime(Timestamp::now())}});
+    let (parameters, lease) = (PatchParams::apply("kubelet"), Patch::Apply(lease));
+    leases.patch(node, &parameters, &lease).await.map(drop)
 }
 
 /// Sets whether a Node is Ready.

@@ -10,6 +10,7 @@
 mod crashes;
 mod creation;
 mod deletion;
+mod disruptions;
 mod events;
 mod kubeconfig;
 mod lab;

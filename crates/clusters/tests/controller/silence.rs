@@ -20,6 +20,7 @@ async fn a_silence_has_a_beginning_and_the_answer_after_a_long_one_says_since_wh
         kubeconfig: cluster.kubeconfig(),
         version: "1",
         detail: Detail::Nodes,
+        distribution: None,
         was_in_doubt: false,
     };
     let ask = async |second| workloads.ask(&question, at(second)).await;

@@ -1,65 +1,55 @@
-//! Drains a Node before its machine changes.
+//! Drains a Node before its machine is updated or removed.
 
-use nico_api::names::MachineName;
+use nico_api::kubernetes_cluster::Change;
 use nico_drain::{Policy, Remaining};
 
 use crate::action::Action;
-use crate::observed::Workload;
+use crate::observed::{Node, Workload};
+use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
-use super::super::readiness::Member;
-use super::{Move, Situation};
+use super::blocker::Blocker;
+use super::cluster::RolloutInput;
+use super::{Move, Planner};
 
-/// Evicts the Pods that may go now.
-pub(super) fn evictions(
-    pods: &Remaining,
-    machine: &MachineName,
-) -> impl Iterator<Item = (MachineName, Move)> {
-    pods.evict.iter().map(|pod| {
-        let eviction = Action::EvictPod {
-            machine: machine.clone(),
-            namespace: pod.namespace.clone(),
-            name: pod.name.clone(),
-            uid: pod.uid.clone(),
-        };
-        (machine.clone(), Move::Act(eviction))
-    })
-}
-
-/// What begins the drain of a machine; `None` when it is changed without one.
+/// The action that starts the drain of a machine; `None` if it needs none.
 ///
-/// A Node that is down is not drained: nobody would end its Pods. Nor is one whose machine goes on
-/// with the system that it runs. A control plane is drained only if it runs ordinary Pods and
-/// another Node can take them.
-pub fn begin(situation: &Situation<'_>, member: &Member) -> Option<Action> {
-    let Workload::Answers(view) = situation.workload else {
+/// A Node that is down is not drained, because no kubelet would stop its Pods. Nor is a machine that
+/// keeps its system. A control plane is drained if another Node can take its Pods.
+pub(super) fn begin(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Action> {
+    let Workload::Answers(view) = input.workload else {
         return None;
     };
-    let node = member.seen.as_ref()?;
-    let takes_pods = |other: &&crate::observed::Node| {
-        other.name != node.name && other.ready && !other.unschedulable && !other.repels_pods
+    let node = machine.seen.as_ref()?;
+    // Pods on a tainted control plane tolerate the taint, so another control plane can take them.
+    let takes_pods = |other: &Node| {
+        let is_tolerated = !other.repels_pods || node.repels_pods;
+        other.name != node.name && other.ready && !other.unschedulable && is_tolerated
     };
-    let is_worth_it = member.role == Role::Worker
-        || (!node.repels_pods && view.nodes.iter().find(takes_pods).is_some());
-    // A cordon that is left of an earlier rollout is taken back first.
+    let has_destination = machine.role == Role::Worker || view.nodes.iter().any(takes_pods);
+    let is_disturbed = machine.runs_pods() && !machine.keeps_its_system();
+    // A cordon from an earlier rollout stays NICO's to remove.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);
-    let is_disturbed = member.is_alive() && !member.keeps_its_system();
-    (situation.strategy.drain.enabled && is_disturbed && is_worth_it).then(|| Action::DrainNode {
-        machine: member.machine.clone(),
+    (input.strategy.drain.enabled && is_disturbed && has_destination).then(|| Action::DrainNode {
+        machine: machine.machine.clone(),
         node: node.name.clone(),
-        since: situation.now,
-        attempt: situation.attempt.to_owned(),
+        since: input.now,
+        attempt: input.attempt.to_owned(),
         cordon: !node.unschedulable || is_ours,
     })
 }
 
-/// The Pods that are still on the Node of a machine; `None` while they are not known.
-pub fn remaining(situation: &Situation<'_>, member: &Member) -> Option<Remaining> {
-    let Workload::Answers(view) = situation.workload else {
+/// The Pods for which a drain still waits; `None` while they are unknown. The drain of a Node that
+/// has gone down is over.
+pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
+    let Workload::Answers(view) = input.workload else {
         return None;
     };
-    let node = member.seen.as_ref()?;
-    let drain = &situation.strategy.drain;
+    let node = machine.seen.as_ref()?;
+    if !node.ready {
+        return Some(Remaining::default());
+    }
+    let drain = &input.strategy.drain;
     let policy = Policy {
         force: (drain.force, "rollout.drain.force"),
         delete_empty_dir_data: (
@@ -68,4 +58,25 @@ pub fn remaining(situation: &Situation<'_>, member: &Member) -> Option<Remaining
         ),
     };
     Some(Remaining::of(view.draining.get(&node.name)?, policy))
+}
+
+/// Evicts the Pods that may go now, and reports those that have to wait.
+pub(super) fn evict(
+    planner: &mut Planner<'_>,
+    machine: &MachineState,
+    change: Change,
+    pods: Remaining,
+) {
+    for pod in &pods.evict {
+        let eviction = Action::EvictPod {
+            machine: machine.machine.clone(),
+            namespace: pod.namespace.clone(),
+            name: pod.name.clone(),
+            uid: pod.uid.clone(),
+        };
+        planner.push(machine, Move::Act(eviction));
+    }
+    if !pods.waiting.is_empty() {
+        planner.block(machine, change, [Blocker::Draining(Some(pods))]);
+    }
 }

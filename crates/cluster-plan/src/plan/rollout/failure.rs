@@ -1,64 +1,80 @@
-//! Decides whether a rollout failed on a machine.
+//! Decides whether the update of a machine has failed.
 
 use std::time::Duration;
 
-use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::RebootPolicy;
 use nico_drain::Remaining;
 
-use super::super::marks::Failure;
-use super::super::readiness::{Member, Obstacle};
-use super::{Placed, Situation, Stage};
+use crate::plan::health_check::has_elapsed;
+use crate::plan::marks::Failure;
+use crate::plan::readiness::{MachineState, Obstacle};
 
-/// How much longer a machine may take that may be rebooted: servers test their memory for minutes.
+use super::blocker::Blocker;
+use super::cluster::{RolloutInput, RolloutNode};
+use super::{Stage, health};
+
+/// Extra time for a machine that may be rebooted: servers test their memory for minutes.
 const BOOT: Duration = Duration::from_secs(900);
 
-/// How the rollout failed on a machine; `None` while it did not.
-pub fn of(situation: &Situation<'_>, node: &Placed<'_>) -> Option<Failure> {
+/// The failure of this rollout on a machine, if there is one.
+pub(super) fn of(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> Option<Failure> {
     match node.stage {
-        Stage::Failed { .. } => node.member.marks.failure.clone(),
-        Stage::Staging if node.member.is_stalled() => Some(of_apply(situation, node.member)),
-        Stage::Changing { since } => of_change(situation, node.member, since),
+        Stage::Failed { .. } => node.machine.marks.failure.clone(),
+        Stage::Staging if node.machine.is_stalled() => Some(of_apply(input, node.machine)),
+        Stage::Changing { since } => of_change(input, node.machine, since),
         _ => None,
     }
 }
 
-fn of_change(situation: &Situation<'_>, member: &Member, since: Timestamp) -> Option<Failure> {
-    let obstacle = member.progress().map(|progress| progress.obstacle);
+fn of_change(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    since: Timestamp,
+) -> Option<Failure> {
+    let obstacle = machine.progress().map(|progress| progress.obstacle);
     if matches!(obstacle, Some(Obstacle::Stalled | Obstacle::NotActivated)) {
-        return Some(of_apply(situation, member));
+        return Some(of_apply(input, machine));
     }
-    let boot = match situation.strategy.reboot {
+    let boot = match input.strategy.reboot {
         RebootPolicy::IfNeeded => BOOT,
         RebootPolicy::Never => Duration::ZERO,
     };
-    let limit = Duration::from(situation.strategy.node_ready_timeout) + boot;
-    is_over(since, limit, situation.now).then(|| Failure {
-        attempt: situation.attempt.to_owned(),
+    let limit = Duration::from(input.strategy.node_ready_timeout) + boot;
+    if !has_elapsed(since, limit, input.now) {
+        return None;
+    }
+    // A healthy node may finish its health check, which may start late after an operator restart.
+    let blocker = health::blocker(input, machine);
+    let phase = machine.marks.health_check.phase;
+    let is_on_track = matches!(blocker, Blocker::AwaitingLease | Blocker::HealthySince(_))
+        && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
+    (!is_on_track).then(|| Failure {
+        attempt: input.attempt.to_owned(),
         step: "NodeReady".to_owned(),
-        message: format!(
-            "not ready after {} s: {}",
-            limit.as_secs(),
-            member.waits_for().unwrap_or_default()
-        ),
+        message: format!("not ready after {} s: {blocker}", limit.as_secs()),
     })
 }
 
-/// How a drain failed; `None` while it may go on.
-pub fn of_drain(situation: &Situation<'_>, node: &Placed<'_>, pods: &Remaining) -> Option<Failure> {
-    let drain = node.member.seen.as_ref()?.drain.as_ref()?;
-    let limit = Duration::from(situation.strategy.drain.timeout);
-    is_over(drain.since, limit, situation.now).then(|| Failure {
-        attempt: situation.attempt.to_owned(),
+/// The failure of a drain that has taken too long.
+pub(super) fn of_drain(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    pods: &Remaining,
+) -> Option<Failure> {
+    let drain = machine.seen.as_ref()?.drain.as_ref()?;
+    let limit = Duration::from(input.strategy.drain.timeout);
+    has_elapsed(drain.since, limit, input.now).then(|| Failure {
+        attempt: input.attempt.to_owned(),
         step: "Drain".to_owned(),
         message: format!("not drained after {} s: {pods}", limit.as_secs()),
     })
 }
 
-fn of_apply(situation: &Situation<'_>, member: &Member) -> Failure {
-    let progress = member.progress();
+fn of_apply(input: &RolloutInput<'_>, machine: &MachineState) -> Failure {
+    let progress = machine.progress();
     Failure {
-        attempt: situation.attempt.to_owned(),
+        attempt: input.attempt.to_owned(),
         step: progress
             .and_then(|progress| progress.step)
             .map_or_else(|| "Apply".to_owned(), |step| format!("{step:?}")),
@@ -66,9 +82,4 @@ fn of_apply(situation: &Situation<'_>, member: &Member) -> Failure {
             .map(|progress| progress.message.clone())
             .unwrap_or_default(),
     }
-}
-
-fn is_over(since: Timestamp, limit: Duration, now: Timestamp) -> bool {
-    let limit = SignedDuration::try_from(limit).unwrap_or(SignedDuration::MAX);
-    now.duration_since(since) >= limit
 }

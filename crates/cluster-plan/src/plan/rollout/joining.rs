@@ -1,228 +1,283 @@
-//! Chooses the machines that join the cluster now; the others wait for their turn.
+//! Decides which new machines join the cluster now.
 //!
-//! The first control plane founds the cluster, alone. The others join one after the other, each when
-//! the etcd member of the one before votes: a server of k3s ends when the one that it joins does not
-//! answer, and etcd takes in one member at a time. Workers wait by themselves. What waits here is
-//! copied to its machine meanwhile.
+//! The first control plane initializes the cluster alone. The others join one at a time, each when
+//! the previous one votes in etcd: a k3s server exits if the server that it joins does not answer,
+//! and etcd accepts one new member at a time. Workers wait by themselves. A machine that has to wait
+//! gets its configuration staged meanwhile.
 //!
-//! Neither the kubelet nor the API server of a machine that joins may be of a newer minor version of
-//! Kubernetes than the control planes that are there: those go up first, by the rules of a rollout.
+//! A joining machine must not run a newer minor version of Kubernetes than the existing control
+//! planes, so those are updated first.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use nico_api::kubernetes_cluster::Change;
+use nico_distribution::Distribution;
 
+use crate::action::Action;
 use crate::observed::{Etcd, EtcdMember, View, Workload};
+use crate::plan::etcd::Peer;
+use crate::plan::readiness::{ConfigurationState, MachineState, Obstacle};
+use crate::plan::version::Version;
 use crate::role::Role;
 
-use super::super::readiness::{ConfigurationState, Member, Obstacle};
-use super::control_plane::trouble_in_etcd;
-use super::order::Version;
-use super::{Move, Placed, Situation, Stage};
+use super::blocker::Blocker;
+use super::cluster::{ClusterState, RolloutInput, RolloutNode};
+use super::{Move, Planner, Stage, departure, disruption, membership};
 
-/// How long etcd has to be connected with all that vote before it takes in another member
-/// (`HealthInterval`, server/etcdserver/server.go). A server of k3s that is refused ends, and is started
-/// again.
+/// How long etcd has to be connected with all voters before it accepts another member
+/// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
 const SETTLING: SignedDuration = SignedDuration::from_secs(5);
 
-/// Why no machine may join now; `None` when it may. A machine that joins gets the wanted commit.
-pub(super) fn obstacle(placed: &[Placed<'_>]) -> Option<String> {
-    let (alive, others): (Vec<_>, Vec<_>) = placed
-        .iter()
-        .filter(|node| node.is_of(Role::ControlPlane) && node.stage != Stage::Joining)
-        .partition(|node| node.member.is_alive());
-    // One that is down holds nobody up, unless none is known to work.
-    let present = if alive.is_empty() { others } else { alive };
-    let older = present.into_iter().find(|node| may_be_older(node.member))?;
-    Some(format!(
-        "{} may run an older Kubernetes than the wanted commit, and changes first",
-        older.member.machine
-    ))
+/// Plans first configurations, join targets, and the clean-up after earlier installations.
+pub(super) fn plan(planner: &mut Planner<'_>) {
+    let nodes = planner.cluster.nodes.clone();
+    if !planner.cluster.input.paused {
+        let skew = version_skew(&planner.cluster);
+        let follower = next_to_copy_secrets(&nodes);
+        for node in &nodes {
+            let machine = node.machine;
+            if machine.has_stale_join_target() || follower.is_some_and(|it| it.is(machine)) {
+                planner.push(machine, Move::UpdateJoinTarget);
+            }
+            if node.stage != Stage::Joining {
+                continue;
+            }
+            let (step, blocker) = match &skew {
+                Some(skew) if node.has_yet_to_join() => (None, Some(skew.clone())),
+                _ => next(&planner.cluster, machine),
+            };
+            planner.block(machine, Change::Join, blocker);
+            if let Some(step) = step {
+                planner.push(machine, step);
+            }
+        }
+    }
+    for node in &nodes {
+        forget_earlier_installation(planner, node);
+    }
 }
 
-/// Whether the machine may run an older minor version than what is wanted.
-fn may_be_older(member: &Member) -> bool {
-    if member.runs_commit {
+/// Deletes the Node and the node password that a machine had before it was reinstalled, or before its
+/// first activation was rolled back. k3s refuses the machine while they exist.
+fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let (input, machine) = (planner.cluster.input, node.machine);
+    let Workload::Answers(view) = input.workload else {
+        return;
+    };
+    let was_restaged = machine.is_held && machine.marks.changing_since.is_some();
+    let was_rolled_back = node.stage == Stage::Joining && (was_restaged || has_failed(machine));
+    if (machine.disk.is_new || was_rolled_back) && !machine.node_is_ready() {
+        departure::delete_node(planner, machine);
+    }
+    let suffix = input
+        .distribution
+        .and_then(Distribution::node_password_suffix);
+    if let Some(suffix) = suffix
+        && machine.seen.is_none()
+        && (was_rolled_back || node.has_yet_to_join())
+    {
+        let name = format!("{}{suffix}", machine.machine);
+        if let Some(uid) = view.node_passwords.get(&name) {
+            let deletion = Action::DeleteNodePassword {
+                machine: machine.machine.clone(),
+                name,
+                uid: uid.clone(),
+            };
+            planner.push(machine, Move::Act(deletion));
+        }
+    }
+}
+
+/// The machine that gets copies of its Secrets next. One at a time: a Secret may just have changed.
+fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutNode<'a>> {
+    let mut running = nodes.iter().filter(|node| node.stage != Stage::Joining);
+    let are_settled = running.clone().all(|node| {
+        node.stage == Stage::Current && node.machine.configuration == ConfigurationState::Applied
+    });
+    running.find(|node| are_settled && node.machine.follows_a_secret)
+}
+
+/// Blocks all joins while a control plane may be older than the desired commit.
+pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
+    let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
+        .of_role(Role::ControlPlane)
+        .filter(|node| node.stage != Stage::Joining)
+        .partition(|node| node.machine.is_alive());
+    // A control plane that is down delays nobody, unless all are down.
+    let present = if alive.is_empty() { down } else { alive };
+    let older = present.into_iter().find(|it| may_be_older(it.machine))?;
+    Some(Blocker::VersionSkew(older.machine.machine.clone()))
+}
+
+/// Whether the machine may run an older minor version than the desired one.
+fn may_be_older(machine: &MachineState) -> bool {
+    if machine.runs_commit {
         return false;
     }
-    let runs = member
-        .seen
-        .as_ref()
-        .and_then(|node| Version::read(node.kubelet_version.as_deref()?));
-    let wanted = match &member.configuration {
-        ConfigurationState::Staged(prepared) if member.updated => prepared
-            .kubernetes_version
-            .as_deref()
-            .and_then(Version::read),
+    let node = machine.seen.as_ref();
+    let runs = node.and_then(|node| Version::read(node.kubelet_version.as_deref()?));
+    let desired = match &machine.configuration {
+        ConfigurationState::Staged(staged) if machine.updated => {
+            staged.kubernetes_version.as_deref().and_then(Version::read)
+        }
         _ => None,
     };
-    match (runs, wanted) {
-        (Some(runs), Some(wanted)) => runs.minor() < wanted.minor(),
+    match (runs, desired) {
+        (Some(runs), Some(desired)) => runs.minor() < desired.minor(),
         _ => true,
     }
 }
 
-/// What is done with a machine that never ran anything of the cluster, and what it waits for.
-pub(super) fn next(
-    situation: &Situation<'_>,
-    placed: &[Placed<'_>],
-    node: &Placed<'_>,
-) -> (Option<Move>, Option<String>) {
-    let member = node.member;
-    if member.configuration == ConfigurationState::Absent
-        && let Some((what, why)) = beside_a_cluster(situation, member)
+/// The next step of a machine that has never been part of the cluster, and its blocker.
+fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> (Option<Move>, Option<Blocker>) {
+    if machine.configuration == ConfigurationState::Absent
+        && let Some((step, blocker)) = without_configuration(cluster.input, machine)
     {
-        return (what, Some(format!("{} joins later: {why}", member.machine)));
+        return (step, Some(blocker));
     }
-    let wait = turn(situation, placed, node);
-    let is_its_turn = wait.is_none();
-    let what = match &member.configuration {
-        ConfigurationState::Absent if is_its_turn => Some(Move::Create),
-        // An installer has no room for a system that waits.
-        ConfigurationState::Absent if member.disk.is_wiped => None,
-        ConfigurationState::Absent => Some(Move::Prepare),
-        ConfigurationState::New(_) if !member.updated => Some(match is_its_turn {
-            true => Move::Correct,
-            false => Move::Prepare,
-        }),
-        ConfigurationState::New(_) if member.is_held && is_its_turn => Some(Move::Join),
-        // Its server went while it joined: what failed for that does not count.
-        ConfigurationState::New(_) if !is_its_turn && has_failed(member) => Some(Move::Prepare),
+    let blocker = turn(cluster, machine);
+    let is_turn = blocker.is_none();
+    let step = match &machine.configuration {
+        ConfigurationState::Absent if is_turn => Some(Move::Create),
+        // An installer has no room for a staged system.
+        ConfigurationState::Absent if machine.disk.is_wiped => None,
+        ConfigurationState::Absent => Some(Move::StageJoin),
+        _ if !machine.updated && is_turn => Some(Move::Correct),
+        _ if !machine.updated => Some(Move::StageJoin),
+        _ if machine.is_held && is_turn => Some(Move::Join),
+        // The join target went down during the join, so the failure does not count.
+        _ if !is_turn && has_failed(machine) => Some(Move::StageJoin),
         _ => None,
     };
-    let is_on_its_way = matches!(member.configuration, ConfigurationState::New(_))
-        && !member.is_held
-        && what.is_none();
-    let wait = wait.filter(|_| !is_on_its_way);
-    (
-        what,
-        wait.map(|why| format!("{} joins later: {why}", member.machine)),
-    )
+    let is_activating =
+        machine.configuration != ConfigurationState::Absent && !machine.is_held && step.is_none();
+    (step, blocker.filter(|_| !is_activating))
 }
 
-/// Whether the machine tried to join and runs again what it ran before, which emptied it.
-pub(super) fn has_gone_back(node: &Placed<'_>) -> bool {
-    let member = node.member;
-    let is_put_back = member.is_held && member.marks.changing_since.is_some();
-    node.stage == Stage::Joining && (is_put_back || has_failed(member))
+fn has_failed(machine: &MachineState) -> bool {
+    !machine.is_held
+        && machine
+            .progress()
+            .is_some_and(|it| it.obstacle.is_failure())
 }
 
-fn has_failed(member: &Member) -> bool {
-    let progress = member.progress().filter(|_| !member.is_held);
-    progress.is_some_and(|progress| {
-        matches!(
-            progress.obstacle,
-            Obstacle::NotActivated | Obstacle::Stalled
-        )
-    })
-}
-
-/// Why it is not the turn of a machine; `None` when it is.
-fn turn(situation: &Situation<'_>, placed: &[Placed<'_>], node: &Placed<'_>) -> Option<String> {
-    if node.is_of(Role::Worker) || node.member.disk.founds {
+/// Blocks a control plane until it is its turn to join.
+fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    if machine.role == Role::Worker || machine.disk.founds {
         return None;
     }
-    let view = match situation.workload {
+    let view = match input.workload {
         Workload::Answers(view) => view,
-        Workload::Unreachable { message, .. } => return Some(message.clone()),
+        Workload::Unreachable { message, .. } => {
+            return Some(Blocker::StateUnknown(message.clone()));
+        }
         Workload::NotAsked => {
-            let founder = placed.iter().find(|other| other.member.disk.founds);
-            let founder = founder.map_or("the first control plane", |founder| {
-                founder.member.machine.as_str()
-            });
-            return Some(format!("the API of {founder} has to answer first"));
+            let init = input.machines.iter().find(|other| other.disk.founds);
+            return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
         }
     };
-    if let Some(why) = &view.not_ready {
-        return Some(format!("the API of the cluster is not ready: {why}"));
-    }
-    let is_other = |other: &&Placed<'_>| {
-        other.is_of(Role::ControlPlane) && other.member.machine != node.member.machine
-    };
-    let before = placed
-        .iter()
-        .take_while(|other| other.member.machine != node.member.machine)
-        .filter(is_other)
-        .find(|other| is_about_to_join(other.member));
-    let mut others = placed.iter().filter(is_other);
-    before
-        .or_else(|| others.find(|other| is_joining(view, other.member)))
-        .map(|other| format!("{} joins first", other.member.machine))
-        .or_else(|| closure(situation, view, placed, node))
+    let control_planes = cluster.of_role(Role::ControlPlane);
+    let mut earlier = control_planes.take_while(|node| !node.is(machine));
+    let mut others = cluster.others(Role::ControlPlane, machine);
+    let first = earlier
+        .find(|node| is_about_to_join(node.machine))
+        .or_else(|| others.find(|node| is_joining(input, node.machine)))
+        .map(|node| Blocker::AnotherChangeFirst(Change::Join, vec![node.machine.machine.clone()]));
+    input
+        .api_not_ready()
+        .or(first)
+        .or_else(|| admission(cluster, view, machine))
 }
 
-/// Why the cluster lets no other server in now; `None` when it does. etcd takes in nobody while one
-/// of its members is lost, has no vote yet, or has had it for a moment only. Where they can't be seen,
-/// the Nodes have to be enough.
-pub(super) fn closure(
-    situation: &Situation<'_>,
+/// Blocks a control plane while etcd would refuse it: a member is unhealthy, does not vote yet, has
+/// just been promoted, or is left from the machine's last attempt. Without visible members, the
+/// Nodes decide.
+pub(super) fn admission(
+    cluster: &ClusterState<'_>,
     view: &View,
-    placed: &[Placed<'_>],
-    node: &Placed<'_>,
-) -> Option<String> {
-    let machine = &node.member.machine;
-    match &view.etcd {
-        Etcd::Members(members) => {
-            let seen = node.member.seen.as_ref();
-            let own = seen.map_or(machine.as_str(), |seen| &seen.name);
-            let voters = members.values().filter(|how| how.votes()).count();
-            trouble_in_etcd(members.iter().filter(|(name, _)| *name != own)).or_else(|| {
-                let is_settling = voters > 1 && votes_only_now(view.voted?, situation.now);
-                is_settling.then(|| "etcd has a new member".to_owned())
-            })
-        }
-        Etcd::Unseen => placed
-            .iter()
-            .filter(|other| other.is_of(Role::ControlPlane) && other.stage != Stage::Joining)
-            .filter(|other| other.member.machine != *machine)
-            .find(|other| other.member.seen.is_some() && !other.member.node_is_ready())
-            .map(|other| format!("{} is not well", other.member.machine)),
-    }
+    machine: &MachineState,
+) -> Option<Blocker> {
+    let input = cluster.input;
+    let Some(etcd) = input.etcd else {
+        return cluster
+            .others(Role::ControlPlane, machine)
+            .filter(|node| node.stage != Stage::Joining)
+            .find(|node| node.machine.seen.is_some() && !node.machine.node_is_ready())
+            .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
+    };
+    let own = input.peer_of(machine);
+    let remains = own
+        .filter(|own| membership::is_left_behind(cluster, own))
+        .map(|_| Blocker::EtcdMemberRemains(None));
+    // k3s and RKE2 publish the time of a promotion some seconds after etcd shows it.
+    let is_unpublished = |peer: &Peer| {
+        let mut machines = input.machines.iter();
+        let node = machines
+            .find(|it| peer.is_of(&it.machine))
+            .and_then(|it| it.seen.as_ref());
+        let published = match (&view.etcd, node) {
+            (Etcd::Members(members), Some(node)) => members.get(&node.name),
+            _ => None,
+        };
+        !peer.is_of(&machine.machine) && published == Some(&EtcdMember::Joining)
+    };
+    let is_settling = etcd.quorum().voters > 1
+        && view.voted.is_some_and(|voted| {
+            is_recent(voted, input.now) || etcd.peers.iter().any(is_unpublished)
+        });
+    let unhealthy = disruption::unhealthy_peers(cluster, machine, |_| false);
+    remains
+        .or(unhealthy.into_iter().next())
+        .or(is_settling.then_some(Blocker::EtcdSettling))
 }
 
-/// What a machine without a configuration waits for, where the cluster is there. While that is silent the machine
-/// may work in it, and nobody can say; after a while the cluster may need its founder to answer again.
-fn beside_a_cluster(situation: &Situation<'_>, member: &Member) -> Option<(Option<Move>, String)> {
-    let founds = member.disk.founds;
-    match situation.workload {
+/// Blocks a machine without a configuration, in a cluster that exists. During an outage the machine
+/// may be a working node; after a long one, the cluster may need its init node to recover.
+fn without_configuration(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+) -> Option<(Option<Move>, Blocker)> {
+    let initializes = machine.disk.founds;
+    match input.workload {
         Workload::NotAsked => None,
-        Workload::Answers(_) => founds.then(|| {
-            let why = "the cluster answers, and none of its control planes is known";
-            (None, why.to_owned())
+        Workload::Answers(_) => initializes.then(|| {
+            let cause = "the cluster answers, and none of its control planes is known";
+            (None, Blocker::StateUnknown(cause.to_owned()))
         }),
         Workload::Unreachable { message, .. } => {
-            let is_needed = founds && situation.workload.is_long_silent(situation.now);
-            Some((is_needed.then_some(Move::TakeUp), message.clone()))
+            let is_needed = initializes && input.workload.is_long_silent(input.now);
+            let blocker = Blocker::StateUnknown(message.clone());
+            Some((is_needed.then_some(Move::Readopt), blocker))
         }
     }
 }
 
-/// Whether somebody got a vote so lately that etcd refuses the next one. Clocks of the cluster that are
-/// ahead of ours tell nothing.
-fn votes_only_now(voted: Timestamp, now: Timestamp) -> bool {
-    let since = now.duration_since(voted);
-    !since.is_negative() && since < SETTLING
+/// Whether a promotion is so recent that etcd refuses the next member. A time in the future comes
+/// from a clock that is ahead, and is ignored.
+fn is_recent(voted: Timestamp, now: Timestamp) -> bool {
+    let elapsed = now.duration_since(voted);
+    !elapsed.is_negative() && elapsed < SETTLING
 }
 
-/// Whether a machine waits for its turn, too, and nothing else holds it up.
-fn is_about_to_join(member: &Member) -> bool {
-    match &member.configuration {
+/// Whether a machine waits for its turn too, and has no other obstacle.
+fn is_about_to_join(machine: &MachineState) -> bool {
+    match &machine.configuration {
         ConfigurationState::Absent => true,
         ConfigurationState::New(progress) => progress.obstacle == Obstacle::None,
         _ => false,
     }
 }
 
-/// Whether a control plane was let in and is no voting member of etcd yet. One that failed, or does
-/// not answer, holds nobody up.
-fn is_joining(view: &View, member: &Member) -> bool {
-    match &member.configuration {
-        ConfigurationState::New(progress) => !member.is_held && progress.obstacle == Obstacle::None,
-        ConfigurationState::Applied => match (&view.etcd, &member.seen) {
-            (_, None) => true,
-            (Etcd::Members(members), Some(node)) => {
-                members.get(&node.name) == Some(&EtcdMember::Joining)
-            }
-            (Etcd::Unseen, Some(_)) => false,
-        },
+/// Whether a control plane has been admitted and does not vote yet. One that has failed, or is
+/// unreachable, delays nobody.
+fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    match &machine.configuration {
+        ConfigurationState::New(progress) => {
+            !machine.is_held && progress.obstacle == Obstacle::None
+        }
+        ConfigurationState::Applied => {
+            machine.seen.is_none() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
+        }
         _ => false,
     }
 }

@@ -7,7 +7,8 @@ use nico_api::kubernetes_cluster::RolloutOrder;
 
 use crate::role::Role;
 
-use super::super::readiness::{ConfigurationState, Member};
+use super::super::readiness::{ConfigurationState, MachineState};
+use super::super::version::Version;
 
 /// Which role goes first, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +26,7 @@ pub struct Order {
 pub fn decide(
     wanted: RolloutOrder,
     so_far: Option<RolloutOrder>,
-    members: &[Member],
+    members: &[MachineState],
 ) -> Result<Order, String> {
     if wanted != RolloutOrder::Auto {
         return Ok(Order {
@@ -65,14 +66,14 @@ pub fn decide(
 
 /// What happens to the version of Kubernetes on one machine.
 struct Change<'a> {
-    member: &'a Member,
+    member: &'a MachineState,
     from: Version,
     to: Version,
 }
 
 impl<'a> Change<'a> {
     /// `None` when nothing happens, or it cannot be told.
-    fn of(member: &'a Member) -> Option<Self> {
+    fn of(member: &'a MachineState) -> Option<Self> {
         let ConfigurationState::Staged(prepared) = &member.configuration else {
             return None;
         };
@@ -94,7 +95,7 @@ impl<'a> Change<'a> {
             Some(format!(
                 "{machine} would go down from Kubernetes {from} to {to}, which etcd data may not survive"
             ))
-        } else if (to.major, to.minor) > (from.major, from.minor + 1) {
+        } else if to.minor() > (from.minor().0, from.minor().1 + 1) {
             Some(format!(
                 "{machine} would go up from Kubernetes {from} to {to}, more than one minor version"
             ))
@@ -104,84 +105,32 @@ impl<'a> Change<'a> {
     }
 }
 
-/// A version of Kubernetes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Version {
-    major: u32,
-    minor: u32,
-    patch: u32,
-}
-
-impl Version {
-    /// Reads `v1.31.4+k3s1`, or the same with less around it.
-    pub(super) fn read(text: &str) -> Option<Self> {
-        let text = text.trim().trim_start_matches('v');
-        let mut numbers = text.splitn(3, '.').map(|part| {
-            let end = part
-                .find(|character: char| !character.is_ascii_digit())
-                .unwrap_or(part.len());
-            part[..end].parse().ok()
-        });
-        Some(Self {
-            major: numbers.next()??,
-            minor: numbers.next()??,
-            patch: numbers.next().flatten().unwrap_or(0),
-        })
-    }
-
-    /// Major and minor version.
-    pub(super) fn minor(self) -> (u32, u32) {
-        (self.major, self.minor)
-    }
-}
-
-impl std::fmt::Display for Version {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "{}.{}.{}", self.major, self.minor, self.patch)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::observed::Node;
-    use crate::plan::marks::Marks;
-    use crate::plan::readiness::{EmptyDisk, NodeState, Prepared};
+    use crate::plan::readiness::Prepared;
 
-    fn member(line: &str) -> Member {
+    fn member(line: &str) -> MachineState {
         let words: Vec<&str> = line.split(' ').collect();
         let [name, from, to] = words[..] else {
             panic!("{line}")
         };
-        Member {
-            machine: name.parse().unwrap(),
-            role: match name.starts_with("cp") {
-                true => Role::ControlPlane,
-                false => Role::Worker,
-            },
+        MachineState {
             configuration: ConfigurationState::Staged(Prepared {
                 kubernetes_version: (to != "-").then(|| to.to_owned()),
                 is_running: false,
             }),
-            updated: true,
-            follows_a_secret: false,
-            has_old_token: false,
-            runs_wanted: false,
-            runs_commit: false,
-            node: NodeState::Ready,
-            is_fresh: true,
-            is_held: true,
-            disk: EmptyDisk::default(),
             seen: Some(Node {
                 kubelet_version: (from != "-").then(|| from.to_owned()),
                 ..Node::default()
             }),
-            marks: Marks::default(),
+            ..super::super::tests::member(&format!("{name} staged ready"))
         }
     }
 
     fn first(lines: &[&str]) -> Result<RolloutOrder, String> {
-        let members: Vec<Member> = lines.iter().map(|line| member(line)).collect();
+        let members: Vec<MachineState> = lines.iter().map(|line| member(line)).collect();
         decide(RolloutOrder::Auto, None, &members).map(|order| order.first)
     }
 
@@ -252,21 +201,6 @@ mod tests {
             assert!(refusal.contains("rollout.order"), "{refusal}");
             let by_hand = decide(RolloutOrder::WorkersFirst, None, &[member(line)]);
             assert_eq!(by_hand.unwrap().first, RolloutOrder::WorkersFirst);
-        }
-    }
-
-    #[test]
-    fn a_version_is_read_from_what_distributions_write() {
-        let read = |text| Version::read(text).map(|version| version.to_string());
-        for (text, expected) in [
-            ("v1.31.4+k3s1", Some("1.31.4")),
-            ("1.31.4", Some("1.31.4")),
-            ("v1.31.4-rc.1", Some("1.31.4")),
-            ("v1.31", Some("1.31.0")),
-            ("", None),
-            ("unknown", None),
-        ] {
-            assert_eq!(read(text).as_deref(), expected, "{text}");
         }
     }
 }

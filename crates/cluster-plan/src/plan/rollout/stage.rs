@@ -2,7 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use super::super::readiness::{ConfigurationState, Member, NodeState};
+use super::super::readiness::{ConfigurationState, MachineState, NodeState};
 
 /// Where a machine stands in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub enum Stage {
         /// Since when.
         since: Timestamp,
     },
-    /// It runs the wanted revision and its Node is Ready, which is not noted yet.
+    /// It runs the desired revision and has passed its health check; the annotations remain.
     Arrived,
     /// It runs the wanted revision, as far as this rollout is concerned.
     Current,
@@ -36,8 +36,8 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// Whether the machine was taken in hand and is not back.
-    pub fn is_in_hand(self) -> bool {
+    /// Whether the machine's update has started and is not complete.
+    pub fn is_in_progress(self) -> bool {
         matches!(
             self,
             Self::Draining
@@ -54,7 +54,7 @@ impl Stage {
 }
 
 /// Where a machine stands in the rollout `attempt`.
-pub fn of(member: &Member, attempt: &str) -> Stage {
+pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let is_failed = member
         .marks
         .failure
@@ -72,6 +72,8 @@ pub fn of(member: &Member, attempt: &str) -> Stage {
         },
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Staging(_) => Stage::Staging,
+        // The system could not be activated now.
+        ConfigurationState::Staged(_) if !member.host.is_available => Stage::Staging,
         ConfigurationState::Staged(_) if is_draining => Stage::Draining,
         ConfigurationState::Staged(_) => Stage::Staged,
         ConfigurationState::Behind(_) | ConfigurationState::Applied => {

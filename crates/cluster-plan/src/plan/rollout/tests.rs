@@ -1,26 +1,40 @@
 //! The rules of a rollout, each as a table of small clusters.
 
 mod coming_and_going;
+mod disruptions;
 mod drain;
+mod etcd;
+mod health;
 mod joining;
 
+use nico_api::MachineOperation;
 use nico_api::NixosConfigurationSpec;
-use nico_api::kubernetes_cluster::Drain as DrainStrategy;
+use nico_api::kubernetes_cluster::{
+    Drain as DrainStrategy, FailurePolicy, RolloutOrder, RolloutStrategy,
+};
+use nico_api::reason::BlockerReason;
+use nico_distribution::{ApiServer, Distribution, LocalEtcd};
 
 use super::super::marks::Marks;
-use super::super::readiness::{EmptyDisk, NodeState, Prepared, Progress};
+use super::super::readiness::{
+    ConfigurationState, EmptyDisk, NodeState, Obstacle, Prepared, Progress,
+};
 use super::*;
 use crate::fixtures::at;
-use crate::observed::{Drain, DrainedPod, Etcd, EtcdMember, Node, View};
+use crate::observed::{Drain, DrainedPod, EtcdMember, Node, View, Workload};
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::health_check::Phase;
+use crate::plan::host::{Host, Operation};
+use crate::role::Role;
 use EtcdMember::{Healthy, Joining, Unhealthy};
 
 const ATTEMPT: &str = "this";
 const NOW: i64 = 10_000;
 
 /// A machine from words: a name that tells the role, where it stands (`none`, `new`, `new-old`,
-/// `held`, `refused`, `old`, `staging`, `stalled`, `staged`, `draining`, `changing`, `not-activated`, `arrived`,
+/// `held`, `refused`, `old`, `staging`, `stalled`, `staged`, `draining`, `changing`, `not-activated`, `activated`, `arrived`,
 /// `current`, `failed`), and how its Node is (`ready`, `down`).
-fn member(line: &str) -> Member {
+pub(super) fn member(line: &str) -> MachineState {
     let words: Vec<&str> = line.split(' ').collect();
     let [name, state, health] = words[..] else {
         panic!("{line}");
@@ -47,16 +61,19 @@ fn member(line: &str) -> Member {
         }),
         "changing" => ConfigurationState::Behind(progress(Obstacle::None)),
         "not-activated" => ConfigurationState::Behind(progress(Obstacle::NotActivated)),
-        "old" | "arrived" | "current" | "failed" => ConfigurationState::Applied,
+        "old" | "activated" | "arrived" | "current" | "failed" => ConfigurationState::Applied,
         _ => panic!("{line}"),
     };
-    let in_hand = matches!(state, "changing" | "not-activated" | "arrived");
+    let in_progress = matches!(
+        state,
+        "changing" | "not-activated" | "activated" | "arrived"
+    );
     let failure = || Failure {
         attempt: ATTEMPT.to_owned(),
         step: "Activate".to_owned(),
         message: "status 4".to_owned(),
     };
-    Member {
+    MachineState {
         machine: name.parse().unwrap(),
         role: match name.starts_with("cp") {
             true => Role::ControlPlane,
@@ -67,7 +84,7 @@ fn member(line: &str) -> Member {
         follows_a_secret: false,
         has_old_token: false,
         runs_wanted: false,
-        runs_commit: matches!(state, "current" | "arrived"),
+        runs_commit: matches!(state, "current" | "activated" | "arrived"),
         node: match health {
             "down" => NodeState::NotReady("kubelet is silent".to_owned()),
             _ => NodeState::Ready,
@@ -89,8 +106,22 @@ fn member(line: &str) -> Member {
             }),
             ..Node::default()
         }),
+        awaits_reboot: false,
+        host: Host {
+            is_available: true,
+            ..Host::default()
+        },
+        operations: vec![],
         marks: Marks {
-            changing_since: in_hand.then(|| since(10)).flatten(),
+            health_check: HealthCheck {
+                phase: if state == "arrived" {
+                    Phase::Passed
+                } else {
+                    Phase::Pending
+                },
+                ..HealthCheck::default()
+            },
+            changing_since: in_progress.then(|| since(10)).flatten(),
             failure: (state == "failed").then(failure),
             ..Marks::default()
         }
@@ -99,17 +130,20 @@ fn member(line: &str) -> Member {
 }
 
 struct Case {
-    members: Vec<Member>,
+    members: Vec<MachineState>,
     leaving: Vec<Leaving>,
     workload: Workload,
     strategy: RolloutStrategy,
     paused: bool,
+    distribution: Option<Distribution>,
+    etcd: Option<Membership>,
+    requested: Vec<MachineOperation>,
 }
 
 impl Case {
     /// A cluster that answers, where Pods are not drained.
     fn of(lines: &[&str]) -> Self {
-        let members: Vec<Member> = lines.iter().map(|line| member(line)).collect();
+        let members: Vec<MachineState> = lines.iter().map(|line| member(line)).collect();
         let nodes = members.iter().filter_map(|member| member.seen.clone());
         Self {
             workload: Workload::Answers(View {
@@ -126,6 +160,9 @@ impl Case {
                 ..RolloutStrategy::default()
             },
             paused: false,
+            distribution: None,
+            etcd: None,
+            requested: vec![],
         }
     }
 
@@ -140,9 +177,9 @@ impl Case {
             let member = member(line);
             self.view().nodes.extend(member.seen.clone());
             self.leaving.push(Leaving {
-                member,
+                machine: member,
                 has_machine,
-                is_held: has_machine,
+                is_claimed: has_machine,
             });
         }
         self
@@ -160,10 +197,46 @@ impl Case {
         }
     }
 
+    /// etcd members that are inferred from Nodes.
     fn etcd(mut self, members: &[(&str, EtcdMember)]) -> Self {
-        let members = members.iter().map(|(name, how)| ((*name).to_owned(), *how));
-        self.view().etcd = Etcd::Members(members.collect());
+        let peer = |(name, state): &(&str, EtcdMember)| Peer {
+            name: (*name).to_owned(),
+            machine: name.parse().ok(),
+            is_learner: *state == Joining,
+            is_up: *state == Healthy,
+            problem: (*state == Unhealthy).then(|| "is not healthy".to_owned()),
+            ..Peer::default()
+        };
+        self.etcd = Some(Membership {
+            peers: members.iter().map(peer).collect(),
+            ..Membership::default()
+        });
         self
+    }
+
+    /// A known distribution, with etcd's own member list. IDs count from 1, and the first member leads.
+    fn observed(mut self, distribution: Distribution, members: &[(&str, EtcdMember)]) -> Self {
+        self = self.etcd(members);
+        self.distribution = Some(distribution);
+        for (id, peer) in (1..).zip(self.peers()) {
+            peer.id = Some(MemberId(id));
+            peer.is_leader = id == 1;
+        }
+        self
+    }
+
+    fn peers(&mut self) -> &mut Vec<Peer> {
+        &mut self.etcd.as_mut().unwrap().peers
+    }
+
+    fn reasons(&self) -> Vec<BlockerReason> {
+        let blocked = self.step().blocked;
+        blocked.iter().map(|it| it.blocker.reason()).collect()
+    }
+
+    fn waits_for(&self) -> String {
+        let blocked = self.step().blocked;
+        Vec::from_iter(blocked.iter().map(ToString::to_string)).join("; ")
     }
 
     fn silent(mut self) -> Self {
@@ -179,9 +252,14 @@ impl Case {
         self
     }
 
-    fn step(&self) -> Step {
-        next_step(&Situation {
-            members: &self.members,
+    fn step(&self) -> RolloutPlan {
+        plan(&RolloutInput {
+            machines: &self.members,
+            released: &[],
+            has_lost_kubeconfig: false,
+            distribution: self.distribution,
+            etcd: self.etcd.as_ref(),
+            requested: &Vec::from_iter(&self.requested),
             leaving: &self.leaving,
             is_complete: true,
             workload: &self.workload,
@@ -197,15 +275,17 @@ impl Case {
     fn moves(&self) -> Vec<String> {
         let word = |what: &Move| match what {
             Move::Create => "create",
-            Move::Prepare => "prepare",
-            Move::TakeUp => "take up",
+            Move::StageJoin => "prepare",
+            Move::Readopt => "take up",
             Move::Join => "join",
-            Move::Inform => "inform",
+            Move::UpdateJoinTarget => "inform",
             Move::Correct => "correct",
-            Move::Return => "return",
+            Move::Unstage => "return",
             Move::Stage => "stage",
-            Move::Activate => "activate",
-            Move::Settle => "settle",
+            Move::RecordHealth(_) => "record health of",
+            Move::RemoveEtcdMember { .. } => "remove a member from",
+            Move::Activate(_) => "activate",
+            Move::Complete => "settle",
             Move::RollBack(_) => "roll back",
             Move::NoteFailure(_) => "note failure",
             Move::Remove => "remove",
@@ -213,6 +293,10 @@ impl Case {
             Move::Act(Action::EvictPod { .. }) => "evict",
             Move::Act(Action::RestoreNode { .. }) => "restore",
             Move::Act(Action::DeleteNode { .. }) => "delete node of",
+            Move::Act(Action::DeleteNodePassword { .. }) => "delete password of",
+            Move::Act(Action::ApproveOperation { .. }) => "reboot",
+            Move::Act(Action::RecordOperationHealth { .. }) => "record health after reboot of",
+            Move::Act(Action::DeleteOperation { .. }) => "delete operation of",
             Move::Act(other) => panic!("{other:?}"),
         };
         self.step()
@@ -381,7 +465,7 @@ fn a_control_plane_goes_down_only_while_all_others_are_well() {
     let sick =
         Case::of(&three).etcd(&[("cp-01", Healthy), ("cp-02", Unhealthy), ("cp-03", Healthy)]);
     assert_eq!(sick.moves(), NOTHING);
-    assert!(sick.step().waits_for[0].contains("etcd member of cp-02"));
+    assert!(sick.waits_for().contains("etcd member of cp-02"));
     let well = Case::of(&three).etcd(&[("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Healthy)]);
     assert_eq!(well.moves(), ["activate cp-01"]);
     let mut unready = Case::of(&three);
@@ -444,7 +528,7 @@ fn nothing_that_works_is_touched_while_a_cluster_answers_again_since_just_now() 
         };
         let case = back(drained(), 89);
         assert_eq!(case.moves(), NOTHING, "{lines:?}");
-        let waits_for = case.step().waits_for.join("; ");
+        let waits_for = case.waits_for();
         assert!(
             waits_for.contains("answers again only since"),
             "{waits_for}"

@@ -8,7 +8,7 @@
 
 use nico_api::names::MachineName;
 
-use crate::observed::Observed;
+use crate::plan::inventory::Inventory;
 use crate::plan::readiness;
 use crate::role::Role;
 
@@ -49,10 +49,10 @@ impl Kept {
 
 impl Examined {
     /// For how many members others that match are claimed now.
-    pub(super) fn replacements(&self, observed: &Observed, role: Role) -> usize {
+    pub(super) fn replacements(&self, inventory: &Inventory<'_>, role: Role) -> usize {
         let mismatched = self.replaceable(role).len();
         match role {
-            _ if mismatched == 0 || self.obstacle_to_replacing(observed, role).is_some() => 0,
+            _ if mismatched == 0 || self.obstacle_to_replacing(inventory, role).is_some() => 0,
             Role::ControlPlane => 1,
             Role::Worker => mismatched,
         }
@@ -60,7 +60,7 @@ impl Examined {
 
     /// Members that match the selector no more and stay for now, and why. Empty while others are
     /// being claimed in their places.
-    pub(super) fn kept(&self, observed: &Observed, role: Role) -> Vec<Kept> {
+    pub(super) fn kept(&self, inventory: &Inventory<'_>, role: Role) -> Vec<Kept> {
         let is_mismatched = |name: &&MachineName| self.mismatched.contains(*name);
         let first =
             self.protected(role).filter(is_mismatched).map(|first| {
@@ -74,7 +74,7 @@ impl Examined {
         let machines = Some(self.replaceable(role)).filter(|machines| !machines.is_empty());
         let others = machines.and_then(|machines| {
             let why = self
-                .obstacle_to_replacing(observed, role)
+                .obstacle_to_replacing(inventory, role)
                 .or_else(|| self.free.is_empty().then(|| self.nobody_is_free()))?;
             Some(Kept {
                 role,
@@ -113,8 +113,8 @@ impl Examined {
     }
 
     /// Why none of the members is replaced now.
-    fn obstacle_to_replacing(&self, observed: &Observed, role: Role) -> Option<String> {
-        if observed.cluster.spec.paused {
+    fn obstacle_to_replacing(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
+        if inventory.observed.cluster.spec.paused {
             return Some("spec.paused is true".to_owned());
         }
         if self.members.len() < self.wanted {
@@ -125,7 +125,7 @@ impl Examined {
         }
         let is_unwell = |name: &&MachineName| {
             !self.mismatched.contains(*name)
-                && !readiness::judge(observed, name, role, None).is_alive()
+                && !readiness::judge(inventory, name, role, None).is_alive()
         };
         let unwell = self.members.iter().find(is_unwell)?;
         Some(format!("{unwell} is not well"))

@@ -16,6 +16,7 @@ use proptest::prelude::*;
 use crate::action::Action;
 use crate::fixtures::{World, at, chosen, cluster, machine, name, named};
 use crate::observed::{Observed, OwnedSecret, Rival, claimant_uid};
+use crate::plan::inventory::Inventory;
 use crate::plan::selection::select;
 use crate::role::Role;
 
@@ -292,7 +293,7 @@ proptest! {
         }
         race.settle();
         for index in 0..count {
-            let selection = select(&race.observe(index, 0));
+            let selection = select(&Inventory::of(&race.observe(index, 0)));
             if race.has_started(index) {
                 prop_assert!(selection.control_plane.is_complete());
             } else {
@@ -318,7 +319,10 @@ fn of_two_clusters_that_want_the_same_machines_one_gets_all_and_the_other_none()
     }
     race.settle();
     assert_eq!((race.held_by(0), race.held_by(1)), (5, 0));
-    let loser = select(&race.observe(1, 0)).control_plane.shortage.unwrap();
+    let loser = select(&Inventory::of(&race.observe(1, 0)))
+        .control_plane
+        .shortage
+        .unwrap();
     assert!(
         loser.message.contains("m-0 is claimed by cluster c-0"),
         "{}",
@@ -336,7 +340,12 @@ fn a_hundred_clusters_that_start_together_share_nothing() {
     race.settle();
     let started = (0..100).filter(|index| race.has_started(*index)).count();
     assert_eq!(started, 10, "thirty machines are ten clusters of three");
-    let workers = |index: &usize| select(&race.observe(*index, 0)).workers.members.len();
+    let workers = |index: &usize| {
+        select(&Inventory::of(&race.observe(*index, 0)))
+            .workers
+            .members
+            .len()
+    };
     assert_eq!((0..100).map(|index| workers(&index)).sum::<usize>(), 0);
     assert!(
         (0..100).all(|index| matches!(race.held_by(index), 0 | 3)),

@@ -13,6 +13,7 @@ use nico_api::reason::ClusterReason;
 use super::{Kept, Selection, select};
 use crate::fixtures::{World, at, chosen, named};
 use crate::observed::Rival;
+use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
 fn claims(selection: &Selection) -> Vec<&str> {
@@ -24,7 +25,7 @@ fn claims(selection: &Selection) -> Vec<&str> {
 }
 
 fn selected(world: &World) -> Selection {
-    select(&world.observed)
+    select(&Inventory::of(&world.observed))
 }
 
 /// Claims what the selection says, until it says no more.

@@ -1,13 +1,15 @@
 //! The part of the status about the rollout.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use nico_api::condition;
+use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
 use nico_api::kubernetes_cluster::{RolloutOrder, RolloutStatus};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
 
 use super::{Report, Verdict, count};
 use crate::plan::history::{last_status, rollout_so_far};
-use crate::plan::rollout::{Order, State, Step, WAY_ON};
+use crate::plan::rollout::{Order, RolloutPlan, State, WAY_ON};
 
 impl Report<'_> {
     pub(super) fn rolling_out(&self) -> Verdict {
@@ -25,8 +27,11 @@ impl Report<'_> {
             "{} of {} nodes run the wanted revision",
             rollout.updated, rollout.total
         );
-        let (goes_on, reason, rest) = match &self.assessment.step.state {
-            State::Finished => return Verdict::new(false, Reason::Finished, progress),
+        let (goes_on, reason, rest) = match &self.assessment.rollout.state {
+            State::Joining if self.was_rolling_out() => (true, Reason::Updating, rollout.message),
+            State::Finished | State::Joining => {
+                return Verdict::new(false, Reason::Finished, progress);
+            }
             State::Staging => (true, Reason::Staging, rollout.message),
             State::Changing
             | State::Leaving {
@@ -45,19 +50,30 @@ impl Report<'_> {
         Verdict::new(goes_on, reason, format!("{progress}; {rest}"))
     }
 
+    /// Whether the last rollout had not finished. A machine that joins is a part of the rollout that
+    /// announces it to the others, but starts none.
+    fn was_rolling_out(&self) -> bool {
+        let conditions = last_status(self.observed).conditions;
+        let last = condition::find(&conditions, ROLLING_OUT);
+        last.is_some_and(|last| last.reason != Reason::Finished.as_str())
+    }
+
     /// Whether machines change that are part of the cluster.
     pub(super) fn is_changing(&self) -> bool {
-        let state = &self.assessment.step.state;
-        !matches!(state, State::Finished | State::Leaving { .. })
+        let state = &self.assessment.rollout.state;
+        !matches!(
+            state,
+            State::Finished | State::Joining | State::Leaving { .. }
+        )
     }
 
     /// The rollout that is under way, or the last one.
     pub(super) fn rollout(&self) -> Option<RolloutStatus> {
         let last = last_status(self.observed).rollout;
-        let step = &self.assessment.step;
+        let step = &self.assessment.rollout;
         let Some(wanted) = &self.assessment.wanted else {
             return last.map(|last| RolloutStatus {
-                current: step.in_hand.iter().map(ToString::to_string).collect(),
+                current: step.in_progress.iter().map(ToString::to_string).collect(),
                 failed: failed(step),
                 message: Some(rollout_message(step)),
                 ..last
@@ -77,7 +93,7 @@ impl Report<'_> {
             order: decided.or(before),
             updated: count(members.iter().filter(|member| member.is_current())),
             total: count(members.iter()),
-            current: step.in_hand.iter().map(ToString::to_string).collect(),
+            current: step.in_progress.iter().map(ToString::to_string).collect(),
             failed: failed(step),
             started_at: continued
                 .and_then(|last| last.started_at)
@@ -88,7 +104,7 @@ impl Report<'_> {
 }
 
 /// Machines on which the rollout failed. It stops at the first.
-fn failed(step: &Step) -> Vec<String> {
+fn failed(step: &RolloutPlan) -> Vec<String> {
     match &step.state {
         State::Failed { machine, .. } => vec![machine.to_string()],
         _ => vec![],
@@ -96,26 +112,26 @@ fn failed(step: &Step) -> Vec<String> {
 }
 
 /// What a rollout does or waits for, for a person.
-fn rollout_message(step: &Step) -> String {
+fn rollout_message(step: &RolloutPlan) -> String {
     let mut parts = match &step.state {
         State::Finished => vec!["finished".to_owned()],
-        State::Leaving { .. } => vec![],
+        State::Joining => vec!["waiting for machines to join".to_owned()],
+        State::Leaving { .. } | State::Paused => vec![],
         State::Failed { machine, failure } => {
             vec![failure.sentence(machine), format!("waits for {WAY_ON}")]
         }
         State::Refused(why) => vec![why.clone()],
-        State::Paused => vec!["spec.paused is true".to_owned()],
-        State::Staging => vec!["preparing every machine".to_owned()],
+        State::Staging => vec!["staging the revision on every machine".to_owned()],
         State::Changing | State::Unhealthy | State::DrainBlocked => match &step.order {
             Some(order) => vec![format!("{} because {}", order_name(order), order.why)],
             None => vec![],
         },
     };
-    if !step.in_hand.is_empty() {
-        let names: Vec<&str> = step.in_hand.iter().map(MachineName::as_str).collect();
-        parts.push(format!("in hand: {}", names.join(", ")));
+    if !step.in_progress.is_empty() {
+        let names: Vec<&str> = step.in_progress.iter().map(MachineName::as_str).collect();
+        parts.push(format!("in progress: {}", names.join(", ")));
     }
-    parts.extend(step.waits_for.iter().cloned());
+    parts.extend(step.blocked.iter().map(ToString::to_string));
     parts.extend(step.remarks.iter().cloned());
     parts.join("; ")
 }

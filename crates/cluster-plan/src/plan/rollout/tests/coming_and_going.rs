@@ -45,7 +45,7 @@ fn a_machine_that_leaves_is_drained_before_its_configuration_is_taken_off() {
     };
     assert_eq!(step.state, state);
     assert!(
-        step.waits_for[0].contains("PodDisruptionBudget budget"),
+        held.waits_for().contains("PodDisruptionBudget budget"),
         "{step:?}"
     );
     assert_eq!(draining(vec![]).moves(), ["remove w-02"]);

@@ -25,7 +25,7 @@ fn a_worker_is_drained_before_it_changes_and_takes_pods_again_afterwards() {
     case.view().draining.insert("w-01".to_owned(), vec![held]);
     assert_eq!(case.moves(), NOTHING);
     assert_eq!(case.step().state, State::DrainBlocked);
-    assert!(case.step().waits_for[0].contains("PodDisruptionBudget db"));
+    assert!(case.waits_for().contains("PodDisruptionBudget db"));
     case.view().draining.insert("w-01".to_owned(), vec![]);
     assert_eq!(case.moves(), ["activate w-01"]);
     let mut back = member("w-01 arrived ready");
@@ -48,7 +48,7 @@ fn a_pod_that_nothing_would_make_again_goes_only_by_request() {
     case.view().draining.insert("w-01".to_owned(), vec![bare]);
     assert_eq!(case.moves(), NOTHING);
     assert_eq!(case.step().state, State::DrainBlocked);
-    assert!(case.step().waits_for[0].contains("rollout.drain.force"));
+    assert!(case.waits_for().contains("rollout.drain.force"));
     case.strategy.drain.force = true;
     assert_eq!(case.moves(), ["evict w-01"]);
 }
@@ -78,15 +78,31 @@ fn a_drain_that_takes_too_long_stops_the_rollout_with_the_node_as_it_was() {
 }
 
 #[test]
-fn a_control_plane_is_drained_only_if_it_runs_pods_that_another_node_can_take() {
-    let mut case = Case::of(&["cp-01 staged ready", "cp-02 current ready"]).drained();
-    assert_eq!(case.moves(), ["activate cp-01"], "it repels Pods");
-    case.members[0].seen.as_mut().unwrap().repels_pods = false;
-    assert_eq!(
-        case.moves(),
-        ["activate cp-01"],
-        "the other one repels Pods"
-    );
-    case.view().nodes[1].repels_pods = false;
-    assert_eq!(case.moves(), ["drain cp-01"]);
+fn a_control_plane_is_drained_if_another_node_can_take_its_pods() {
+    for (is_tainted, is_other_tainted, expected) in [
+        (true, false, "drain cp-01"),
+        (true, true, "drain cp-01"),
+        (false, false, "drain cp-01"),
+        (false, true, "activate cp-01"),
+    ] {
+        let mut case = Case::of(&["cp-01 staged ready", "cp-02 current ready"]).drained();
+        case.members[0].seen.as_mut().unwrap().repels_pods = is_tainted;
+        case.view().nodes[1].repels_pods = is_other_tainted;
+        assert_eq!(case.moves(), [expected], "{is_tainted} {is_other_tainted}");
+    }
+    let alone = Case::of(&["cp-01 staged ready"]).drained();
+    assert_eq!(alone.moves(), ["activate cp-01"]);
+}
+
+#[test]
+fn the_drain_of_a_node_that_goes_down_is_over() {
+    let mut case = Case::of(&["cp-01 current ready", "w-01 draining down"]).drained();
+    let terminating = DrainedPod {
+        is_leaving: true,
+        ..pod("web")
+    };
+    case.view()
+        .draining
+        .insert("w-01".to_owned(), vec![terminating]);
+    assert_eq!(case.moves(), ["activate w-01"]);
 }

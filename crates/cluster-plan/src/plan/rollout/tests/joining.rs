@@ -25,9 +25,9 @@ fn the_first_control_plane_founds_the_cluster_while_the_others_are_prepared() {
         "create w-01",
     ];
     assert_eq!(case.moves(), all);
-    let waits = case.step().waits_for;
+    let waits = case.step().blocked;
     assert_eq!(
-        waits[0],
+        waits[0].to_string(),
         "cp-02 joins later: the API of cp-01 has to answer first"
     );
 }

@@ -101,7 +101,7 @@ fn control_planes_are_replaced_one_at_a_time_and_the_first_never() {
     let machines = [&old[..], &["fast-01", "fast-02", "fast-03"]].concat();
     let mut world = World::new(chosen("cp", 3), None, &machines).applied();
     world.observed.cluster.spec.control_plane = chosen("fast", 3);
-    let strategy = serde_json::json!({"drain": {"enabled": false}});
+    let strategy = serde_json::json!({"drain": {"enabled": false}, "minHealthyTime": "0s"});
     world.observed.cluster.spec.rollout = serde_json::from_value(strategy).unwrap();
     expect(&world, Role::ControlPlane, &["fast-01"], &old, &[]);
     world.claim("fast-01", Role::ControlPlane);

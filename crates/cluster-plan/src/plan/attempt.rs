@@ -1,0 +1,85 @@
+//! The hash that identifies a rollout.
+//!
+//! Failures and drains are recorded with this hash, so a rollout with another hash starts afresh.
+//! The fields are listed by name: if the hash covered whatever `spec.rollout` serializes to, a new
+//! field would make an upgrade of NICO retry every failed rollout.
+
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::{Revision, RolloutStrategy};
+use nico_api::nixos_configuration::RebootPolicy;
+use nico_api::{KubernetesCluster, labels};
+use serde_json::{Value, json};
+
+use crate::naming;
+
+/// Hashes the target revision, the strategy, and the user's last request to retry.
+pub(super) fn of(cluster: &KubernetesCluster, target: Option<&Revision>) -> String {
+    let revision = |target: &Revision| {
+        json!({
+            "commit": target.commit,
+            "shortCommit": target.short_commit,
+            "configurationHash": target.configuration_hash,
+        })
+    };
+    let fields = json!({
+        "revision": target.map(revision),
+        "strategy": cluster.spec.rollout.as_ref().map(strategy),
+        "request": cluster.annotations().get(labels::RECONCILE_AT),
+    });
+    naming::content_hash(&fields.to_string())
+}
+
+fn strategy(strategy: &RolloutStrategy) -> Value {
+    let mut fields = json!({
+        "order": strategy.order,
+        "maxUnavailableWorkers": strategy.max_unavailable_workers,
+        "drain": {
+            "enabled": strategy.drain.enabled,
+            "timeout": strategy.drain.timeout,
+            "deleteEmptyDirData": strategy.drain.delete_empty_dir_data,
+        },
+        "nodeReadyTimeout": strategy.node_ready_timeout,
+        "onFailure": strategy.on_failure,
+    });
+    if strategy.drain.force {
+        fields["drain"]["force"] = json!(true);
+    }
+    if strategy.reboot != RebootPolicy::Never {
+        fields["reboot"] = json!(strategy.reboot);
+    }
+    fields
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::cluster;
+
+    /// The hashes are those of released versions, and stored in users' clusters.
+    #[test]
+    fn the_hash_of_a_rollout_never_changes() {
+        let target = Revision::new(&"a".repeat(40), "sha256:0");
+        for (rollout, expected) in [
+            (
+                json!(null),
+                "sha256:cd74e54a2d84ba4a2e69dd45714bffc43e41cffc1b2cb2fc0ffbdfb824805a44",
+            ),
+            (
+                json!({}),
+                "sha256:8dd69b53a3593f19ca1ec7e853f8048af789ea359acfa574197a4b0c6d78fa31",
+            ),
+            (
+                json!({"minHealthyTime": "5s"}),
+                "sha256:8dd69b53a3593f19ca1ec7e853f8048af789ea359acfa574197a4b0c6d78fa31",
+            ),
+            (
+                json!({"drain": {"force": true}, "reboot": "IfNeeded", "maxUnavailableWorkers": "50%"}),
+                "sha256:a7aa8346c8a0f0ae3d3d852d2722e2e57c094ea42d5d08e79bf9bd0dacafc085",
+            ),
+        ] {
+            let mut cluster = cluster("home");
+            cluster.spec.rollout = serde_json::from_value(rollout.clone()).unwrap();
+            assert_eq!(of(&cluster, Some(&target)), expected, "{rollout}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! The member list in the status, from the answers of the hosts.
+
+use nico_api::condition;
+use nico_api::kubernetes_cluster::conditions::{ETCD_HEALTHY, READY};
+use nico_distribution::{ApiServer, Distribution, Inspection};
+
+use super::*;
+use crate::fixtures::{World, answers, at, name, named};
+
+const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
+
+/// The answer of member `id` in a cluster whose member N has the address of the Nth machine.
+fn running(id: u64, leader: Option<u64>, members: &[u64]) -> LocalEtcd {
+    let member = |id: &u64| Member {
+        id: MemberId(*id),
+        name: format!("member-{id}"),
+        peer_urls: vec![format!("https://10.0.0.{id}:2380")],
+        is_learner: false,
+    };
+    LocalEtcd::Running(Report {
+        id: MemberId(id),
+        leader: leader.map(MemberId),
+        term: id,
+        members: members.iter().map(member).collect(),
+        ..Report::default()
+    })
+}
+
+fn inspect(world: &mut World, machine: &str, etcd: LocalEtcd) {
+    let inspection = Inspection {
+        distribution: Some(Distribution::K3s),
+        api_server: ApiServer::Ready,
+        etcd,
+    };
+    world
+        .observed
+        .inspections
+        .insert(name(machine), Ok(inspection));
+}
+
+fn healthy(members: &[u64]) -> World {
+    let mut world = World::new(named(&THREE), None, &THREE)
+        .applied()
+        .with_secrets();
+    let node = |name: &str| Node {
+        name: name.to_owned(),
+        ready: true,
+        ..Node::default()
+    };
+    world.observed.workload = answers(THREE.map(node).to_vec());
+    for (id, machine) in (1..).zip(THREE) {
+        inspect(&mut world, machine, running(id, Some(2), members));
+    }
+    world.observed.cluster.status = Some(world.plan().status);
+    world
+}
+
+fn verdict(world: &World, kind: &str) -> String {
+    let conditions = world.plan().status.conditions;
+    let found = condition::find(&conditions, kind).unwrap();
+    format!("{}: {}", found.reason, found.message)
+}
+
+#[test]
+fn the_status_has_the_distribution_the_members_and_the_leader() {
+    let world = healthy(&[1, 2, 3]);
+    let status = world.plan().status;
+    assert_eq!(status.distribution.unwrap(), "k3s");
+    let etcd = status.etcd.unwrap();
+    assert_eq!(etcd.leader.unwrap(), "member-2");
+    let machines = etcd.members.into_iter().map(|it| it.machine.unwrap());
+    assert_eq!(Vec::from_iter(machines), THREE);
+    assert_eq!(
+        verdict(&world, ETCD_HEALTHY),
+        "EtcdMembersHealthy: 3 of 3 members are healthy"
+    );
+}
+
+#[test]
+fn a_member_without_a_node_or_machine_is_named() {
+    assert_eq!(
+        verdict(&healthy(&[1, 2, 3, 9]), ETCD_HEALTHY),
+        "EtcdDegraded: the etcd member member-9 (ID 9) belongs to no machine of the cluster and does not answer"
+    );
+}
+
+#[test]
+fn another_etcd_on_a_control_plane_does_not_replace_the_member_list() {
+    let mut world = healthy(&[1, 2, 3]);
+    inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
+    assert_eq!(
+        verdict(&world, ETCD_HEALTHY),
+        "EtcdDegraded: the etcd member of cp-03 does not answer"
+    );
+}
+
+#[test]
+fn a_lost_quorum_is_called_that_also_while_the_survivor_restarts() {
+    let lost = "EtcdQuorumLost: etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03)";
+    let mut world = healthy(&[1, 2, 3]);
+    world.observed.workload = Workload::Unreachable {
+        since: at(900),
+        last_nodes: None,
+        is_refusal: false,
+        message: "no answer".to_owned(),
+    };
+    for machine in THREE {
+        let off = Err("timed out".to_owned());
+        world.observed.inspections.insert(name(machine), off);
+    }
+    let unknown = verdict(&world, ETCD_HEALTHY);
+    assert!(
+        unknown.starts_with("EtcdNotObserved"),
+        "the operator may be cut off: {unknown}"
+    );
+    for survivor in [
+        running(1, None, &[1, 2, 3]),
+        LocalEtcd::Down("refused".to_owned()),
+    ] {
+        inspect(&mut world, "cp-01", survivor);
+        assert_eq!(
+            [ETCD_HEALTHY, READY].map(|kind| verdict(&world, kind)),
+            [lost; 2]
+        );
+        assert_eq!(world.plan().status.control_plane_ready.unwrap(), "0/3");
+    }
+}

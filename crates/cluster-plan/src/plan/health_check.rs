@@ -1,0 +1,195 @@
+//! The evidence that a node is healthy after a change.
+//!
+//! A Node stays Ready for 50 s without its kubelet, so its status proves nothing about a change
+//! that has just ended. The kubelet has to renew its Lease afterwards, and keep renewing it while
+//! the node stays healthy. Lease times are only compared with each other, so the clocks of operator
+//! and node need not agree.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+/// How long a kubelet may take to renew its Lease before that counts as a failure. It renews every
+/// 10 s by default.
+const LEASE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The progress of a health check, stored in an annotation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HealthCheck {
+    /// The version that the kubelet has to report, if it is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubelet_version: Option<String>,
+    /// The evidence so far.
+    #[serde(flatten)]
+    pub phase: Phase,
+}
+
+/// The evidence that a health check has collected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "phase")]
+pub enum Phase {
+    /// The node has not been observed since its change.
+    #[default]
+    Pending,
+    /// The kubelet has not renewed its Lease yet, or the node is unhealthy.
+    AwaitingLease {
+        /// The operator's time when the wait began.
+        since: Timestamp,
+        /// The Lease's `renewTime` at that moment.
+        lease: Option<Timestamp>,
+    },
+    /// The node is healthy, but not yet for long enough.
+    Healthy {
+        /// The operator's time when the node became healthy.
+        since: Timestamp,
+        /// The Lease's `renewTime` at that moment.
+        lease: Timestamp,
+    },
+    /// The node has stayed healthy, or the change did not touch its system.
+    Passed,
+}
+
+/// One observation of a node whose change has ended.
+#[derive(Clone, Copy, Debug)]
+pub struct Sample {
+    /// The operator's time.
+    pub now: Timestamp,
+    /// The `renewTime` of the node's Lease.
+    pub lease: Option<Timestamp>,
+    /// Whether the Node, and on a control plane the API server and the etcd member, are healthy.
+    pub is_healthy: bool,
+}
+
+impl HealthCheck {
+    /// Parses the annotation. A missing or unreadable one starts the check from the beginning.
+    pub fn parse(annotation: Option<&String>) -> Self {
+        let parsed = annotation.and_then(|text| serde_json::from_str(text).ok());
+        parsed.unwrap_or_default()
+    }
+
+    /// The value of the annotation.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("strings and timestamps always serialize")
+    }
+
+    /// Whether the node counts as healthy.
+    pub fn has_passed(&self) -> bool {
+        self.phase == Phase::Passed
+    }
+}
+
+impl Phase {
+    /// The phase after a sample. The node has to stay healthy for `min_healthy`.
+    pub fn after(self, sample: Sample, min_healthy: Duration) -> Self {
+        let Sample { now, .. } = sample;
+        let awaiting = Self::AwaitingLease {
+            since: now,
+            lease: sample.lease,
+        };
+        let healthy_from = |lease| match min_healthy.is_zero() {
+            true => Self::Passed,
+            false => Self::Healthy { since: now, lease },
+        };
+        match (self, sample.lease.filter(|_| sample.is_healthy)) {
+            (Self::Pending, _) | (Self::Healthy { .. }, None) => awaiting,
+            (Self::AwaitingLease { lease: before, .. }, Some(lease)) if before != Some(lease) => {
+                healthy_from(lease)
+            }
+            // The node's clock was set back.
+            (Self::Healthy { lease: first, .. }, Some(lease)) if lease < first => {
+                healthy_from(lease)
+            }
+            (
+                Self::Healthy {
+                    since,
+                    lease: first,
+                },
+                Some(lease),
+            ) if has_elapsed(since, min_healthy, now) && has_elapsed(first, min_healthy, lease) => {
+                Self::Passed
+            }
+            _ => self,
+        }
+    }
+
+    /// Whether the kubelet should have renewed its Lease by now.
+    pub fn is_lease_overdue(self, min_healthy: Duration, now: Timestamp) -> bool {
+        match self {
+            Self::Pending | Self::Passed => false,
+            Self::AwaitingLease { since, .. } => has_elapsed(since, LEASE_TIMEOUT, now),
+            Self::Healthy { since, .. } => has_elapsed(since, min_healthy + LEASE_TIMEOUT, now),
+        }
+    }
+}
+
+/// Whether `limit` has passed between `since` and `now`.
+pub(super) fn has_elapsed(since: Timestamp, limit: Duration, now: Timestamp) -> bool {
+    now.duration_since(since) >= SignedDuration::try_from(limit).unwrap_or(SignedDuration::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::at;
+
+    /// Whether a check passes with samples of (operator's time, Lease's time, healthy).
+    fn passes(min_healthy: u64, samples: &[(i64, i64, bool)]) -> bool {
+        let next = |phase: Phase, &(now, lease, is_healthy): &(i64, i64, bool)| {
+            let sample = Sample {
+                now: at(now),
+                lease: Some(at(lease)),
+                is_healthy,
+            };
+            phase.after(sample, Duration::from_secs(min_healthy))
+        };
+        samples.iter().fold(Phase::Pending, next) == Phase::Passed
+    }
+
+    #[test]
+    fn a_node_that_is_still_ready_from_before_never_passes() {
+        assert!(!passes(0, &[(0, -3, true), (1, -3, true), (45, -3, true)]));
+        assert!(passes(0, &[(0, -3, true), (8, 7, true)]));
+    }
+
+    #[test]
+    fn the_kubelet_has_to_keep_renewing_its_lease() {
+        assert!(passes(30, &[(0, 0, true), (10, 10, true), (40, 40, true)]));
+        assert!(!passes(30, &[(0, 0, true), (10, 10, true), (45, 20, true)]));
+    }
+
+    #[test]
+    fn an_unhealthy_moment_restarts_the_time() {
+        let mut samples = vec![(0, 0, true), (10, 10, true), (30, 30, false)];
+        samples.extend([(40, 40, true), (60, 60, true)]);
+        assert!(!passes(30, &samples));
+        samples.push((70, 70, true));
+        assert!(passes(30, &samples));
+    }
+
+    #[test]
+    fn the_nodes_clock_may_be_wrong_or_jump() {
+        assert!(passes(
+            30,
+            &[(0, 900, true), (10, 910, true), (40, 940, true)]
+        ));
+        assert!(!passes(
+            30,
+            &[(0, 0, true), (10, 10, true), (20, 900, true)]
+        ));
+        let set_back = [
+            (0, 900, true),
+            (10, 910, true),
+            (20, 20, true),
+            (50, 50, true),
+        ];
+        assert!(passes(30, &set_back));
+    }
+
+    #[test]
+    fn the_annotation_keeps_its_format() {
+        let text = r#"{"kubeletVersion":"1.34.3","phase":"Healthy","since":"1970-01-01T00:00:05Z","lease":"1970-01-01T00:00:04Z"}"#;
+        assert_eq!(HealthCheck::parse(Some(&text.to_owned())).to_json(), text);
+    }
+}

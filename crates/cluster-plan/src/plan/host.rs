@@ -1,0 +1,78 @@
+//! The state of a machine's host, and the operations that restart it.
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::names::MachineName;
+use nico_api::{MachineOperation, labels};
+use nico_distribution::{ApiServer, LocalEtcd};
+
+use super::health_check::HealthCheck;
+use super::inventory::Inventory;
+
+/// The state of a host, apart from its Node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Host {
+    /// Whether NICO can change the host: it answers over SSH, and is not in maintenance.
+    pub is_available: bool,
+    /// The host's own API server.
+    pub api_server: ApiServer,
+    /// Whether the API server has been failing for a short time only.
+    pub has_just_failed: bool,
+    /// The host's own etcd member.
+    pub etcd: LocalEtcd,
+    /// The reason why the host could not be inspected.
+    pub error: Option<String>,
+}
+
+impl Host {
+    pub(super) fn of(inventory: &Inventory<'_>, name: &MachineName) -> Self {
+        let view = inventory.get(name);
+        let inspection = view.inspected();
+        Self {
+            is_available: view
+                .machine
+                .is_some_and(|machine| machine.is_discoverable() && !machine.spec.maintenance),
+            api_server: inventory.api_server(name),
+            has_just_failed: inventory.observed.just_failed.contains(name),
+            etcd: inspection.map_or(LocalEtcd::Unknown, |it| it.etcd.clone()),
+            error: view.inspection.and_then(|it| it.as_ref().err().cloned()),
+        }
+    }
+
+    /// The reason why the host's API server is not ready; `None` also if it cannot be checked.
+    pub fn api_problem(&self) -> Option<&str> {
+        match &self.api_server {
+            ApiServer::NotReady(cause) => Some(cause),
+            ApiServer::Ready | ApiServer::Unknown => None,
+        }
+    }
+}
+
+/// A MachineOperation that takes its node down.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Operation {
+    /// The operation's name.
+    pub name: String,
+    /// The operation's uid.
+    pub uid: String,
+    /// Whether the operation may run.
+    pub is_approved: bool,
+    /// The time at which it succeeded or failed.
+    pub finished_at: Option<Timestamp>,
+    /// The evidence that the node is healthy afterwards.
+    pub health_check: HealthCheck,
+}
+
+impl Operation {
+    /// `None` for an operation that disrupts nothing.
+    pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
+        let status = operation.status.as_ref();
+        operation.spec.type_.is_disruptive().then(|| Self {
+            name: operation.name_any(),
+            uid: operation.uid().unwrap_or_default(),
+            is_approved: operation.is_approved(),
+            finished_at: status.and_then(|status| Some(status.finished_at.as_ref()?.0)),
+            health_check: HealthCheck::parse(operation.annotations().get(labels::HEALTH_CHECK)),
+        })
+    }
+}

@@ -1,0 +1,150 @@
+//! Everything that was observed about each machine of a cluster, looked up once.
+
+use std::collections::BTreeMap;
+
+use nico_api::names::MachineName;
+use nico_api::{Machine, MachineOperation, NixosConfiguration};
+use nico_distribution::{ApiServer, Distribution, Inspection};
+
+use crate::observed::{Claim, Node, Observed, Workload};
+
+use super::etcd::Membership;
+use super::identity::node_of;
+
+/// The machines that a cluster has claimed or configured.
+#[derive(Debug)]
+pub struct Inventory<'a> {
+    /// The snapshot that the views refer to.
+    pub observed: &'a Observed,
+    /// The Nodes in the workload cluster's last answer; `None` if it has given none.
+    pub nodes: Option<&'a [Node]>,
+    /// The distribution on the control planes, if NICO knows it.
+    pub distribution: Option<Distribution>,
+    /// The etcd members, if any are visible.
+    pub etcd: Option<Membership>,
+    views: BTreeMap<MachineName, MachineView<'a>>,
+}
+
+/// The objects and observations that belong to one machine.
+#[derive(Clone, Debug, Default)]
+pub struct MachineView<'a> {
+    /// The Machine; `None` after it was deleted.
+    pub machine: Option<&'a Machine>,
+    /// The cluster's NixosConfiguration for the machine.
+    pub configuration: Option<&'a NixosConfiguration>,
+    /// The machine's Node in the workload cluster's last answer.
+    pub node: Option<&'a Node>,
+    /// The state of Kubernetes on the host, or the SSH error. `None` if the host was not inspected.
+    pub inspection: Option<&'a Result<Inspection, String>>,
+    /// The operations on the machine.
+    pub operations: Vec<&'a MachineOperation>,
+}
+
+static UNKNOWN: MachineView<'static> = MachineView {
+    machine: None,
+    configuration: None,
+    node: None,
+    inspection: None,
+    operations: Vec::new(),
+};
+
+impl<'a> Inventory<'a> {
+    /// Indexes a snapshot by machine.
+    pub fn of(observed: &'a Observed) -> Self {
+        let nodes = match &observed.workload {
+            Workload::NotAsked => None,
+            Workload::Answers(view) => Some(view.nodes.as_slice()),
+            Workload::Unreachable { last_nodes, .. } => last_nodes.as_deref(),
+        };
+        let mut views: BTreeMap<MachineName, MachineView<'a>> = BTreeMap::new();
+        for (name, machine) in &observed.machines {
+            if matches!(observed.claim(machine), Claim::Ours(_)) {
+                views.entry(name.clone()).or_default();
+            }
+        }
+        for configuration in observed.configurations.values() {
+            if let Ok(name) = configuration.spec.machine_ref.name.parse() {
+                let view = views.entry(name).or_default();
+                view.configuration.get_or_insert(configuration);
+            }
+        }
+        for (name, view) in &mut views {
+            view.machine = observed.machines.get(name).map(AsRef::as_ref);
+            view.node = nodes.and_then(|nodes| node_of(observed, nodes, name));
+            view.inspection = observed.inspections.get(name);
+            let operations = observed.operations.iter();
+            view.operations = operations
+                .filter(|operation| operation.spec.machine_ref.name == name.as_str())
+                .collect();
+        }
+        let mut inventory = Self {
+            observed,
+            nodes,
+            distribution: distribution(observed),
+            etcd: None,
+            views,
+        };
+        inventory.etcd = Membership::of(&inventory);
+        inventory
+    }
+
+    /// The view of a machine; an empty one if it is not the cluster's.
+    pub fn get(&self, name: &MachineName) -> &MachineView<'a> {
+        self.views.get(name).unwrap_or(&UNKNOWN)
+    }
+
+    /// All machines, by name.
+    pub fn iter(&self) -> impl Iterator<Item = (&MachineName, &MachineView<'a>)> {
+        self.views.iter()
+    }
+
+    /// The state of a machine's own API server. `nico plan` inspects no hosts, and relies on the
+    /// operator's last status.
+    pub fn api_server(&self, name: &MachineName) -> ApiServer {
+        if !self.observed.inspections.is_empty() {
+            let inspection = self.get(name).inspected();
+            return inspection.map_or(ApiServer::Unknown, |it| it.api_server.clone());
+        }
+        let status = self.observed.cluster.status.iter();
+        let mut servers = status.flat_map(|status| &status.api_servers);
+        match servers.find(|server| server.machine == name.as_str()) {
+            None => ApiServer::Unknown,
+            Some(server) if server.ready => ApiServer::Ready,
+            Some(server) => ApiServer::NotReady(server.message.clone().unwrap_or_default()),
+        }
+    }
+
+    /// Whether the workload cluster says that a machine is down. While it cannot be asked, none is.
+    pub fn is_down(&self, name: &MachineName) -> bool {
+        self.nodes.is_some() && self.get(name).node.is_none_or(|node| !node.ready)
+    }
+
+    /// Whether an established cluster cannot be asked, because its kubeconfig Secret was deleted.
+    pub fn has_lost_kubeconfig(&self) -> bool {
+        let status = self.observed.cluster.status.as_ref();
+        self.distribution.is_some()
+            && !self.observed.has_answered()
+            && status.is_some_and(|status| status.revision.is_some())
+    }
+}
+
+impl<'a> MachineView<'a> {
+    /// The state of Kubernetes on the host, if it was inspected successfully.
+    pub fn inspected(&self) -> Option<&'a Inspection> {
+        self.inspection?.as_ref().ok()
+    }
+}
+
+/// The distribution is detected once: the status keeps it while no host contradicts it.
+fn distribution(observed: &Observed) -> Option<Distribution> {
+    let status = observed.cluster.status.as_ref();
+    let known = status.and_then(|status| Distribution::parse(status.distribution.as_deref()?));
+    let mut detected = observed
+        .inspections
+        .values()
+        .filter_map(|inspection| inspection.as_ref().ok()?.distribution);
+    match detected.clone().any(|it| Some(it) == known) {
+        true => known,
+        false => detected.next().or(known),
+    }
+}

@@ -1,0 +1,235 @@
+//! The reasons for which a change waits. Status, metrics, Events and `nico plan` all show these.
+
+use std::fmt;
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::kubernetes_cluster::{BlockerStatus, Change};
+use nico_api::names::MachineName;
+use nico_api::reason::BlockerReason;
+use nico_drain::Remaining;
+use nico_etcd::Quorum;
+
+/// How many machines a message names.
+const SHOWN: usize = 5;
+
+/// One reason for which a change waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Blocker {
+    /// `spec.paused` is set.
+    Paused,
+    /// The desired revision is unknown.
+    SourceUnresolved,
+    /// The state of the workload cluster is unknown or stale, with the cause.
+    StateUnknown(String),
+    /// The desired revision is not on the machine yet, with the machine layer's message.
+    NotStaged(String),
+    /// The desired revision is not on these other machines yet.
+    OthersNotStaged(Vec<MachineName>),
+    /// These machines have to finish a change first.
+    AnotherChangeFirst(Change, Vec<MachineName>),
+    /// The machines that are to stay are not all selected.
+    MachinesMissing,
+    /// These other control planes are unhealthy.
+    ControlPlaneUnhealthy(Vec<MachineName>),
+    /// No other control plane is healthy.
+    NoOtherControlPlane,
+    /// The workload cluster's `/readyz` fails, with the cause.
+    ApiNotReady(String),
+    /// The API of this init node has never answered.
+    ApiNotStarted(Option<MachineName>),
+    /// An etcd member is unhealthy or does not vote; the text names it.
+    EtcdMemberUnhealthy(String),
+    /// etcd accepts no member for a few seconds after it has promoted one.
+    EtcdSettling,
+    /// etcd would lose its quorum.
+    EtcdQuorumAtRisk(Quorum),
+    /// The machine's etcd member has not been removed yet, with the error of the last attempt.
+    EtcdMemberRemains(Option<String>),
+    /// The Node of the machine's previous installation has not been deleted yet.
+    NodeRemains,
+    /// The budget for workers is used up.
+    MaxUnavailable {
+        /// The workers that are down or being changed.
+        down: Vec<MachineName>,
+        /// The number of workers that may be.
+        limit: usize,
+    },
+    /// This control plane may run an older Kubernetes than a joining machine would.
+    VersionSkew(MachineName),
+    /// Pods are still on the node; `None` while they have not been listed.
+    Draining(Option<Remaining>),
+    /// The machine is switching systems, with the machine layer's message.
+    Activating(String),
+    /// The machine is unhealthy after its change, with the cause.
+    NodeUnhealthy(String),
+    /// The kubelet has not renewed its Lease since the change.
+    AwaitingLease,
+    /// The node has been healthy since this time, which is not long enough.
+    HealthySince(Timestamp),
+}
+
+/// A change, and one reason for which it waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Blocked {
+    /// The machine; `None` for the rollout as a whole.
+    pub machine: Option<MachineName>,
+    /// The change that waits.
+    pub change: Change,
+    /// The reason.
+    pub blocker: Blocker,
+}
+
+impl Blocker {
+    /// The machine-readable name.
+    pub fn reason(&self) -> BlockerReason {
+        use BlockerReason as Reason;
+        match self {
+            Self::Paused => Reason::Paused,
+            Self::SourceUnresolved => Reason::SourceUnresolved,
+            Self::StateUnknown(_) => Reason::StateUnknown,
+            Self::NotStaged(_) | Self::OthersNotStaged(_) => Reason::NotStaged,
+            Self::AnotherChangeFirst(..) | Self::NodeRemains => Reason::AnotherChangeFirst,
+            Self::MachinesMissing => Reason::MachinesMissing,
+            Self::ControlPlaneUnhealthy(_) | Self::NoOtherControlPlane => {
+                Reason::ControlPlaneUnhealthy
+            }
+            Self::ApiNotReady(_) | Self::ApiNotStarted(_) => Reason::ApiNotReady,
+            Self::EtcdMemberUnhealthy(_) | Self::EtcdSettling => Reason::EtcdMemberUnhealthy,
+            Self::EtcdQuorumAtRisk(_) => Reason::EtcdQuorumAtRisk,
+            Self::EtcdMemberRemains(_) => Reason::EtcdMemberRemains,
+            Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
+            Self::VersionSkew(_) => Reason::VersionSkew,
+            Self::Draining(Some(pods)) if pods.is_blocked => Reason::DrainBlocked,
+            Self::Draining(_) => Reason::Draining,
+            Self::Activating(_) => Reason::Activating,
+            Self::NodeUnhealthy(_) => Reason::NodeUnhealthy,
+            Self::AwaitingLease | Self::HealthySince(_) => Reason::HealthCheck,
+        }
+    }
+
+    /// Whether the change has started, and waits for one of its own steps.
+    fn is_step(&self) -> bool {
+        matches!(
+            self,
+            Self::NotStaged(_)
+                | Self::Draining(_)
+                | Self::Activating(_)
+                | Self::NodeUnhealthy(_)
+                | Self::AwaitingLease
+                | Self::HealthySince(_)
+        )
+    }
+}
+
+impl fmt::Display for Blocker {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Paused => write!(out, "spec.paused is true"),
+            Self::SourceUnresolved => write!(out, "the Git reference cannot be resolved"),
+            Self::StateUnknown(text)
+            | Self::NotStaged(text)
+            | Self::EtcdMemberUnhealthy(text)
+            | Self::Activating(text)
+            | Self::NodeUnhealthy(text) => write!(out, "{text}"),
+            Self::OthersNotStaged(names) => {
+                write!(out, "the revision is not staged on {} yet", list(names))
+            }
+            Self::AnotherChangeFirst(change, names) => {
+                let verb = match change {
+                    Change::Update => "be updated and ready",
+                    Change::Reboot => "finish restarting",
+                    Change::Remove => "leave",
+                    Change::Join => "join",
+                };
+                write!(out, "{} must {verb} first", list(names))
+            }
+            Self::MachinesMissing => write!(out, "not all machines that stay are selected yet"),
+            Self::ControlPlaneUnhealthy(names) => {
+                write!(out, "{} {} not healthy", list(names), is_or_are(names))
+            }
+            Self::NoOtherControlPlane => write!(out, "no other control plane is healthy"),
+            Self::ApiNotReady(cause) => {
+                write!(out, "the API of the workload cluster is not ready: {cause}")
+            }
+            Self::ApiNotStarted(Some(name)) => write!(out, "the API of {name} has to answer first"),
+            Self::ApiNotStarted(None) => {
+                write!(out, "the API of the init node has to answer first")
+            }
+            Self::EtcdSettling => write!(out, "etcd has just promoted a new member"),
+            Self::EtcdQuorumAtRisk(Quorum { voters, healthy }) => write!(
+                out,
+                "etcd would lose its quorum: {healthy} of {voters} voting members are healthy"
+            ),
+            Self::EtcdMemberRemains(None) => write!(out, "its etcd member has to be removed first"),
+            Self::EtcdMemberRemains(Some(error)) => {
+                write!(out, "its etcd member could not be removed: {error}")
+            }
+            Self::NodeRemains => write!(
+                out,
+                "the Node of its previous installation has to be deleted first"
+            ),
+            Self::MaxUnavailable { down, limit } => write!(
+                out,
+                "{} {} unavailable, and rollout.maxUnavailableWorkers allows {limit}",
+                list(down),
+                is_or_are(down)
+            ),
+            Self::VersionSkew(name) => write!(
+                out,
+                "{name} may run an older Kubernetes than the desired commit, and is updated first"
+            ),
+            Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
+            Self::Draining(Some(pods)) => write!(out, "{pods}"),
+            Self::AwaitingLease => write!(out, "waiting for the kubelet to renew its Lease"),
+            Self::HealthySince(since) => write!(
+                out,
+                "healthy since {since:.0}, waiting for rollout.minHealthyTime"
+            ),
+        }
+    }
+}
+
+impl Blocked {
+    /// The entry in `status.blockers`.
+    pub fn status(&self) -> BlockerStatus {
+        BlockerStatus {
+            machine: self.machine.as_ref().map(ToString::to_string),
+            change: self.change,
+            reason: self.blocker.reason().to_string(),
+            message: self.to_string(),
+        }
+    }
+}
+
+impl fmt::Display for Blocked {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let blocker = &self.blocker;
+        let Some(machine) = &self.machine else {
+            return write!(out, "no further update starts: {blocker}");
+        };
+        match (self.change, blocker, blocker.is_step()) {
+            (_, Blocker::NotStaged(_), _) => write!(out, "{machine} is not staged"),
+            (_, Blocker::Draining(_), _) => write!(out, "draining {machine}"),
+            (Change::Update, _, true) => write!(out, "updating {machine}"),
+            (Change::Update, _, false) => write!(out, "{machine} cannot be updated yet"),
+            (Change::Reboot, _, true) => write!(out, "restarting {machine}"),
+            (Change::Reboot, _, false) => write!(out, "{machine} cannot be restarted yet"),
+            (Change::Remove, _, true) => write!(out, "removing {machine}"),
+            (Change::Remove, _, false) => write!(out, "{machine} cannot leave yet"),
+            (Change::Join, ..) => write!(out, "{machine} joins later"),
+        }?;
+        write!(out, ": {blocker}")
+    }
+}
+
+fn list(names: &[MachineName]) -> String {
+    let shown: Vec<&str> = names.iter().take(SHOWN).map(MachineName::as_str).collect();
+    match names.len().saturating_sub(SHOWN) {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+fn is_or_are(names: &[MachineName]) -> &'static str {
+    if names.len() == 1 { "is" } else { "are" }
+}

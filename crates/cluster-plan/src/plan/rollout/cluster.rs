@@ -1,0 +1,265 @@
+//! The input of the rollout planner, and the cluster as the disruption check sees it.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::MachineOperation;
+use nico_api::kubernetes_cluster::{Change, RolloutOrder, RolloutStrategy};
+use nico_api::machine_operation::OperationType;
+use nico_api::names::MachineName;
+use nico_distribution::{Distribution, LocalEtcd};
+
+use crate::observed::Workload;
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::health_check::has_elapsed;
+use crate::plan::host::Operation;
+use crate::plan::readiness::{ConfigurationState, MachineState, NodeState, Obstacle};
+use crate::role::Role;
+
+use super::blocker::Blocker;
+use super::stage::{self, Stage};
+
+/// Everything that decides the next steps of a rollout.
+#[derive(Clone, Copy, Debug)]
+pub struct RolloutInput<'a> {
+    /// The machines that stay, in the order in which they were selected.
+    pub machines: &'a [MachineState],
+    /// The machines that have a configuration and are no longer selected.
+    pub leaving: &'a [Leaving],
+    /// The machines that have only their claim left.
+    pub released: &'a [MachineName],
+    /// Whether every machine that the spec asks for is claimed.
+    pub is_complete: bool,
+    /// The answer of the workload cluster.
+    pub workload: &'a Workload,
+    /// Whether an established cluster cannot be asked, because its kubeconfig Secret was deleted.
+    pub has_lost_kubeconfig: bool,
+    /// The distribution, if NICO knows it.
+    pub distribution: Option<Distribution>,
+    /// The etcd members, if any are visible.
+    pub etcd: Option<&'a Membership>,
+    /// The operations that the cluster has requested.
+    pub requested: &'a [&'a MachineOperation],
+    /// The user's settings for rollouts.
+    pub strategy: &'a RolloutStrategy,
+    /// The hash that identifies this rollout. Failures of other rollouts do not count.
+    pub attempt: &'a str,
+    /// Whether the desired revision is known. If not, the input describes the last rollout.
+    pub is_resolved: bool,
+    /// The role that has gone first in this rollout so far.
+    pub order_so_far: Option<RolloutOrder>,
+    /// Whether no further change may start.
+    pub paused: bool,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+impl<'a> RolloutInput<'a> {
+    /// Blocks disruptions while the state of the workload cluster is unknown or stale.
+    pub(super) fn uncertainty(&self) -> Option<Blocker> {
+        let lost = || "the workload cluster cannot be asked without its kubeconfig".to_owned();
+        let cause = self.has_lost_kubeconfig.then(lost);
+        let cause = cause.or_else(|| self.workload.doubt(self.now));
+        cause.map(Blocker::StateUnknown)
+    }
+
+    /// Blocks while the workload cluster's `/readyz` fails.
+    pub(super) fn api_not_ready(&self) -> Option<Blocker> {
+        match self.workload {
+            Workload::Answers(view) => view.not_ready.clone().map(Blocker::ApiNotReady),
+            Workload::NotAsked | Workload::Unreachable { .. } => None,
+        }
+    }
+
+    /// Whether the workload cluster can be read and written now.
+    pub(super) fn answers(&self) -> bool {
+        matches!(self.workload, Workload::Answers(_))
+    }
+
+    /// The etcd member of a machine.
+    pub(super) fn peer_of(&self, machine: &MachineState) -> Option<&'a Peer> {
+        self.etcd?.peer_of(&machine.machine)
+    }
+
+    /// Whether the host has the data of an etcd member that has been removed.
+    pub(super) fn has_left_etcd(&self, machine: &MachineState) -> bool {
+        let is_reliable = |etcd: &Membership| etcd.is_observed() && etcd.quorum().holds();
+        matches!(
+            machine.host.etcd,
+            LocalEtcd::Down(_) | LocalEtcd::Running(_)
+        ) && self.etcd.is_some_and(is_reliable)
+            && self.peer_of(machine).is_none()
+    }
+
+    /// The operation that was requested to remove an etcd member.
+    pub(super) fn removal_of(&self, peer: &Peer) -> Option<&'a MachineOperation> {
+        let id = peer.id?.to_string();
+        self.requested.iter().copied().find(|operation| {
+            operation.spec.type_ == OperationType::RemoveEtcdMember
+                && operation.spec.etcd_member.as_ref() == Some(&id)
+        })
+    }
+
+    /// Whether an approved reboot is running, or its health check is.
+    pub(super) fn is_unfinished(&self, operation: &Operation) -> bool {
+        let timeout = Duration::from(self.strategy.node_ready_timeout)
+            + Duration::from(self.strategy.min_healthy_time);
+        let is_checking =
+            |end| !operation.health_check.has_passed() && !has_elapsed(end, timeout, self.now);
+        operation.is_approved && operation.finished_at.is_none_or(is_checking)
+    }
+}
+
+/// A machine that still has a configuration of the cluster, and is no longer selected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leaving {
+    /// The machine's state.
+    pub machine: MachineState,
+    /// Whether the Machine exists. Without it, nothing can be removed from the host.
+    pub has_machine: bool,
+    /// Whether the cluster has a claim on the Machine. A Machine that was recreated has none.
+    pub is_claimed: bool,
+}
+
+impl Leaving {
+    /// Whether the Node is Ready.
+    pub(super) fn is_up(&self) -> bool {
+        self.machine.node == NodeState::Ready
+    }
+
+    /// Whether the workload cluster says that the Node is missing or not Ready.
+    pub(super) fn is_down(&self) -> bool {
+        match self.machine.node {
+            NodeState::Missing(_) | NodeState::NotReady(_) => self.machine.is_fresh,
+            NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { .. } => false,
+        }
+    }
+
+    /// Whether NICO has started to drain the Node.
+    pub(super) fn is_draining(&self) -> bool {
+        let node = self.machine.seen.as_ref();
+        node.is_some_and(|node| node.drain.is_some())
+    }
+
+    /// Whether the configuration is being removed from the host.
+    pub(super) fn is_being_removed(&self) -> bool {
+        self.machine.configuration == ConfigurationState::Removing
+    }
+}
+
+/// A machine that stays in the cluster, with its place in the rollout.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RolloutNode<'a> {
+    pub(super) machine: &'a MachineState,
+    pub(super) stage: Stage,
+    /// The disruption that is in progress on the node, or that this plan starts.
+    pub(super) active: Option<Change>,
+}
+
+impl RolloutNode<'_> {
+    pub(super) fn is(&self, machine: &MachineState) -> bool {
+        self.machine.machine == machine.machine
+    }
+
+    /// Whether updates wait until the revision is staged on this machine. They do not wait for a
+    /// machine that is down and cannot be changed.
+    pub(super) fn blocks_staging(&self) -> bool {
+        let obstacle = self.machine.progress().map(|progress| progress.obstacle);
+        let can_be_staged =
+            self.machine.host.is_available && obstacle != Some(Obstacle::Unreachable);
+        match self.stage {
+            Stage::Outdated => true,
+            Stage::Staging => self.machine.is_alive() || can_be_staged,
+            _ => false,
+        }
+    }
+
+    /// Whether the machine has not been allowed to activate its first configuration.
+    pub(super) fn has_yet_to_join(&self) -> bool {
+        let machine = self.machine;
+        let is_absent = machine.configuration == ConfigurationState::Absent;
+        self.stage == Stage::Joining && (is_absent || machine.is_held || !machine.updated)
+    }
+}
+
+/// The cluster, including the disruptions that the current plan has started so far.
+#[derive(Debug)]
+pub(super) struct ClusterState<'a> {
+    pub(super) input: &'a RolloutInput<'a>,
+    pub(super) nodes: Vec<RolloutNode<'a>>,
+    /// The machines whose removal this plan advances.
+    removals: Vec<MachineName>,
+}
+
+impl<'a> ClusterState<'a> {
+    pub(super) fn new(input: &'a RolloutInput<'a>) -> Self {
+        let node = |machine: &'a MachineState| {
+            let stage = stage::of(machine, input.attempt);
+            // A node that is down after its reboot has to be repairable.
+            let is_rebooting = machine.operations.iter().any(|operation| {
+                input.is_unfinished(operation)
+                    && (operation.finished_at.is_none() || machine.is_alive())
+            });
+            let update = stage.is_in_progress().then_some(Change::Update);
+            RolloutNode {
+                machine,
+                stage,
+                active: is_rebooting.then_some(Change::Reboot).or(update),
+            }
+        };
+        Self {
+            input,
+            nodes: input.machines.iter().map(node).collect(),
+            removals: vec![],
+        }
+    }
+
+    /// Records a disruption, so that later checks of the same plan count it.
+    pub(super) fn start(&mut self, machine: &MachineState, change: Change) {
+        match self.nodes.iter_mut().find(|node| node.is(machine)) {
+            Some(node) => node.active = Some(change),
+            None => self.removals.push(machine.machine.clone()),
+        }
+    }
+
+    /// The machines of a role that stay.
+    pub(super) fn of_role(&self, role: Role) -> impl Iterator<Item = &RolloutNode<'a>> {
+        self.nodes.iter().filter(move |it| it.machine.role == role)
+    }
+
+    /// The machines of a role that stay, except `machine`.
+    pub(super) fn others<'s>(
+        &'s self,
+        role: Role,
+        machine: &'s MachineState,
+    ) -> impl Iterator<Item = &'s RolloutNode<'a>> {
+        self.of_role(role).filter(move |node| !node.is(machine))
+    }
+
+    /// Whether the machine's etcd member is being removed.
+    pub(super) fn is_leaving_etcd(&self, leaving: &Leaving) -> bool {
+        self.input
+            .peer_of(&leaving.machine)
+            .is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
+    }
+
+    /// Whether the removal of a machine has started, and the machine still serves.
+    pub(super) fn is_departing(&self, leaving: &Leaving) -> bool {
+        let has_started = match leaving.machine.node {
+            NodeState::NotAsked => leaving.is_being_removed(),
+            _ => leaving.is_up() && (leaving.is_being_removed() || leaving.is_draining()),
+        };
+        has_started
+            || self.is_leaving_etcd(leaving)
+            || self.removals.contains(&leaving.machine.machine)
+    }
+
+    /// The departing machines, except `machine`.
+    pub(super) fn departing(&self, machine: &MachineState) -> Vec<MachineName> {
+        let leaving = self.input.leaving.iter();
+        leaving
+            .filter(|it| it.machine.machine != machine.machine && self.is_departing(it))
+            .map(|it| it.machine.machine.clone())
+            .collect()
+    }
+}

@@ -1,0 +1,320 @@
+//! The disruption check: may this node go down now?
+//!
+//! Updates, reboots and removals all call [`blockers`], and start only if it returns nothing.
+//! A healthy node may go down only while the cluster is known to be healthy without it. A node that
+//! is down already needs less, because the change may be its repair.
+
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use nico_api::kubernetes_cluster::Change;
+use nico_api::names::MachineName;
+use nico_distribution::{ApiServer, LocalEtcd};
+use nico_etcd::Effect;
+
+use crate::observed::Workload;
+use crate::plan::etcd::Peer;
+use crate::plan::readiness::{ConfigurationState, MachineState, NodeState};
+use crate::role::Role;
+
+use super::blocker::Blocker;
+use super::cluster::{ClusterState, Leaving, RolloutNode};
+use super::{Stage, joining};
+
+/// A way in which NICO takes a node down.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Disruption<'a> {
+    /// The machine activates the desired revision.
+    Update(&'a MachineState),
+    /// The machine reboots, or restarts Kubernetes.
+    Reboot(&'a MachineState),
+    /// The machine leaves the cluster.
+    Remove(&'a Leaving),
+}
+
+/// Returns every reason against the disruption. The node may go down if there is none.
+pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -> Vec<Blocker> {
+    match disruption {
+        Disruption::Update(machine) => {
+            // A drain takes time: another revision may be on its way by now.
+            let unstaged = names(cluster.nodes.iter().filter(|node| node.blocks_staging()));
+            let unstaged = unless_empty(unstaged, Blocker::OthersNotStaged);
+            unstaged
+                .into_iter()
+                .chain(restart(cluster, machine))
+                .collect()
+        }
+        Disruption::Reboot(machine) => {
+            let departing = unless_empty(cluster.departing(machine), after(Change::Remove));
+            let own = cluster.nodes.iter().find(|node| node.is(machine));
+            let updating = own.filter(|node| node.stage.is_in_progress());
+            let updating = unless_empty(names(updating), after(Change::Update));
+            let waits = departing.into_iter().chain(updating);
+            waits.chain(restart(cluster, machine)).collect()
+        }
+        Disruption::Remove(leaving) => removal(cluster, leaving),
+    }
+}
+
+/// The rules for a node that comes back.
+fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let mut blockers = vec![];
+    let own = cluster.nodes.iter().find(|node| node.is(machine));
+    if own.is_some_and(|node| node.active == Some(Change::Reboot)) {
+        blockers.push(after(Change::Reboot)(vec![machine.machine.clone()]));
+    }
+    if machine.is_alive() {
+        blockers.extend(cluster.input.uncertainty());
+    }
+    if machine.role == Role::Worker {
+        blockers.extend(worker_budget(cluster, machine));
+        return blockers;
+    }
+    let others = || cluster.others(Role::ControlPlane, machine);
+    let is_in_the_way = |node: &&RolloutNode<'_>| !needs_other_control_planes(cluster, node);
+    blockers.extend(others().filter(is_in_the_way).find_map(active_change));
+    match machine.is_alive() {
+        true => blockers.extend(healthy_control_plane(cluster, machine)),
+        false => blockers.extend(unhealthy_control_plane(cluster, machine)),
+    }
+    blockers
+}
+
+/// Workers that are down count against the budget, whoever took them down. Joining machines have
+/// never served, and do not. For the repair of a worker, only changes in progress count.
+fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let others = || {
+        let others = cluster.others(Role::Worker, machine);
+        others.filter(|node| node.stage != Stage::Joining)
+    };
+    let limit = budget(
+        &cluster.input.strategy.max_unavailable_workers,
+        others().count() + 1,
+    );
+    let is_unavailable = |node: &&RolloutNode<'_>| {
+        node.active.is_some() || (machine.is_alive() && !node.machine.is_alive())
+    };
+    let down = names(others().filter(is_unavailable));
+    (down.len() >= limit).then_some(Blocker::MaxUnavailable { down, limit })
+}
+
+/// The number of workers that may be down at once: at least 1, a percentage rounded down.
+fn budget(limit: &IntOrString, workers: usize) -> usize {
+    let number = match limit {
+        IntOrString::Int(number) => usize::try_from(*number).unwrap_or(1),
+        IntOrString::String(text) => {
+            let percentage: Option<usize> = text.trim_end_matches('%').parse().ok();
+            workers * percentage.unwrap_or(0) / 100
+        }
+    };
+    number.max(1)
+}
+
+/// Whether an updated control plane cannot recover before other control planes are repaired too:
+/// the whole cluster is down, and as far as NICO can tell this machine is not the cause.
+fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>) -> bool {
+    let input = cluster.input;
+    let is_outage = matches!(input.workload, Workload::Unreachable { .. });
+    if !is_outage || node.machine.configuration != ConfigurationState::Applied {
+        return false;
+    }
+    match (&node.machine.host.etcd, input.etcd) {
+        (LocalEtcd::Running(_), Some(etcd)) => {
+            etcd.is_leaderless && input.workload.is_long_silent(input.now)
+        }
+        (LocalEtcd::Unknown, _) => node.machine.host.api_server == ApiServer::Unknown,
+        _ => false,
+    }
+}
+
+/// A healthy control plane goes down only while all others, and their etcd members, are healthy.
+fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let input = cluster.input;
+    let may_join = joining::version_skew(cluster).is_none();
+    let others = cluster.others(Role::ControlPlane, machine);
+    let mut unhealthy = names(
+        others
+            .filter(|node| node.active.is_none() && !node.machine.is_alive())
+            .filter(|node| may_join || !node.has_yet_to_join()),
+    );
+    unhealthy.extend(lost_control_planes(cluster, machine));
+    let mut blockers = Vec::from_iter(unless_empty(
+        unhealthy.clone(),
+        Blocker::ControlPlaneUnhealthy,
+    ));
+    blockers.extend(input.api_not_ready());
+    let is_explained = |peer: &Peer| {
+        let mut nodes = cluster.nodes.iter().filter(|node| node.active.is_some());
+        unhealthy.iter().any(|name| peer.is_of(name))
+            || nodes.any(|node| peer.is_of(&node.machine.machine))
+    };
+    blockers.extend(unhealthy_peers(cluster, machine, is_explained));
+    let leaves_etcd = |leaving: &&Leaving| cluster.is_leaving_etcd(leaving);
+    let leaving = input.leaving.iter().filter(leaves_etcd);
+    let leaving = leaving.map(|leaving| leaving.machine.machine.clone());
+    blockers.extend(unless_empty(leaving.collect(), after(Change::Remove)));
+    blockers
+}
+
+/// An unhealthy control plane may still have an etcd member that counts, or may have to join again.
+fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    if machine.host.has_just_failed && machine.runs_pods() {
+        // One slow answer must not put a working control plane under the weaker rules of a repair.
+        let cause = format!("the API server of {} has only just failed", machine.machine);
+        return Some(Blocker::StateUnknown(cause));
+    }
+    let own = input.peer_of(machine);
+    if let Some(own) = own.filter(|own| own.is_up && !own.is_learner) {
+        let quorum = input.etcd?.quorum();
+        if quorum.holds() && quorum.stopping(own.is_up) == Effect::Lost {
+            return Some(Blocker::EtcdQuorumAtRisk(quorum));
+        }
+    }
+    let Workload::Answers(view) = input.workload else {
+        return None;
+    };
+    if machine.seen.is_some() && machine.disk.is_new {
+        return Some(Blocker::NodeRemains);
+    }
+    let rejoins = match machine.host.etcd {
+        LocalEtcd::NoData => input.etcd.is_some() || machine.seen.is_none(),
+        LocalEtcd::Unknown => machine.seen.is_none(),
+        LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
+    };
+    rejoins.then(|| joining::admission(cluster, view, machine))?
+}
+
+/// The rules for a node that leaves for good. A healthy one leaves alone, and after all machines
+/// that stay are updated and ready. A worker that is down waits for nobody.
+fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
+    let (input, machine) = (cluster.input, &leaving.machine);
+    if input.has_left_etcd(machine) {
+        // k3s joins again at its next start, so the machine has to be stopped at once.
+        return vec![];
+    }
+    let mut blockers = vec![];
+    if input.paused && !leaving.is_draining() {
+        blockers.push(Blocker::Paused);
+    }
+    let is_in_service = leaving.has_machine && !leaving.is_down();
+    let is_control_plane = machine.role == Role::ControlPlane;
+    if (is_in_service || is_control_plane) && !cluster.is_departing(leaving) {
+        let others = cluster.departing(machine);
+        blockers.extend(unless_empty(others, after(Change::Remove)));
+    }
+    blockers.extend(input.uncertainty());
+    let has_run = !matches!(machine.configuration, ConfigurationState::New(_));
+    if machine.node == NodeState::NotAsked && has_run && !leaving.is_claimed {
+        let cause = "the workload cluster cannot be asked for the Node yet";
+        blockers.push(Blocker::StateUnknown(cause.to_owned()));
+    }
+    if is_in_service {
+        if !input.is_complete || cluster.nodes.is_empty() {
+            blockers.push(Blocker::MachinesMissing);
+        }
+        let outdated = cluster.nodes.iter().filter(|it| !it.machine.is_current());
+        blockers.extend(unless_empty(names(outdated), after(Change::Update)));
+        let is_rebooting = |node: &&RolloutNode<'_>| node.active == Some(Change::Reboot);
+        let rebooting = cluster.nodes.iter().filter(is_rebooting);
+        blockers.extend(unless_empty(names(rebooting), after(Change::Reboot)));
+    }
+    if blockers.is_empty() && is_control_plane && matches!(input.workload, Workload::Answers(_)) {
+        blockers = control_plane_removal(cluster, leaving);
+    }
+    blockers
+}
+
+/// A healthy control plane stays until all others are healthy and its successor votes. A lost one
+/// leaves as soon as the others have a quorum, because etcd accepts no new member before.
+fn control_plane_removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
+    let (input, machine) = (cluster.input, &leaving.machine);
+    let (joining, others): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
+        .others(Role::ControlPlane, machine)
+        .partition(|node| node.stage == Stage::Joining);
+    if !others.iter().any(|node| node.machine.is_alive()) {
+        return vec![Blocker::NoOtherControlPlane];
+    }
+    let mut blockers = Vec::from_iter(others.iter().copied().find_map(active_change));
+    blockers.extend(input.api_not_ready());
+    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    if leaving.is_up() {
+        let unhealthy = names(others.into_iter().filter(|node| !node.machine.is_alive()));
+        blockers.extend(unless_empty(unhealthy, Blocker::ControlPlaneUnhealthy));
+        let lost = lost_control_planes(cluster, machine);
+        blockers.extend(unless_empty(lost, after(Change::Remove)));
+        blockers.extend(unless_empty(names(joining), after(Change::Join)));
+        if voter.is_some() {
+            blockers.extend(unhealthy_peers(cluster, machine, |_| false));
+        }
+    }
+    if let Some((own, etcd)) = voter.zip(input.etcd)
+        && etcd.quorum().removing(own.is_up) == Effect::Lost
+    {
+        blockers.push(Blocker::EtcdQuorumAtRisk(etcd.quorum()));
+    }
+    blockers
+}
+
+/// The etcd members of other machines that are unhealthy or do not vote.
+pub(super) fn unhealthy_peers(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    is_ignored: impl Fn(&Peer) -> bool,
+) -> Vec<Blocker> {
+    let peers = cluster.input.etcd.iter().flat_map(|etcd| &etcd.peers);
+    peers
+        .filter(|peer| !peer.is_of(&machine.machine) && !is_ignored(peer))
+        .filter_map(Peer::complaint)
+        .map(Blocker::EtcdMemberUnhealthy)
+        .collect()
+}
+
+/// Other control planes that are to leave, still have a Node, and are down.
+fn lost_control_planes(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<MachineName> {
+    let leaving = cluster.input.leaving.iter();
+    leaving
+        .filter(|it| it.machine.role == Role::ControlPlane && it.machine.seen.is_some())
+        .filter(|it| !it.is_up() && it.machine.machine != machine.machine)
+        .map(|it| it.machine.machine.clone())
+        .collect()
+}
+
+fn active_change(node: &RolloutNode<'_>) -> Option<Blocker> {
+    Some(after(node.active?)(names([node])))
+}
+
+fn after(change: Change) -> impl Fn(Vec<MachineName>) -> Blocker {
+    move |names| Blocker::AnotherChangeFirst(change, names)
+}
+
+fn unless_empty(
+    names: Vec<MachineName>,
+    blocker: impl FnOnce(Vec<MachineName>) -> Blocker,
+) -> Option<Blocker> {
+    (!names.is_empty()).then(|| blocker(names))
+}
+
+fn names<'a, 'b: 'a>(nodes: impl IntoIterator<Item = &'a RolloutNode<'b>>) -> Vec<MachineName> {
+    let nodes = nodes.into_iter();
+    nodes.map(|node| node.machine.machine.clone()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentage_is_rounded_down_to_at_least_one() {
+        let text = |text: &str| IntOrString::String(text.to_owned());
+        let table = [
+            (IntOrString::Int(1), 5, 1),
+            (IntOrString::Int(3), 5, 3),
+            (text("10%"), 5, 1),
+            (text("50%"), 5, 2),
+            (text("100%"), 5, 5),
+            (text("25%"), 200, 50),
+        ];
+        for (limit, workers, expected) in table {
+            assert_eq!(budget(&limit, workers), expected, "{limit:?} of {workers}");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Runs the [health check](crate::plan::health_check) on nodes whose update or reboot has ended.
+
+use nico_api::kubernetes_cluster::Change;
+
+use crate::action::Action;
+use crate::observed::Workload;
+use crate::plan::etcd::Peer;
+use crate::plan::health_check::{HealthCheck, Phase, Sample};
+use crate::plan::readiness::{ConfigurationState, MachineState};
+use crate::plan::version::Version;
+
+use super::blocker::Blocker;
+use super::cluster::RolloutInput;
+use super::{Move, Planner};
+
+/// The check that follows the activation of a staged system.
+pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
+    let kubelet_version = match &machine.configuration {
+        // In an unknown distribution, the package with the version need not be the kubelet's.
+        ConfigurationState::Staged(staged) if input.distribution.is_some() => {
+            staged.kubernetes_version.clone()
+        }
+        _ => None,
+    };
+    match machine.keeps_its_system() && machine.is_alive() {
+        true => HealthCheck {
+            kubelet_version: None,
+            phase: Phase::Passed,
+        },
+        false => HealthCheck {
+            kubelet_version,
+            phase: Phase::Pending,
+        },
+    }
+}
+
+/// Stores the new evidence of every running health check.
+pub(super) fn record(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    for machine in input.machines {
+        let has_activated = matches!(
+            machine.configuration,
+            ConfigurationState::Applied | ConfigurationState::Staged(_)
+        );
+        if has_activated
+            && machine.marks.changing_since.is_some()
+            && let Some(check) = progress(input, machine, &machine.marks.health_check)
+        {
+            planner.push(machine, Move::RecordHealth(check));
+        }
+        for operation in machine
+            .operations
+            .iter()
+            .filter(|it| input.is_unfinished(it))
+        {
+            if operation.finished_at.is_none() {
+                continue;
+            }
+            let check = &operation.health_check;
+            planner.block(machine, Change::Reboot, [waiting(input, machine, check)]);
+            if let Some(check) = progress(input, machine, check) {
+                let record = Action::RecordOperationHealth {
+                    machine: machine.machine.clone(),
+                    name: operation.name.clone(),
+                    health_check: check.to_json(),
+                };
+                planner.push(machine, Move::Act(record));
+            }
+        }
+    }
+}
+
+/// The check after this observation; `None` if it has not changed.
+fn progress(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    check: &HealthCheck,
+) -> Option<HealthCheck> {
+    let phase = if input.answers() {
+        let sample = Sample {
+            now: input.now,
+            lease: machine.seen.as_ref().and_then(|node| node.lease),
+            is_healthy: problem(input, machine, check).is_none(),
+        };
+        let min_healthy = input.strategy.min_healthy_time.into();
+        check.phase.after(sample, min_healthy)
+    } else if machine.host.api_problem().is_some() && !check.has_passed() {
+        Phase::Pending
+    } else {
+        check.phase
+    };
+    (phase != check.phase).then(|| HealthCheck {
+        phase,
+        ..check.clone()
+    })
+}
+
+/// The reason why a changed machine is unhealthy now.
+pub(super) fn problem(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    check: &HealthCheck,
+) -> Option<String> {
+    if let Some(cause) = machine.host.api_problem() {
+        return Some(format!("its API server is not ready: {cause}"));
+    }
+    if let Workload::Unreachable { message, .. } = input.workload {
+        return Some(message.clone());
+    }
+    if !machine.node_is_ready() {
+        return machine.waits_for();
+    }
+    if let Some(error) = machine
+        .host
+        .error
+        .as_ref()
+        .filter(|_| input.distribution.is_some())
+    {
+        return Some(format!("its API server cannot be checked: {error}"));
+    }
+    let version = || {
+        let expected = check.kubelet_version.as_ref()?;
+        let runs = Version::read(machine.seen.as_ref()?.kubelet_version.as_deref()?)?;
+        (!machine.awaits_reboot && !runs.satisfies(expected))
+            .then(|| format!("its kubelet reports version {runs}, but the system has {expected}"))
+    };
+    let etcd = input.peer_of(machine).and_then(Peer::complaint);
+    etcd.or_else(version)
+}
+
+/// The step for which an activated machine waits.
+pub(super) fn blocker(input: &RolloutInput<'_>, machine: &MachineState) -> Blocker {
+    match machine.progress() {
+        Some(progress) => Blocker::Activating(progress.message.clone()),
+        None => waiting(input, machine, &machine.marks.health_check),
+    }
+}
+
+fn waiting(input: &RolloutInput<'_>, machine: &MachineState, check: &HealthCheck) -> Blocker {
+    match (problem(input, machine, check), check.phase) {
+        (Some(problem), _) => Blocker::NodeUnhealthy(problem),
+        (None, Phase::Healthy { since, .. })
+            if !check
+                .phase
+                .is_lease_overdue(input.strategy.min_healthy_time.into(), input.now) =>
+        {
+            Blocker::HealthySince(since)
+        }
+        (None, _) => Blocker::AwaitingLease,
+    }
+}

@@ -1,0 +1,132 @@
+//! Removes etcd members, through a MachineOperation on a control plane that stays.
+//!
+//! A member that belongs to no machine of the cluster is never removed: it may be somebody else's.
+
+use std::time::Duration;
+
+use kube::ResourceExt;
+use nico_api::MachineOperation;
+use nico_api::machine_operation::OperationPhase;
+use nico_api::names::MachineName;
+use nico_distribution::LocalEtcd;
+use nico_etcd::Effect;
+
+use crate::action::Action;
+use crate::plan::etcd::Peer;
+use crate::plan::health_check::has_elapsed;
+use crate::plan::readiness::{ConfigurationState, MachineState, Obstacle};
+use crate::role::Role;
+
+use super::cluster::{ClusterState, RolloutInput, RolloutNode};
+use super::{Move, Planner};
+
+/// The pause before a removal is retried. etcd refuses changes for 5 s after a member has connected.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Advances the removal of a member. Returns the error of an attempt that has failed.
+pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
+    let input = planner.cluster.input;
+    let id = peer.id.filter(|_| planner.removes.is_none())?;
+    planner.removes = Some(id);
+    let can_remove = |node: &&RolloutNode<'_>| {
+        let own = input.peer_of(node.machine);
+        node.active.is_none()
+            && node.machine.host.is_available
+            && own.is_some_and(|own| own.is_up && !own.is_learner && own.id != peer.id)
+    };
+    let hosts: Vec<&MachineState> = planner
+        .cluster
+        .of_role(Role::ControlPlane)
+        .filter(can_remove)
+        .map(|node| node.machine)
+        .collect();
+    let Some(operation) = input.removal_of(peer) else {
+        if let Some(host) = hosts.first() {
+            let name = peer.name.clone();
+            planner.push(host, Move::RemoveEtcdMember { id, name });
+        }
+        return None;
+    };
+    let status = operation.status.clone().unwrap_or_default();
+    let is_over = match status.finished_at {
+        Some(end) => has_elapsed(end.0, RETRY_INTERVAL, input.now),
+        None => {
+            let host = &operation.spec.machine_ref.name;
+            !hosts.iter().any(|it| it.machine.as_str() == host)
+        }
+    };
+    if is_over {
+        delete(planner, operation);
+    }
+    status
+        .message
+        .filter(|_| operation.phase() == OperationPhase::Failed)
+}
+
+/// Removes members that were left behind, and deletes the operations that are no longer needed.
+pub(super) fn clean_up(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    if let Some(etcd) = input.etcd.filter(|_| !input.paused) {
+        let quorum = etcd.quorum();
+        let is_safe = |peer: &Peer| match peer.is_learner {
+            true => quorum.holds(),
+            false => quorum.removing(peer.is_up) == Effect::Kept,
+        };
+        let mut peers = etcd.peers.iter();
+        if let Some(peer) = peers.find(|it| is_left_behind(&planner.cluster, it) && is_safe(it)) {
+            remove(planner, peer);
+        }
+    }
+    let needed = planner.removes.map(|id| id.to_string());
+    for operation in input.requested {
+        if operation.spec.etcd_member != needed && operation.phase() != OperationPhase::Running {
+            delete(planner, operation);
+        }
+    }
+}
+
+/// Whether the member's machine has left the cluster, or has lost the member's data.
+pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
+    let input: &RolloutInput<'_> = cluster.input;
+    let Some(name) = peer.machine.as_ref().filter(|_| peer.id.is_some()) else {
+        return false;
+    };
+    let mut leaving = input.leaving.iter();
+    if input.released.contains(name)
+        || leaving.any(|it| it.machine.machine == *name && it.is_being_removed())
+    {
+        return true;
+    }
+    let mut machines = input.machines.iter();
+    machines.any(|machine| {
+        machine.machine == *name
+            && machine.host.etcd == LocalEtcd::NoData
+            && (machine.role == Role::Worker || !machine.node_is_ready())
+            && !may_be_joining(machine, peer)
+    })
+}
+
+/// A joining machine adds its member before it creates the data directory. Until the member has
+/// started, it has its peer URL for a name.
+fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
+    let is_activating = match &machine.configuration {
+        ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {
+            !machine.is_held && progress.obstacle == Obstacle::None
+        }
+        ConfigurationState::Applied => machine.role == Role::ControlPlane,
+        _ => false,
+    };
+    is_activating && (peer.is_learner || peer.name.contains("://"))
+}
+
+fn delete(planner: &mut Planner<'_>, operation: &MachineOperation) {
+    let Ok(machine) = operation.spec.machine_ref.name.parse::<MachineName>() else {
+        return;
+    };
+    let deletion = Action::DeleteOperation {
+        machine: machine.clone(),
+        name: operation.name_any(),
+        uid: operation.uid().unwrap_or_default(),
+    };
+    planner.moves.push((machine, Move::Act(deletion)));
+}

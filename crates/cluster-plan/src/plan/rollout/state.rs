@@ -1,0 +1,90 @@
+//! The state of a rollout, computed from the stages of its machines and its blockers.
+
+use nico_api::kubernetes_cluster::Change;
+use nico_api::names::MachineName;
+use nico_api::reason::BlockerReason;
+
+use crate::plan::marks::Failure;
+
+use super::blocker::Blocked;
+use super::cluster::{ClusterState, RolloutNode};
+use super::order::Order;
+use super::stage::Stage;
+
+/// The state of a rollout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum State {
+    /// Every machine runs the desired revision.
+    Finished,
+    /// Every machine runs the desired revision, except those that are still joining.
+    Joining,
+    /// The desired revision is being staged, and no update is in progress.
+    Staging,
+    /// Machines are being updated.
+    Changing,
+    /// The cluster cannot spare the next machine.
+    Unhealthy,
+    /// Pods cannot be evicted from a machine whose update is in progress.
+    DrainBlocked,
+    /// No machine is left to update, and others are leaving.
+    Leaving {
+        /// Whether Pods cannot be evicted from one of them.
+        is_drain_blocked: bool,
+    },
+    /// No update starts, because `spec.paused` is set.
+    Paused,
+    /// The update of a machine failed.
+    Failed {
+        /// The machine.
+        machine: MachineName,
+        /// The failure.
+        failure: Failure,
+    },
+    /// The change of the Kubernetes version is refused, with the reason.
+    Refused(String),
+}
+
+/// Computes the state. `order` is the decision on the order of the roles, once staging is complete.
+pub(super) fn of(
+    cluster: &ClusterState<'_>,
+    blocked: &[Blocked],
+    failure: Option<(MachineName, Failure)>,
+    order: Option<&Result<Order, String>>,
+) -> State {
+    let input = cluster.input;
+    let any = |holds: fn(&RolloutNode<'_>) -> bool| cluster.nodes.iter().any(holds);
+    let reasons = |change: Change| {
+        let blocked = blocked.iter().filter(move |it| it.change == change);
+        blocked.map(|it| it.blocker.reason())
+    };
+    let is_drain_blocked = |change| reasons(change).any(|it| it == BlockerReason::DrainBlocked);
+    if let Some((machine, failure)) = failure {
+        return State::Failed { machine, failure };
+    }
+    if !any(|node| node.stage.is_part_of_a_change()) {
+        return if !input.leaving.is_empty() {
+            State::Leaving {
+                is_drain_blocked: is_drain_blocked(Change::Remove),
+            }
+        } else if any(|node| node.stage != Stage::Current) {
+            State::Joining
+        } else {
+            State::Finished
+        };
+    }
+    if let Some(Err(refusal)) = order {
+        State::Refused(refusal.clone())
+    } else if is_drain_blocked(Change::Update) {
+        State::DrainBlocked
+    } else if any(|node| node.stage.is_in_progress()) {
+        State::Changing
+    } else if input.paused {
+        State::Paused
+    } else if input.is_resolved && cluster.nodes.iter().any(RolloutNode::blocks_staging) {
+        State::Staging
+    } else if order.is_some() && !any(|node| node.active.is_some()) {
+        State::Unhealthy
+    } else {
+        State::Changing
+    }
+}

@@ -1,0 +1,92 @@
+//! Updates and reboots pass the same check, and the state follows from stages and blockers.
+
+use super::*;
+
+const THREE: [(&str, EtcdMember); 3] = [("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Healthy)];
+
+fn request_reboot(case: &mut Case, index: usize) -> &mut Operation {
+    case.members[index].operations.push(Operation::default());
+    &mut case.members[index].operations[0]
+}
+
+#[test]
+fn a_control_plane_with_a_failed_api_server_blocks_the_others_and_is_repaired_first() {
+    let with_failed_second = |second| {
+        let lines = ["cp-01 staged ready", second, "cp-03 staged ready"];
+        let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &THREE);
+        case.members[1].host.api_server = ApiServer::NotReady("refused".to_owned());
+        case
+    };
+    let case = with_failed_second("cp-02 current ready");
+    assert_eq!(case.moves(), NOTHING);
+    assert_eq!(case.reasons(), [BlockerReason::ControlPlaneUnhealthy]);
+    assert_eq!(case.step().state, State::Unhealthy);
+    let mut case = with_failed_second("cp-02 staged ready");
+    assert_eq!(case.moves(), ["activate cp-02"]);
+    case.members[1].host.has_just_failed = true;
+    assert_eq!(case.moves(), NOTHING, "it may only be slow");
+}
+
+#[test]
+fn an_outage_that_the_updated_control_plane_caused_reaches_no_second_one() {
+    let lines = ["cp-01 activated ready", "cp-02 staged ready"];
+    let mut case = Case::of(&lines)
+        .observed(Distribution::K3s, &THREE[..2])
+        .silent();
+    case.members[0].host.etcd = LocalEtcd::Down("refused".to_owned());
+    case.members[1].host.api_server = ApiServer::NotReady("etcd failed".to_owned());
+    assert_eq!(case.moves(), NOTHING);
+}
+
+#[test]
+fn a_reboot_waits_for_the_same_blockers_as_an_update() {
+    let lines = [
+        "cp-01 current ready",
+        "cp-02 current ready",
+        "cp-03 current ready",
+    ];
+    let mut case = Case::of(&lines).observed(Distribution::K3s, &THREE);
+    request_reboot(&mut case, 0);
+    request_reboot(&mut case, 1);
+    assert_eq!(case.moves(), ["reboot cp-01"]);
+    assert_eq!(
+        case.waits_for(),
+        "cp-02 cannot be restarted yet: cp-01 must finish restarting first"
+    );
+    case.peers()[2].problem = Some("has the alarm NOSPACE".to_owned());
+    assert_eq!(case.moves(), NOTHING);
+    assert_eq!(case.reasons(), [BlockerReason::EtcdMemberUnhealthy; 2]);
+}
+
+#[test]
+fn a_rebooted_worker_uses_the_budget_until_it_has_passed_the_health_check() {
+    let mut case = Case::of(&["w-01 current ready", "w-02 staged ready"]);
+    request_reboot(&mut case, 0).is_approved = true;
+    assert_eq!(case.moves(), NOTHING);
+    assert_eq!(case.reasons(), [BlockerReason::MaxUnavailable]);
+    case.members[0].operations[0].finished_at = Some(at(NOW - 1));
+    assert_eq!(case.moves(), ["record health after reboot of w-01"]);
+    case.members[0].operations[0].health_check.phase = Phase::Passed;
+    assert_eq!(case.moves(), ["activate w-02"]);
+}
+
+#[test]
+fn a_rollout_is_not_finished_while_one_node_is_updated_and_another_is_not_staged() {
+    let case = Case::of(&["cp-01 changing ready", "w-01 staging ready"]);
+    assert_eq!(case.step().state, State::Changing);
+    let joining = Case::of(&["cp-01 current ready", "w-01 new down"]);
+    assert_eq!(joining.step().state, State::Joining);
+}
+
+#[test]
+fn a_dead_machine_in_maintenance_blocks_no_update() {
+    for state in ["staging", "staged"] {
+        let line = format!("w-01 {state} down");
+        let mut case = Case::of(&["cp-01 staged ready", &line]);
+        case.members[1].host.is_available = false;
+        if let ConfigurationState::Staging(progress) = &mut case.members[1].configuration {
+            progress.obstacle = Obstacle::None;
+        }
+        assert_eq!(case.moves(), ["activate cp-01"], "{state}");
+    }
+}

@@ -1,0 +1,103 @@
+//! A node counts as updated only with evidence from after its activation.
+
+use super::*;
+
+/// A first control plane whose kubelet has renewed its Lease since the activation.
+fn with_renewed_lease() -> Case {
+    let lines = [
+        "cp-01 activated ready",
+        "cp-02 staged ready",
+        "cp-03 staged ready",
+    ];
+    let members = [("cp-03", Healthy), ("cp-02", Healthy), ("cp-01", Healthy)];
+    let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
+    let first = &mut case.members[0];
+    first.marks.health_check = HealthCheck {
+        kubelet_version: Some("1.34.3".to_owned()),
+        phase: Phase::AwaitingLease {
+            since: at(NOW - 8),
+            lease: Some(at(NOW - 11)),
+        },
+    };
+    let node = first.seen.as_mut().unwrap();
+    node.lease = Some(at(NOW - 1));
+    node.kubelet_version = Some("v1.34.3".to_owned());
+    case
+}
+
+#[test]
+fn a_node_that_is_still_ready_from_before_holds_the_rollout() {
+    let mut case = Case::of(&["w-01 activated ready", "w-02 staged ready"]);
+    assert_eq!(case.moves(), ["record health of w-01"]);
+    case.members[0].marks.health_check.phase = Phase::AwaitingLease {
+        since: at(NOW - 40),
+        lease: None,
+    };
+    assert_eq!(case.moves(), NOTHING);
+    assert_eq!(case.reasons(), [BlockerReason::HealthCheck]);
+}
+
+#[test]
+fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
+    assert_eq!(with_renewed_lease().moves(), ["record health of cp-01"]);
+    type Fault = fn(&mut Case);
+    let faults: [(Fault, &str); 4] = [
+        (
+            |case| case.members[0].host.api_server = ApiServer::NotReady("refused".to_owned()),
+            "its API server is not ready: refused",
+        ),
+        (
+            |case| case.members[0].host.error = Some("timed out".to_owned()),
+            "its API server cannot be checked",
+        ),
+        (
+            |case| case.peers()[2].problem = Some("does not answer".to_owned()),
+            "the etcd member of cp-01 does not answer",
+        ),
+        (
+            |case| case.members[0].marks.health_check.kubelet_version = Some("1.35.0".to_owned()),
+            "reports version 1.34.3, but the system has 1.35.0",
+        ),
+    ];
+    for (fault, message) in faults {
+        let mut case = with_renewed_lease();
+        fault(&mut case);
+        assert_eq!(case.moves(), NOTHING, "{message}");
+        assert!(case.waits_for().contains(message), "{}", case.waits_for());
+        case.members[0].marks.changing_since = Some(at(NOW - 600));
+        assert_eq!(case.moves(), ["roll back cp-01"], "{message}");
+    }
+}
+
+#[test]
+fn the_timeout_spares_a_healthy_node_unless_its_kubelet_is_silent() {
+    let mut case = Case::of(&["w-01 activated ready"]);
+    case.members[0].marks.changing_since = Some(at(NOW - 5_000));
+    assert_eq!(case.moves(), ["record health of w-01"]);
+    case.members[0].marks.health_check.phase = Phase::AwaitingLease {
+        since: at(NOW - 60),
+        lease: None,
+    };
+    assert_eq!(case.moves(), ["roll back w-01"]);
+}
+
+#[test]
+fn a_machine_that_keeps_its_system_needs_no_health_check() {
+    for (line, has_passed) in [
+        ("w-01 staged-same ready", true),
+        ("w-01 staged ready", false),
+    ] {
+        let moves = Case::of(&[line]).step().moves;
+        let [(_, Move::Activate(check))] = &moves[..] else {
+            panic!("{moves:?}");
+        };
+        assert_eq!(check.has_passed(), has_passed, "{line}");
+    }
+}
+
+#[test]
+fn a_worker_that_was_never_verified_gets_the_next_revision_first_and_is_not_drained() {
+    let mut case = Case::of(&["w-01 staged ready", "w-02 staged ready"]).drained();
+    case.members[1].marks.changing_since = Some(at(NOW - 20));
+    assert_eq!(case.moves(), ["record health of w-02", "activate w-02"]);
+}

@@ -1,0 +1,215 @@
+//! Updates of running machines: staging, drain, activation, and completion or rollback.
+
+use nico_api::kubernetes_cluster::{Change, FailurePolicy, RolloutOrder};
+use nico_distribution::LocalEtcd;
+
+use crate::action::Action;
+use crate::plan::readiness::{ConfigurationState, MachineState};
+use crate::role::Role;
+
+use super::blocker::{Blocked, Blocker};
+use super::cluster::{ClusterState, RolloutNode};
+use super::disruption::{self, Disruption};
+use super::order::{self, Order};
+use super::{Move, Planner, Stage, drain, failure, health};
+
+/// Advances the updates that are in progress. After a failure, no drained node is activated.
+pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
+    for node in planner.cluster.nodes.clone() {
+        match node.stage {
+            Stage::Draining if !has_failed => advance_drain(planner, node.machine),
+            Stage::Changing { .. } => advance_activation(planner, &node),
+            _ => complete(planner, &node),
+        }
+    }
+}
+
+fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
+    let input = planner.cluster.input;
+    let Some(pods) = drain::remaining(input, machine) else {
+        planner.block(machine, Change::Update, [Blocker::Draining(None)]);
+        return;
+    };
+    if pods.is_empty() {
+        // Another node may have gone down during the drain.
+        let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
+        if blockers.is_empty() {
+            planner.push(machine, Move::Activate(health::check_for(input, machine)));
+        }
+        planner.block(machine, Change::Update, blockers);
+    } else if let Some(failure) = failure::of_drain(input, machine, &pods) {
+        planner.push(machine, Move::NoteFailure(failure));
+    } else {
+        drain::evict(planner, machine, Change::Update, pods);
+    }
+}
+
+fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let (input, machine) = (planner.cluster.input, node.machine);
+    let Some(failure) = failure::of(input, node) else {
+        planner.block(machine, Change::Update, [health::blocker(input, machine)]);
+        return;
+    };
+    match input.strategy.on_failure {
+        FailurePolicy::Stop => {}
+        FailurePolicy::RollBackNode if machine.marks.previous().is_some() => {
+            planner.push(machine, Move::RollBack(failure));
+        }
+        FailurePolicy::RollBackNode => planner.push(machine, Move::NoteFailure(failure)),
+    }
+}
+
+/// Removes the annotations and the cordon from a machine that is healthy again.
+fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let machine = node.machine;
+    let is_back = matches!(node.stage, Stage::Arrived | Stage::Failed { is_back: true });
+    if is_back && machine.marks.changing_since.is_some() {
+        planner.push(machine, Move::Complete);
+    }
+    if let Some(seen) = &machine.seen
+        && let Some(drain) = &seen.drain
+        && machine.is_alive()
+        && planner.cluster.input.answers()
+    {
+        let restore = Action::RestoreNode {
+            machine: machine.machine.clone(),
+            node: seen.name.clone(),
+            uncordon: drain.cordoned,
+        };
+        planner.push(machine, Move::Act(restore));
+    }
+}
+
+/// Stages the desired revision and, once it is on every machine, starts the next updates.
+///
+/// Returns the order of the roles or the refusal of the version change; `None` until staging is
+/// complete.
+pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> {
+    let input = planner.cluster.input;
+    let nodes = planner.cluster.nodes.clone();
+    if !nodes.iter().any(|node| node.stage.is_part_of_a_change()) {
+        return None;
+    }
+    let paused = input.paused.then_some(Blocker::Paused);
+    let unresolved = (!input.is_resolved).then_some(Blocker::SourceUnresolved);
+    if let Some(blocker) = paused.or(unresolved) {
+        planner.blocked.push(Blocked {
+            machine: None,
+            change: Change::Update,
+            blocker,
+        });
+        return None;
+    }
+    for node in &nodes {
+        stage(planner, node);
+    }
+    if nodes.iter().any(RolloutNode::blocks_staging) {
+        return None;
+    }
+    let order = order::decide(input.strategy.order, input.order_so_far, input.machines);
+    if let Ok(order) = &order {
+        start_role(planner, Role::ControlPlane, order.first);
+        start_role(planner, Role::Worker, order.first);
+    }
+    Some(order)
+}
+
+fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
+    let machine = node.machine;
+    match node.stage {
+        Stage::Outdated => {
+            let step = match machine.configuration {
+                ConfigurationState::Absent => Move::Readopt,
+                _ if machine.runs_wanted => Move::Unstage,
+                _ => Move::Stage,
+            };
+            planner.push(machine, step);
+        }
+        Stage::Staging => {
+            let cause = match machine.progress() {
+                Some(progress) => progress.message.clone(),
+                None => "the machine is in maintenance or does not answer over SSH".to_owned(),
+            };
+            planner.block(machine, Change::Update, [Blocker::NotStaged(cause)]);
+        }
+        _ => {}
+    }
+}
+
+/// Starts the updates of one role, up to the first one that is blocked.
+///
+/// Unhealthy machines go first, because the revision may repair them; an unhealthy control plane
+/// does not even wait for its role's turn. The etcd leader goes last, so that a rollout causes one
+/// election only.
+fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
+    let input = planner.cluster.input;
+    let is_turn = is_turn_of(role, &planner.cluster, first);
+    let mut queue: Vec<&MachineState> = planner
+        .cluster
+        .of_role(role)
+        .filter(|node| node.stage == Stage::Staged)
+        .map(|node| node.machine)
+        .filter(|machine| is_turn || (role == Role::ControlPlane && !machine.is_alive()))
+        .collect();
+    queue.sort_by_key(|machine| {
+        let peer = input.peer_of(machine);
+        (
+            machine.is_alive(),
+            machine.node_is_ready(),
+            !matches!(machine.host.etcd, LocalEtcd::Down(_)),
+            peer.is_none_or(|peer| peer.problem.is_none()),
+            peer.is_some_and(|peer| peer.is_leader),
+        )
+    });
+    for machine in queue {
+        let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
+        if !blockers.is_empty() {
+            // Queueing behind another update is the normal course of a rollout, and not reported.
+            let is_updating = |node: &RolloutNode<'_>| node.active == Some(Change::Update);
+            if !planner.cluster.of_role(role).any(is_updating) {
+                planner.block(machine, Change::Update, blockers);
+            }
+            return;
+        }
+        planner.cluster.start(machine, Change::Update);
+        let step = match drain::begin(input, machine) {
+            Some(drain) => Move::Act(drain),
+            None => Move::Activate(health::check_for(input, machine)),
+        };
+        planner.push(machine, step);
+    }
+}
+
+/// The role that goes second waits for all machines of the first, except those that cannot be staged.
+fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bool {
+    let first = match first {
+        RolloutOrder::ControlPlaneFirst => Role::ControlPlane,
+        RolloutOrder::WorkersFirst | RolloutOrder::Auto => Role::Worker,
+    };
+    role == first
+        || cluster
+            .of_role(first)
+            .all(|node| !node.stage.is_part_of_a_change() || node.stage == Stage::Staging)
+}
+
+/// Warnings for the time in which control planes are updated.
+pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> {
+    let control_planes = || cluster.of_role(Role::ControlPlane);
+    let is_updating = is_turn_of(Role::ControlPlane, cluster, order.first)
+        && control_planes().any(|node| node.stage.is_part_of_a_change());
+    if !is_updating {
+        return vec![];
+    }
+    let outage = match control_planes().count() {
+        1 => Some("the API is down while the only control plane is updated"),
+        2 => Some("two control planes have no quorum while one of them is updated"),
+        _ => None,
+    };
+    let unseen = (cluster.input.answers() && cluster.input.etcd.is_none())
+        .then_some("the cluster shows no etcd members: its Nodes and /readyz decide");
+    outage
+        .into_iter()
+        .chain(unseen)
+        .map(str::to_owned)
+        .collect()
+}

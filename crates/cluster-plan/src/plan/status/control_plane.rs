@@ -1,0 +1,100 @@
+//! The part of the status about the distribution, the API servers and etcd.
+
+use nico_api::condition::Truth;
+use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdClusterStatus};
+use nico_api::reason::ClusterReason as Reason;
+use nico_distribution::{ApiServer, LocalEtcd};
+
+use super::{Report, Verdict};
+use crate::observed::Workload;
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::history::last_status;
+use crate::role::Role;
+
+/// The value of `status.distribution` for a distribution that NICO does not know.
+const UNKNOWN: &str = "unknown";
+
+impl Report<'_> {
+    pub(super) fn distribution(&self) -> Option<String> {
+        if let Some(distribution) = self.inventory.distribution {
+            return Some(distribution.to_string());
+        }
+        let is_inspected = self.observed.inspections.values().any(Result::is_ok);
+        match is_inspected && matches!(self.observed.workload, Workload::Answers(_)) {
+            true => Some(UNKNOWN.to_owned()),
+            false => last_status(self.observed).distribution,
+        }
+    }
+
+    pub(super) fn api_servers(&self) -> Vec<ApiServerStatus> {
+        let control_planes = self.members(Role::ControlPlane);
+        control_planes
+            .filter(|machine| machine.host.api_server != ApiServer::Unknown)
+            .map(|machine| ApiServerStatus {
+                machine: machine.machine.to_string(),
+                ready: machine.host.api_server == ApiServer::Ready,
+                message: machine.host.api_problem().map(str::to_owned),
+            })
+            .collect()
+    }
+
+    pub(super) fn etcd(&self) -> Option<EtcdClusterStatus> {
+        self.inventory.etcd.as_ref()?.status()
+    }
+
+    fn observed_etcd(&self) -> Option<&Membership> {
+        self.inventory.etcd.as_ref().filter(|it| it.is_observed())
+    }
+
+    /// The verdict on a cluster whose etcd has no leader. The restart of one of two control planes
+    /// looks the same, so the outage has to last as long as one that makes the cluster unreachable.
+    pub(super) fn quorum_lost(&self) -> Option<Verdict> {
+        let etcd = self.observed_etcd()?;
+        if !etcd.is_leaderless || !self.observed.workload.is_long_silent(self.now) {
+            return None;
+        }
+        let has_data = |peer: &Peer| {
+            let view = peer.machine.as_ref().map(|name| self.inventory.get(name));
+            let etcd = view.and_then(|view| Some(&view.inspected()?.etcd));
+            matches!(etcd, Some(LocalEtcd::Down(_) | LocalEtcd::Running(_)))
+        };
+        let voters = || etcd.peers.iter().filter(|peer| !peer.is_learner);
+        let name = |peer: &Peer| {
+            let machine = peer.machine.as_ref();
+            machine.map_or_else(|| peer.name.clone(), ToString::to_string)
+        };
+        // k3s exits and restarts without a quorum, so its survivors answer only at times.
+        let lost: Vec<String> = voters().filter(|it| !has_data(it)).map(name).collect();
+        let all = etcd.quorum().voters;
+        let cause = match lost.len() {
+            0 => format!("none of its {all} members has a leader"),
+            count => format!(
+                "{count} of {all} members are unreachable or have no data ({})",
+                lost.join(", ")
+            ),
+        };
+        let message = format!("etcd has lost its quorum: {cause}");
+        Some(Verdict::new(false, Reason::EtcdQuorumLost, message))
+    }
+
+    pub(super) fn etcd_healthy(&self) -> Verdict {
+        if let Some(lost) = self.quorum_lost() {
+            return lost;
+        }
+        let unobserved = |cause| Verdict::new(Truth::Unknown, Reason::EtcdNotObserved, cause);
+        let Some(etcd) = self.observed_etcd() else {
+            return unobserved("no control plane has reported an etcd member list");
+        };
+        let answers = matches!(self.observed.workload, Workload::Answers(_));
+        if etcd.peers.iter().all(|peer| !peer.is_up) && !answers {
+            return unobserved("no etcd member reports a leader");
+        }
+        let complaints: Vec<String> = etcd.peers.iter().filter_map(Peer::complaint).collect();
+        if complaints.is_empty() {
+            let message = format!("{0} of {0} members are healthy", etcd.peers.len());
+            Verdict::new(true, Reason::EtcdMembersHealthy, message)
+        } else {
+            Verdict::new(false, Reason::EtcdDegraded, complaints.join("; "))
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Inspects control planes over SSH: their distribution, their own API server and their etcd member.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use nico_api::Machine;
+use nico_api::names::MachineName;
+use nico_distribution::{ApiServer, Inspection, script};
+use nico_runtime::causes::chain;
+
+use crate::kubeconfig::{Hosts, Script};
+use crate::observed::Observed;
+use crate::plan::questions;
+
+/// How long a result is reused. A cluster is reconciled many times a second during a rollout.
+const MAX_AGE: Duration = Duration::from_secs(3);
+
+/// How long an error is reused: each attempt on a host that is off waits for a timeout.
+const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
+
+/// How long an API server has to fail before its machine is treated as needing a repair.
+const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
+
+static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
+
+type Outcome = Result<Inspection, String>;
+type Cache = BTreeMap<MachineName, Entry>;
+
+#[derive(Clone)]
+struct Entry {
+    outcome: Outcome,
+    /// The time of the inspection; `None` once it has been expired.
+    taken: Option<Instant>,
+    /// The first of the inspections in a row in which the API server was not ready.
+    failing_since: Option<Instant>,
+}
+
+impl Entry {
+    fn is_recent(&self) -> bool {
+        let limit = if self.outcome.is_ok() {
+            MAX_AGE
+        } else {
+            MAX_ERROR_AGE
+        };
+        self.taken.is_some_and(|taken| taken.elapsed() < limit)
+    }
+
+    fn new(outcome: Outcome, previous: Option<&Self>) -> Self {
+        let now = Instant::now();
+        let is_failing = outcome
+            .as_ref()
+            .is_ok_and(|it| matches!(it.api_server, ApiServer::NotReady(_)));
+        let since = previous.and_then(|previous| previous.failing_since);
+        Self {
+            outcome,
+            taken: Some(now),
+            failing_since: is_failing.then(|| since.unwrap_or(now)),
+        }
+    }
+}
+
+/// The latest inspections of each cluster's hosts, by the cluster's uid.
+#[derive(Default)]
+pub struct Inspections(Mutex<HashMap<String, Cache>>);
+
+impl Inspections {
+    /// Adds the inspections to a snapshot. Hosts without a recent one are inspected concurrently.
+    pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
+        let cached = &self.lock().remove(observed.uid()).unwrap_or_default();
+        let machines = &observed.machines;
+        let names = questions::hosts_to_inspect(observed);
+        let entries = names.into_iter().map(|name| async move {
+            let entry = match cached.get(&name) {
+                Some(entry) if entry.is_recent() => entry.clone(),
+                previous => Entry::new(inspect(hosts, &machines[&name]).await, previous),
+            };
+            (name, entry)
+        });
+        let cache = Cache::from_iter(futures::future::join_all(entries).await);
+        self.lock().insert(observed.uid().to_owned(), cache.clone());
+        for (name, entry) in cache {
+            if entry
+                .failing_since
+                .is_some_and(|since| since.elapsed() < FAILURE_THRESHOLD)
+            {
+                observed.just_failed.insert(name.clone());
+            }
+            observed.inspections.insert(name, entry.outcome);
+        }
+    }
+
+    /// Expires the successful inspections from before `time`. Returns whether there were any.
+    pub fn expire(&self, uid: &str, time: Instant) -> bool {
+        let mut clusters = self.lock();
+        let entries = clusters
+            .get_mut(uid)
+            .into_iter()
+            .flat_map(Cache::values_mut);
+        let mut has_expired = false;
+        for entry in entries.filter(|entry| entry.outcome.is_ok()) {
+            has_expired |= entry.taken.take_if(|taken| *taken < time).is_some();
+        }
+        has_expired
+    }
+
+    /// Forgets a cluster.
+    pub fn forget(&self, uid: &str) {
+        self.lock().remove(uid);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Cache>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {
+    let output = hosts.run(machine, Script(&INSPECT)).await;
+    let output = output.map_err(|error| chain(&error))?;
+    if output.status != 0 {
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        return Err(format!(
+            "the inspection exited with code {}: {}",
+            output.status,
+            stderr.trim()
+        ));
+    }
+    Inspection::parse(&String::from_utf8_lossy(&output.stdout)).map_err(|error| chain(&error))
+}
