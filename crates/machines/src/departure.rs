@@ -6,8 +6,9 @@
 
 use std::time::Duration;
 
+use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
-use nico_ssh::{Output, RunError, Session};
+use nico_ssh::{Output, RunError, Session, quote};
 
 use crate::program::{Redactor, tail};
 
@@ -99,6 +100,17 @@ fn read(answer: &[u8]) -> Vec<String> {
     lines.filter(|line| !line.trim().is_empty()).collect()
 }
 
+/// The distinct values of all distributions, as one quoted shell word.
+fn of_all(values: fn(Distribution) -> &'static [&'static str]) -> String {
+    let mut distinct = Vec::new();
+    for value in Distribution::ALL.into_iter().flat_map(values) {
+        if !distinct.contains(value) {
+            distinct.push(*value);
+        }
+    }
+    quote(&distinct.join(" "))
+}
+
 async fn run(
     session: &Session,
     command: &str,
@@ -106,7 +118,12 @@ async fn run(
     deadline: Duration,
 ) -> Result<Output, DepartureError> {
     let command = format!("sh -s -- {command}");
-    let answer = session.run_as_root(&command, SCRIPT.as_bytes(), deadline);
+    let script = format!(
+        "units={}\ndata={}\n{SCRIPT}",
+        of_all(Distribution::units),
+        of_all(Distribution::data_directories)
+    );
+    let answer = session.run_as_root(&command, script.as_bytes(), deadline);
     let output = answer
         .await
         .map_err(|source| DepartureError::Session { task, source })?;

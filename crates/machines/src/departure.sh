@@ -5,14 +5,13 @@
 #        look   prints what a cluster left on the host, one thing a line
 #
 # Read over stdin by any POSIX shell. `stop` and `allow` may be repeated, and do nothing on a
-# host without systemd.
+# host without systemd. The operator sets `units` and `data`: the services and the data directories
+# of all distributions.
 set -u
 export LC_ALL=C
 PATH="${PATH:-/bin}:/run/current-system/sw/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 export PATH
 
-units='k3s k3s-agent rke2-server rke2-agent k0scontroller k0sworker kubelet etcd'
-data='/var/lib/rancher /etc/rancher /var/lib/kubelet /var/lib/k0s /etc/kubernetes /var/lib/etcd'
 interfaces='cni0 flannel.1 flannel-v6.1 flannel-wg flannel-wg-v6 kube-ipvs0 kube-bridge
   cilium_host cilium_vxlan vxlan.calico nodelocaldns'
 drop_ins=/run/systemd/system

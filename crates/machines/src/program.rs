@@ -330,20 +330,15 @@ async fn read_lines(
 struct Tail(VecDeque<String>);
 
 impl Tail {
-    /// Takes a line without its control characters, which no condition and no log can show.
     fn push(&mut self, line: &str) {
-        let line = line.replace(|it: char| it.is_control() && it != '\t', "");
+        let line = printable_line(line);
         if line.is_empty() {
             return;
         }
         if self.0.len() == TAIL_LINES {
             self.0.pop_front();
         }
-        let mut end = line.len().min(TAIL_LINE_BYTES);
-        while !line.is_char_boundary(end) {
-            end -= 1;
-        }
-        self.0.push_back(line[..end].to_owned());
+        self.0.push_back(line);
     }
 
     fn text(&self) -> String {
@@ -353,6 +348,13 @@ impl Tail {
             .collect::<Vec<_>>()
             .join("\n")
     }
+}
+
+/// A line of bounded length without control characters, which no condition and no log can show.
+pub fn printable_line(line: &str) -> String {
+    let mut line = line.replace(|it: char| it.is_control() && it != '\t', "");
+    line.truncate(line.floor_char_boundary(TAIL_LINE_BYTES));
+    line
 }
 
 /// The last lines of a text, as they are kept of a program's standard error.

@@ -136,6 +136,71 @@ async fn a_crash_loop_that_is_seen_at_some_moments_undoes_nothing() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let one = start(&[]).await?;
+    // The first run crashes. The second one starts for longer than a unit needs to count as
+    // steady, and crashes, too.
+    let slow = "Type=notify\nRestart=always\nTimeoutStartSec=0\n\
+                ExecStart=/bin/sh -c 'mkdir /var/once || sleep 28; echo unknown flag; exit 1'";
+    one.units(&[("slow", slow)])?;
+    one.push("second", "")?;
+    let message = one.reason("RolledBack").await?;
+    ensure!(message.contains("not before: slow.service ("), "{message}");
+    ensure!(message.contains("\nunknown flag\n"), "{message}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_unit_is_waited_for_and_a_background_job_is_not() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let one = start(&[]).await?;
+    let slow = "Type=notify\nNotifyAccess=all\nExecStart=/bin/sh -c \
+                'until [ -e /var/ready ]; do sleep 0.1; done; systemd-notify --ready; sleep infinity'";
+    let slow = format!("cat >/run/systemd/system/slow.service <<'END'\n[Service]\n{slow}\nEND");
+    let background = "systemctl daemon-reload; systemctl start --no-block slow\n\
+                      systemd-run --no-block --unit=backup --property=Type=oneshot sleep infinity";
+    let second = one.push("second", &format!("{slow}\n{background}"))?;
+    // The guard sleeps for whole seconds only while it waits for a unit.
+    let waits = "for process in $(cat /sys/fs/cgroup/system.slice/nio-activation.service/cgroup.procs); \
+                 do tr '\\0' ' ' </proc/$process/cmdline; echo; done | grep -x 'sleep 1 '";
+    one.until(waits).await?;
+    ensure!(!one.switches()?.contains(&"boot second".to_owned()));
+    one.on_host("touch /var/ready")?;
+    one.applied(&second).await?;
+    ensure!(one.on_host("systemctl is-active slow backup")? == "active\nactivating");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_unit_that_an_earlier_attempt_broke_fails_the_configuration_until_it_works() -> Result<()>
+{
+    if skipped() {
+        return Ok(());
+    }
+    // The host has no system to go back to.
+    let one = OneHost::start(&[]).await?;
+    one.units(&[("data", DATA)])?;
+    let first = one.push("first", "")?;
+    one.configure(json!({})).await?;
+    let web = one.web("the third attempt has ended", |web| {
+        let status = web.status.clone().unwrap_or_default();
+        status.applied_commit.is_some() || status.last_attempt.and_then(|it| it.failures) >= Some(3)
+    });
+    let status = web.await?.status.context("a status")?;
+    ensure!(status.applied_commit.is_none(), "{status:?}");
+    let message = one.reason("ActivationFailed").await?;
+    ensure!(message.contains("data.service"), "{message}");
+    one.on_host("touch /var/disk")?;
+    one.applied(&first).await?;
+    one.no_guard_is_left().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_host_that_boots_is_waited_for_so_that_new_units_start() -> Result<()> {
     if skipped() {
         return Ok(());

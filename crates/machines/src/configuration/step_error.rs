@@ -47,7 +47,7 @@ pub(super) enum StepError {
     NotRunning { system: StorePath, state: String },
     #[error("{} was not kept, the host runs again what it ran before: {}", .0.system, .0.describe())]
     RolledBack(Box<Record>),
-    #[error("{} was not activated as a whole, and the host did not go back: {}", .0.system, .0.describe())]
+    #[error("{}", .0.describe_failure())]
     NotActivated(Box<Record>),
     #[error(
         "{} was not tried out: {}\nwith spec.activation.action Switch or Boot it comes with the next \

@@ -15,6 +15,8 @@
 # With ROLLBACK=yes the new system is first made to run only (`test`). Profile and boot entry
 # follow when it is confirmed, so that a host which is rebooted before that comes up as it was.
 #
+# A host with etcd data does not go back to a system without Kubernetes while it is a member.
+#
 # A change that the running system cannot take is for the next boot: it gets profile and boot
 # entry, and nothing else is done.
 #
@@ -35,6 +37,7 @@ running=/run/current-system
 gc_root=/nix/var/nix/gcroots/nio-before
 lock=/run/nio/activation
 record=/var/lib/nio/activation/record
+failures=/var/lib/nio/failures
 shown_files=/var/lib/nio/files
 
 busy=75 refused=74 not_started=71
@@ -63,6 +66,7 @@ report() {
   [ ! -L "$shown_files" ] || echo "files=$(readlink "$shown_files")"
   ! is_guarded || echo guard=running
   ! is_booting || echo booting=yes
+  ! has_failed "$(readlink -f "$running")" || echo failed=yes
   [ ! -r "$record" ] || sed 's/^/record./' "$record"
 }
 
@@ -94,19 +98,18 @@ switch_to() {
 }
 
 # Keeps what was said so far, for what is said later hides it: the way back says much, and
-# nothing of the cause. Of much, what the broken units said comes first, and then what failed.
+# nothing of the cause. The broken units' own logs come first; of a long log, then what failed.
 keep_words() {
   [ -e "$lock/log" ] || return 0
-  if [ "$(grep -c '' "$lock/log")" -le 20 ]; then
-    cp "$lock/log" "$lock/said"
-    return
-  fi
+  [ -z "$broken" ] || timeout 5 journalctl --sync 2>/dev/null
   {
-    for unit in $broken; do
-      journalctl --quiet --boot --no-pager --output=cat --lines=5 --unit="$unit" 2>/dev/null
-    done | head -n 15
-    grep -i fail "$lock/log" | head -n 8
-    tail -n 12 "$lock/log" | grep -iv fail
+    for unit in $broken; do unit_log "$unit"; done | head -n 21
+    if [ "$(grep -c '' "$lock/log")" -le 20 ]; then
+      cat "$lock/log"
+    else
+      grep -i fail "$lock/log" | head -n 8
+      tail -n 12 "$lock/log" | grep -iv fail
+    fi
   } >"$lock/said"
 }
 
@@ -155,8 +158,9 @@ is_for_next_boot() {
 undo() {
   cause=$1 status=$2
   keep_words
-  if [ "$rollback" = no ] || [ -z "$before$before_profile" ]; then
-    save failed
+  if [ "$rollback" = no ] || must_stay; then
+    [ "$stays" != etcd ] || make_boot_default
+    fail
     return
   fi
   save rolling-back
@@ -168,11 +172,19 @@ undo() {
   fi
   if is_back; then
     [ -z "$files" ] || rm -rf "${shown_files%/*}/$files"
+    note_broken_units
     save rolled-back
   else
     tail -n 10 "$lock/log" >>"$lock/said"
-    save failed
+    fail
   fi
+}
+
+# Ends a change that failed and was not undone.
+fail() {
+  [ "$(readlink -f "$running")" != "$system" ] || note_failure "$system"
+  note_broken_units
+  save failed
 }
 
 # Lets the new system run, by ACTION. Fails when that has to be undone, and sets why: `cause` and
@@ -191,6 +203,11 @@ activate() {
   # 2: a part of the activation script failed, and all else was done. 4: a unit fails.
   0 | 2) ;;
   4) has_systemd || return ;;
+  # It timed out, most likely while it waited for one of these.
+  124 | 137)
+    broken=$(unwell_units | sed -n 's/^starting\( [^ ]*\).*/\1/p' | tr -d '\n')
+    return 1
+    ;;
   *)
     is_refused "$status" || return
     deferred=yes cause=''
@@ -216,6 +233,7 @@ is_refused() {
 
 # Ends with a record only when there is something to tell.
 finish() {
+  is_for_next_boot || rm -f "$failures"
   if [ -n "$status$failing$deferred" ]; then save kept; else remove_record; fi
 }
 
@@ -259,7 +277,7 @@ change() {
   before_profile=$(readlink -f "$profile") && [ -e "$profile" ] || before_profile=''
   before_link=$(readlink "$profile" 2>/dev/null)
   files_before=$(readlink "$shown_files" 2>/dev/null)
-  cause='' status='' deferred='' failing='' broken=''
+  cause='' status='' deferred='' failing='' broken='' stays='' failure=''
   rm -f "$lock/log" "$lock/said"
   use_programs_of_before
   {
@@ -276,10 +294,14 @@ change() {
   if [ "$action" != boot ]; then
     now=test
     [ "$rollback" = yes ] || now=$action
-    activate "$now" || {
-      undo "$cause" "$status"
-      return
-    }
+    if ! activate "$now"; then
+      if [ "$rollback" = no ] || [ "$cause" != units ] || ! would_abandon_etcd "$before"; then
+        undo "$cause" "$status"
+        return
+      fi
+      # The system is going to stay, unless the broken units have locked the host out.
+      failure=$cause
+    fi
     [ -z "$status" ] || keep_words
   fi
   if [ -n "$deferred" ] && [ "$action" = test ]; then
@@ -316,7 +338,7 @@ change() {
   done
   # Some units take a moment to fail.
   if ! is_for_next_boot; then
-    compare_units "$began"
+    [ -n "$failure" ] || compare_units "$began"
     [ -z "$broken" ] || {
       undo units "$status"
       return

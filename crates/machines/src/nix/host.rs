@@ -1,6 +1,6 @@
 //! The running system of a host, and its change under a guard.
 //!
-//! One POSIX shell script in three files, sent over standard input; nothing is installed on the
+//! One POSIX shell script in four files, sent over standard input; nothing is installed on the
 //! host. To change a host it leaves a process there, the guard, which survives the connection and
 //! the operator: it goes back to what ran before unless the change is confirmed in time. How the
 //! guard ended, unless all went well, is in a record that only root can read, until the operator
@@ -12,10 +12,11 @@ use std::time::Duration;
 
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
+use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{RunError, Session, quote};
 
-use crate::program::{Redactor, tail};
+use crate::program::{Redactor, printable_line, tail};
 
 pub use state::{Cause, HostState, Record, RecordState};
 
@@ -23,6 +24,7 @@ pub use state::{Cause, HostState, Record, RecordState};
 const GUARD: &str = concat!(
     include_str!("record.sh"),
     include_str!("units.sh"),
+    include_str!("etcd.sh"),
     include_str!("guard.sh")
 );
 
@@ -30,8 +32,8 @@ const GUARD: &str = concat!(
 const SHORT_DEADLINE: Duration = Duration::from_secs(30);
 
 /// What a guard may take beside the steps of the change itself: it waits for the end of a boot,
-/// and for units that come up again by themselves.
-const ALLOWANCE: Duration = Duration::from_secs(420);
+/// for units that are still starting, and for the removal of its etcd member.
+const ALLOWANCE: Duration = Duration::from_secs(660);
 
 /// Exit status of the script when the guard of another attempt is at work.
 const STATUS_BUSY: u32 = 75;
@@ -233,7 +235,9 @@ async fn ask(
     let answer = run(session, task, arguments, deadline, redactor).await?;
     let mut state = state::read(&answer);
     if let Some(record) = &mut state.record {
-        record.said = redactor.redact(&record.said);
+        let lines = record.said.lines();
+        let lines = lines.map(|line| printable_line(&redactor.redact_log_line(line)));
+        record.said = lines.collect::<Vec<_>>().join("\n");
     }
     Ok(state)
 }
@@ -269,5 +273,14 @@ async fn run(
 /// The script as it is sent: a variable with its text, which the guard on the host is started
 /// from, and which is run only when it arrived as a whole.
 fn script() -> String {
-    format!("guard={}\neval \"$guard\"\n", quote(GUARD))
+    let layouts = Distribution::ALL.map(|distribution| {
+        let data = distribution.etcd_data_directory();
+        format!("{data} {}", distribution.units().join(" "))
+    });
+    let guard = format!(
+        "etcd_layouts={}\nleave_etcd={}\n{GUARD}",
+        quote(&layouts.join("\n")),
+        quote(&nico_distribution::script::leave_etcd())
+    );
+    format!("guard={}\neval \"$guard\"\n", quote(&guard))
 }

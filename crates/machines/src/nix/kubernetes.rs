@@ -1,12 +1,13 @@
 //! The version of Kubernetes in a system, from the names of its store paths.
 
-/// Packages that hold a kubelet, the one that says most first.
-const PACKAGES: [&str; 5] = ["k3s", "rke2", "k0s", "kubelet", "kubernetes"];
+use nico_distribution::Distribution;
 
 /// The version of Kubernetes among `paths`, one store path a line, such as `1.31.4`. `None` when
 /// there is none, or more than one.
 pub(super) fn version_in(paths: &str) -> Option<String> {
-    PACKAGES.into_iter().find_map(|package| {
+    let distributions = Distribution::ALL.into_iter();
+    let mut packages = distributions.flat_map(Distribution::package_names);
+    packages.find_map(|package| {
         let mut versions: Vec<&str> = paths
             .lines()
             .filter_map(|path| version_of(path, package))

@@ -86,8 +86,9 @@ release() {
 
 remove_record() {
   directory=${record%/*}
-  rm -rf "$directory"
-  rmdir "${directory%/*}" 2>/dev/null
+  rm -rf "$directory" || return
+  # Host files and the list of failures keep the parent.
+  rmdir "${directory%/*}" 2>/dev/null || true
 }
 
 # Writes the record, as a whole and so that a power cut does not take it away.
@@ -97,7 +98,7 @@ save() {
   (umask 022 && mkdir -p "${directory%/*}") && mkdir -p "$directory" || return
   {
     for name in attempt system action rollback boot before before_link before_profile \
-      files files_before state cause status deferred failing broken; do
+      files files_before state cause status deferred failing broken stays; do
       eval "printf '%s=%s\n' $name \"\$$name\""
     done
     if [ -e "$lock/said" ]; then
@@ -112,14 +113,14 @@ save() {
 # Reads the record into variables. Fails when there is none.
 load() {
   attempt='' system='' action='' rollback='' boot='' before='' before_link='' before_profile=''
-  files='' files_before='' state='' cause='' status='' deferred='' failing='' broken=''
+  files='' files_before='' state='' cause='' status='' deferred='' failing='' broken='' stays=''
   [ -r "$record" ] || return 1
   while IFS= read -r line; do
     case $line in
     said=*) ;;
     attempt=* | system=* | action=* | rollback=* | boot=* | before=* | before_link=* | \
       before_profile=* | files=* | files_before=* | state=* | cause=* | status=* | \
-      deferred=* | failing=* | broken=*)
+      deferred=* | failing=* | broken=* | stays=*)
       value=${line#*=}
       eval "${line%%=*}=\$value"
       ;;
@@ -129,4 +130,28 @@ load() {
 
 is_settled() {
   [ "$state" = rolled-back ] || [ "$state" = failed ] || [ "$state" = kept ]
+}
+
+# The list of failures outlives the record, until an activation succeeds. A line is SYSTEM UNIT
+# for a unit that an attempt broke, or SYSTEM alone for a system that failed and stayed.
+
+was_broken() {
+  [ -r "$failures" ] && contains "$(tr '\n' ' ' <"$failures")" "$1"
+}
+
+# Whether this system failed on the host, and no activation has succeeded since.
+has_failed() {
+  [ -n "$1" ] && grep -qsxF "$1" "$failures"
+}
+
+note_failure() {
+  grep -qsxF "$1" "$failures" || printf '%s\n' "$1" >>"$failures"
+}
+
+# Notes the units that this attempt broke, unless they left with its system.
+note_broken_units() {
+  for unit in $broken; do
+    [ "$(systemctl show --property=LoadState --value "$unit")" = not-found ] ||
+      note_failure "$system $unit"
+  done
 }

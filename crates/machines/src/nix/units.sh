@@ -10,11 +10,16 @@
 
 # How long a boot is waited for.
 booting_seconds=300
-# A unit that was started again by itself counts as up after so many seconds, and is waited for
-# at most so long.
-steady_seconds=15 patience_seconds=25
+# A unit that crashed counts as up once it has been active for this long.
+steady_seconds=15
+# A unit may crash for this long after the activation. A later crash is a crash loop.
+crash_seconds=25
+# A unit may take this long to become active.
+start_seconds=180
 # One that was started again within this time crashes now and then.
 lately_seconds=600
+
+suspect=''
 
 has_systemd() {
   [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1
@@ -38,81 +43,147 @@ wait_for_boot() {
   done
 }
 
-# Prints the units that are not well, as STATE NAME SECONDS: `failed`; `waiting` to be started
-# again after an error; `restarted` by itself that many seconds ago. One without a unit file is left
-# of a system that does not run any more, such as that of an attempt that was undone.
+clear_properties() {
+  Id='' LoadState='' ActiveState='' SubState='' Type='' TriggeredBy='' Result=success
+  ExecMainStatus=0 NRestarts=0 InactiveExitTimestampMonotonic=0 ActiveEnterTimestampMonotonic=0
+}
+
+# Prints the units that may be unhealthy, as STATE NAME SECONDS:
+#   failed
+#   waiting    for its next start after an error
+#   starting   a service that has been activating for SECONDS
+#   restarted  active for SECONDS, after systemd restarted it or after it was `suspect`
+# A unit without a unit file is left over from another system, such as one that was rolled back.
 unwell_units() {
   has_systemd || return 0
   now=$(seconds_since_boot)
-  properties=Id,LoadState,ActiveState,SubState,ExecMainStatus,NRestarts,ExecMainStartTimestampMonotonic
+  properties=Id,LoadState,ActiveState,SubState,Type,TriggeredBy,Result,ExecMainStatus,NRestarts
+  properties=$properties,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic
   { systemctl show --no-pager --property="$properties" '*' 2>/dev/null && echo; } | {
-    Id='' LoadState='' ActiveState='' SubState='' ExecMainStatus=0 NRestarts=0
-    ExecMainStartTimestampMonotonic=0
+    clear_properties
     while IFS= read -r line; do
       case $line in
       ?*=*)
         # shellcheck disable=SC2034
         value=${line#*=}
         eval "${line%%=*}=\$value"
-        continue
+        ;;
+      *)
+        print_unit
+        clear_properties
         ;;
       esac
-      up=$((now - ExecMainStartTimestampMonotonic / 1000000))
-      case $LoadState/$ActiveState/$SubState in
-      not-found/*) ;;
-      */failed/*) printf 'failed %s 0\n' "$Id" ;;
-      */*/auto-restart*) [ "$ExecMainStatus" = 0 ] || printf 'waiting %s 0\n' "$Id" ;;
-      */activ*) [ "$NRestarts" = 0 ] || printf 'restarted %s %s\n' "$Id" "$up" ;;
-      esac
-      Id='' LoadState='' ActiveState='' SubState='' ExecMainStatus=0 NRestarts=0
-      ExecMainStartTimestampMonotonic=0
     done
   }
+}
+
+print_unit() {
+  case $LoadState/$ActiveState/$SubState/$Id in
+  not-found/*) ;;
+  */failed/*) printf 'failed %s 0\n' "$Id" ;;
+  */*/auto-restart*)
+    [ "$ExecMainStatus/$Result" = 0/success ] || printf 'waiting %s 0\n' "$Id"
+    ;;
+  */deactivating/*.service) [ "$Result" = success ] || printf 'waiting %s 0\n' "$Id" ;;
+  */activating/*.service)
+    # A job such as a backup is activating for as long as it works. The activation itself has
+    # waited for the oneshot units that the system depends on.
+    case $NRestarts/$Type/$TriggeredBy in 0/oneshot/* | 0/*.timer*) return ;; esac
+    printf 'starting %s %s\n' "$Id" $((now - InactiveExitTimestampMonotonic / 1000000))
+    ;;
+  */active/running/*.service)
+    # Each activation resets NRestarts, which can hide a crash loop for a moment.
+    [ "$NRestarts" != 0 ] || contains "$suspect" "$Id" || return
+    printf 'restarted %s %s\n' "$Id" $((now - ActiveEnterTimestampMonotonic / 1000000))
+    ;;
+  esac
 }
 
 # Whether a unit ended with an error within the last seconds. One that is started again each time
 # that its work is done is well.
 crashed_within() {
+  [ -n "$(last_failure "$1" "$2")" ]
+}
+
+# Prints systemd's journal entry about the last failure of UNIT within SECONDS.
+last_failure() {
   unit_failure=d9b373ed55a64feb8242e02dbe79a49c
-  [ -n "$(journalctl --quiet --boot --no-pager --output=cat --lines=1 --since="-$2s" \
-    "UNIT=$1" "MESSAGE_ID=$unit_failure" 2>/dev/null)" ]
+  journalctl --quiet --boot --no-pager --output=export --since="-$2s" --reverse \
+    "UNIT=$1" "MESSAGE_ID=$unit_failure" 2>/dev/null | sed '/^$/q'
+}
+
+# Prints the last lines that a unit itself logged: those of the run that failed, since a crash
+# loop may already have begun its next run.
+unit_log() {
+  run=$(last_failure "$1" "$lately_seconds" | sed -n 's/^INVOCATION_ID=//p')
+  for match in ${run:+"_SYSTEMD_INVOCATION_ID=$run"} "_SYSTEMD_UNIT=$1"; do
+    lines=$(journalctl --quiet --boot --no-pager --output=cat --lines=6 "$match" 2>/dev/null)
+    [ -n "$lines" ] || continue
+    printf '%s logged:\n%s\n' "$1" "$lines"
+    return
+  done
 }
 
 contains() {
   case " $1 " in *" $2 "*) ;; *) return 1 ;; esac
 }
 
-# Sets `ailing`: the units that fail, or crash now and then, before the change.
+# Sets `ailing`: the units that fail, or crash now and then, before the change. Those that an
+# earlier attempt broke are `suspect` instead: they excuse nothing, and have to become steady.
 remember_units() {
-  ailing=''
+  ailing='' suspect=''
   while read -r state unit up; do
     case $state in
-    restarted) [ "$up" -lt "$lately_seconds" ] && crashed_within "$unit" "$lately_seconds" || continue ;;
     '') continue ;;
+    starting)
+      [ "$up" -ge "$start_seconds" ] || crashed_within "$unit" "$lately_seconds" || continue
+      ;;
+    restarted)
+      [ "$up" -lt "$lately_seconds" ] && crashed_within "$unit" "$lately_seconds" || continue
+      # An old crash is no excuse for a change to a unit that has recovered since.
+      [ "$up" -lt "$steady_seconds" ] || is_unchanged "$unit" || continue
+      ;;
     esac
-    ailing="$ailing $unit"
+    if was_broken "$unit"; then suspect="$suspect $unit"; else ailing="$ailing $unit"; fi
   done <<END
 $(unwell_units)
 END
+}
+
+# Whether a unit has the same definition in both systems.
+is_unchanged() {
+  [ "$(unit_files "$before" "$1")" = "$(unit_files "$system" "$1")" ]
+}
+
+unit_files() {
+  cat "$1/etc/systemd/system/$2" "$1/etc/systemd/system/$2.d"/* 2>/dev/null
+}
+
+# Whether a unit that is `starting` or `restarted` since SECONDS has yet to prove that it works
+# after a change that began CHANGE seconds ago. usage: is_unsteady STATE UNIT SECONDS CHANGE
+is_unsteady() {
+  case $1 in
+  starting) [ "$3" -le "$4" ] || contains "$suspect" "$2" ;;
+  restarted)
+    [ "$3" -lt "$steady_seconds" ] && { contains "$suspect" "$2" || crashed_within "$2" "$4"; }
+    ;;
+  esac
 }
 
 # Sets `broken`: the units that fail since the change that began at that second after the boot;
 # and `failing`: those that still do.
 compare_units() {
   began=$1
-  end=$(($(seconds_since_boot) + patience_seconds))
+  compared=$(seconds_since_boot)
   while :; do
     broken='' failing='' unsteady=''
+    moment=$(seconds_since_boot)
+    waited=$((moment - compared))
     while read -r state unit up; do
-      if [ -z "$state" ]; then
-        continue
-      elif [ "$state" = restarted ]; then
-        [ "$up" -lt "$steady_seconds" ] &&
-          crashed_within "$unit" $(($(seconds_since_boot) - began + 1)) || continue
-      fi
+      [ -n "$state" ] && is_unsteady "$state" "$unit" "$up" $((moment - began + 1)) || continue
       if contains "$ailing" "$unit"; then
         failing="$failing $unit"
-      elif [ "$state" = failed ]; then
+      elif is_given_up "$state" "$unit" "$waited"; then
         broken="$broken $unit"
       else
         unsteady="$unsteady $unit"
@@ -121,13 +192,20 @@ compare_units() {
 $(unwell_units)
 END
     [ -n "$unsteady" ] && [ -z "$broken" ] || break
-    if [ "$(seconds_since_boot)" -ge "$end" ]; then
-      broken=$unsteady
-      break
-    fi
     sleep 1
   done
   add_refused_units
+}
+
+# Whether an unsteady unit has had its time. usage: is_given_up STATE UNIT SECONDS-WAITED
+is_given_up() {
+  case $1 in
+  failed) return 0 ;;
+  waiting) [ "$3" -lt "$crash_seconds" ] || return 0 ;;
+  starting) [ "$3" -lt "$start_seconds" ] || return 0 ;;
+  restarted) [ "$3" -lt $((start_seconds + steady_seconds)) ] || return 0 ;;
+  esac
+  [ "$3" -gt "$crash_seconds" ] && crashed_within "$2" $(($3 - crash_seconds))
 }
 
 # Adds the units that systemd would not start, which are not `failed`: for something that they

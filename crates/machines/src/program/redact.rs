@@ -31,6 +31,33 @@ impl Redactor {
             text.replace(secret, "[redacted]")
         })
     }
+
+    /// A line of a unit's log without the secrets, and without the values of options such as
+    /// `--token`: a unit can log secrets that the operator has never seen.
+    pub fn redact_log_line(&self, line: &str) -> String {
+        let mut follows_option = false;
+        let line = self.redact(line);
+        let words = line.split(' ').map(|word| {
+            if word.is_empty() {
+                return String::new();
+            }
+            let is_value = follows_option && !word.starts_with("--");
+            follows_option = is_secret_option(word);
+            match word.split_once('=') {
+                _ if is_value => "[redacted]".to_owned(),
+                Some((option, _)) if is_secret_option(option) => format!("{option}=[redacted]"),
+                _ => word.to_owned(),
+            }
+        });
+        words.collect::<Vec<_>>().join(" ")
+    }
+}
+
+fn is_secret_option(word: &str) -> bool {
+    let endings = ["-token", "-key", "-password", "-secret"];
+    word.trim_start().starts_with("--")
+        && !word.contains('=')
+        && endings.iter().any(|ending| word.ends_with(ending))
 }
 
 impl fmt::Debug for Redactor {
@@ -65,6 +92,21 @@ mod tests {
             redactor.redact("bad line AAAABBBBCCCC"),
             "bad line [redacted]"
         );
+    }
+
+    #[test]
+    fn a_log_line_loses_known_secrets_and_the_values_of_secret_options() {
+        for (line, expected) in [
+            ("bad token K10::hunter22", "bad token K10::[redacted]"),
+            (
+                "join --token a.b --certificate-key  c0ffee --v 2",
+                "join --token [redacted] --certificate-key  [redacted] --v 2",
+            ),
+            ("\t--agent-token=abc up", "\t--agent-token=[redacted] up"),
+            ("--token --token-file /a", "--token --token-file /a"),
+        ] {
+            assert_eq!(redactor(&["hunter22"]).redact_log_line(line), expected);
+        }
     }
 
     #[test]

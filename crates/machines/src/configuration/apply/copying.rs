@@ -118,7 +118,10 @@ impl Run<'_> {
     /// Whether the host, which remembers no failure, needs no activation: it runs the system,
     /// with the files that go with it.
     fn is_done(&self, state: &HostState, system: &StorePath) -> bool {
-        state.runs(system, self.attempt.wanted.request.action) && self.has_files(state)
+        let has_failed = state.has_failed && state.current.as_ref() == Some(system);
+        !has_failed
+            && state.runs(system, self.attempt.wanted.request.action)
+            && self.has_files(state)
     }
 
     fn has_files(&self, state: &HostState) -> bool {

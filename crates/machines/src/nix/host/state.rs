@@ -24,6 +24,8 @@ pub struct HostState {
     pub is_guarded: bool,
     /// Whether the host is still starting what belongs to its boot.
     pub is_booting: bool,
+    /// Whether the running system failed and stayed, and no activation has succeeded since.
+    pub has_failed: bool,
     /// The change that is under way, that did not end well, or of which there is more to tell.
     pub record: Option<Record>,
 }
@@ -47,6 +49,8 @@ pub struct Record {
     pub failing: Vec<String>,
     /// The units that fail since the change.
     pub broken: Vec<String>,
+    /// Whether the system was kept although it failed, because the host is a member of etcd.
+    pub is_kept_for_etcd: bool,
     /// What was said on the host up to the failure.
     pub said: String,
 }
@@ -142,6 +146,19 @@ impl Record {
         self.with_words(why)
     }
 
+    /// The message for a change that failed and was not rolled back.
+    pub fn describe_failure(&self) -> String {
+        let system = &self.system;
+        let outcome = if self.is_kept_for_etcd {
+            "failed and was not rolled back, because the host holds etcd data and has no earlier \
+             system with Kubernetes; a rollback would stop or empty an etcd member. Push a fix. \
+             The cause"
+        } else {
+            "was not activated as a whole, and the host did not go back"
+        };
+        format!("{system} {outcome}: {}", self.describe())
+    }
+
     /// What is to be told of a change that was kept, for people.
     pub fn remark(&self) -> Option<String> {
         if self.state != RecordState::Kept {
@@ -203,6 +220,7 @@ pub(super) fn read(answer: &str) -> HostState {
         files: fact("files").map(str::to_owned),
         is_guarded: fact("guard").is_some(),
         is_booting: fact("booting").is_some(),
+        has_failed: fact("failed").is_some(),
         record: fact("record.attempt").and_then(|attempt| {
             let said = answer
                 .lines()
@@ -222,6 +240,7 @@ pub(super) fn read(answer: &str) -> HostState {
                 is_deferred: fact("record.deferred").is_some(),
                 failing: words(fact("record.failing")),
                 broken: words(fact("record.broken")),
+                is_kept_for_etcd: fact("record.stays") == Some("etcd"),
                 said: said.collect::<Vec<_>>().join("\n"),
             })
         }),
