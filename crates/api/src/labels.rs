@@ -37,6 +37,10 @@ pub const JOIN_TARGET: &str = "nico.homystack.com/join-target";
 /// node. The cluster controller sets it; a user who sets it skips the disruption check.
 pub const APPROVED: &str = "nico.homystack.com/approved";
 
+/// Annotation on a MachineOperation: its UID when the operator first saw it. An operation that is
+/// restored from a backup has another UID, and is not run.
+pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";
+
 /// Annotation on a Node of a cluster: when NICO began to drain it (RFC 3339).
 pub const DRAINING_SINCE: &str = "nico.homystack.com/draining-since";
 

@@ -82,7 +82,7 @@ enum Command {
     Backup(backup::BackupArguments),
     #[cfg(feature = "server")]
     Restore(backup::RestoreArguments),
-    /// Run the controllers for Machines, NixosConfigurations and KubernetesClusters.
+    /// Run the controllers for Machines, NixosConfigurations, MachineOperations and KubernetesClusters.
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
     Plan(plan::Arguments),

@@ -17,14 +17,16 @@ use crate::login;
 
 const LEASES: &str = "coordination.k8s.io/leases/";
 const CONFIGURATIONS: &str = "nio.homystack.com/nixosconfigurations/";
+const OPERATIONS: &str = "nio.homystack.com/machineoperations/";
 
-/// Prepares a backup for its restore: no operator leads, no wish to wipe a disk comes back, and no login.
+/// Prepares a backup for its restore: no operator leads, and no request to wipe a disk, no
+/// MachineOperation and no login comes back.
 pub fn prepare(backup: &mut Backup) {
     let created = format!("{:.0}", backup.created());
     let logins = format!("/secrets/{}/{}", login::NAMESPACE, login::PREFIX);
     backup
         .entries
-        .retain(|entry| !entry.key.starts_with(&logins));
+        .retain(|entry| !entry.key.starts_with(&logins) && !entry.key.starts_with(OPERATIONS));
     let is_lease =
         |entry: &Stored| entry.key.starts_with(LEASES) && entry.key.ends_with(&format!("/{LEASE}"));
     if !backup.entries.iter().any(is_lease) {

@@ -12,11 +12,26 @@ const RBAC: &str = include_str!("../../../deploy/rbac.yaml");
 const NAMESPACE: &str = "nico-system";
 const OPERATOR: &str = "nico-operator";
 
+/// An operation that the operator can only report on.
+const OPERATION: &str = "apiVersion: nio.homystack.com/v1alpha1
+kind: MachineOperation
+metadata: {name: reboot}
+spec: {machineRef: {name: absent}, type: Reboot}
+";
+
 /// What the operator may do though it does not in this test, and why it needs it.
 const UNSEEN: &[(&str, &str)] = &[
     (
         "create nixosconfigurations.nio.homystack.com",
         "asked for besides `patch` when the patch makes the object; a log has one line for both",
+    ),
+    (
+        "create machineoperations.nio.homystack.com",
+        "a cluster creates one only to remove the etcd member of a control plane that leaves",
+    ),
+    (
+        "delete machineoperations.nio.homystack.com",
+        "a finished operation is deleted after a day",
     ),
     (
         "update kubernetesclusters/finalizers.nico.homystack.com",
@@ -42,6 +57,7 @@ async fn the_operator_does_its_work_with_the_rights_that_it_is_given_and_needs_a
     lab.restart_operator()?;
     lab.run(async |lab| {
         lab.create_machines().await?;
+        lab.apply(OPERATION).await?;
         lab.apply(&lab.cluster("home")).await?;
         let ready = [
             "wait",

@@ -10,6 +10,7 @@ mod k3s;
 mod machines;
 mod mistakes;
 mod networks;
+mod operations;
 mod progress;
 mod removal;
 mod retries;

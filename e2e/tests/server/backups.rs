@@ -185,6 +185,10 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
     },
 }))?;
     laptop.until("machines", 3, "InstallerMissing").await?;
+    laptop.apply(&json!({
+        "apiVersion": "nio.homystack.com/v1alpha1", "kind": "MachineOperation", "metadata": {"name": "reboot"},
+        "spec": {"machineRef": {"name": "absent"}, "type": "Reboot"},
+    }))?;
     laptop.nico("backup backup.jsonl")?;
     drop(server);
 
@@ -199,6 +203,8 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
     laptop.nico("restore backup.jsonl --force")?;
     let _server = laptop.serve().await?;
     laptop.expect("machines", 3, "is held after a restore")?;
+    let operations = output(&mut laptop.shell("kubectl get machop -o name")?)?;
+    ensure!(operations.is_empty(), "restored: {operations}");
     laptop.nico("server resume")?;
     laptop.until("machines", 3, "nothing was touched").await?;
     ensure!(!laptop.path("wiped").exists());

@@ -122,6 +122,8 @@ async fn a_machine_runs_commands_shows_its_journal_and_reboots() -> Result<()> {
     .await?;
     laptop.expect("machines reboot m", 1, "say --yes")?;
     laptop.expect("machines reboot m --yes", 1, "say --force")?;
+    let operations = output(&mut laptop.shell("kubectl get machop -o name")?)?;
+    ensure!(operations.is_empty(), "not withdrawn: {operations}");
     laptop.nico("machines reboot m --yes --force")?;
     laptop.until("machines exec m -- true", 1, "").await
 }

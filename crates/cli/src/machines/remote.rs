@@ -51,7 +51,7 @@ pub(super) enum Command {
     Reboot {
         #[command(flatten)]
         target: Target,
-        /// Also while its cluster is not Ready, or in a rollout.
+        /// Reboot at once, without asking whether its cluster can spare it.
         #[arg(long)]
         force: bool,
         /// Ask nothing.

@@ -1,10 +1,23 @@
 //! Reboots a machine, unless its cluster cannot spare it.
+//!
+//! The reboot of a cluster's machine is a MachineOperation, so that the cluster checks it like any
+//! other disruption and holds its other changes back meanwhile.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use kube::api::ListParams;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures::FutureExt;
+use kube::api::{DeleteParams, Preconditions};
 use kube::{Api, ResourceExt};
+use nico_api::kubernetes_cluster::Change;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
-use nico_api::{KubernetesCluster, condition};
+use nico_api::machine_operation::{OperationPhase, OperationType};
+use nico_api::references::LocalReference;
+use nico_api::{
+    KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
+};
+use nico_terminal::text::printable;
+use tokio::time::{Instant, sleep};
 
 use super::Fleet;
 use crate::edits;
@@ -13,47 +26,226 @@ use crate::error::Error;
 /// A timer lets the command answer before the SSH server stops.
 const REBOOT: &str = "systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot";
 
+/// The time that the operator has to start a reboot.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The interval at which the operation and its cluster are read.
+const INTERVAL: Duration = Duration::from_millis(250);
+
 impl Fleet {
     /// Starts the reboot of a machine. Its Node is not drained.
     ///
     /// # Errors
-    /// When it cannot be reached; without `force`, when its cluster is not Ready or has a rollout.
+    /// When it cannot be reached. Without `force`, also when its cluster cannot spare it, when no
+    /// operator starts the reboot in time, or on an interrupt (Ctrl-C) before that.
     pub async fn reboot(&self, name: &str, force: bool) -> Result<(), Error> {
         let machine = self.machines().get(name).await?;
-        let clusters = Api::<KubernetesCluster>::namespaced(self.client.clone(), &self.namespace);
-        for cluster in clusters.list(&ListParams::default()).await? {
-            let Some(status) = &cluster.status else {
-                continue;
-            };
-            let mut members = status
-                .selected_control_plane_machines
-                .iter()
-                .chain(&status.selected_data_plane_machines);
-            if !force
-                && members.any(|member| member == name)
-                && let Some(why) = objection(&status.conditions)
-            {
-                return Err(Error::Refused(format!(
-                    "the cluster {} {why}, and may not be able to spare {name}: see `nico status`, or say --force",
-                    cluster.name_any()
-                )));
-            }
+        let cluster = match machine.label(labels::CLUSTER) {
+            Some(cluster) if !force => self.clusters().get_opt(cluster).await?,
+            _ => None,
+        };
+        match cluster {
+            Some(cluster) => self.reboot_node(&machine, &cluster).await?,
+            None => drop(self.run(&machine, REBOOT).await?),
         }
-        self.run(&machine, REBOOT).await?;
-        edits::record(
-            &self.events,
-            &machine,
-            "Rebooted",
-            format!("rebooted Machine {name}"),
-        )
-        .await;
+        let note = format!("rebooted Machine {name}");
+        edits::record(&self.events, &machine, "Rebooted", note).await;
         Ok(())
+    }
+
+    async fn reboot_node(
+        &self,
+        machine: &Machine,
+        cluster: &KubernetesCluster,
+    ) -> Result<(), Error> {
+        let name = machine.name_any();
+        let operations = self.operations();
+        let operation = match operations.create(&edits::by_hand(), &request(&name)).await {
+            // An installation that predates MachineOperation has only the cluster's conditions.
+            Err(kube::Error::Api(status)) if status.code == 404 => {
+                if let Some(objection) = objection(cluster) {
+                    return Err(refusal(&name, &objection));
+                }
+                return self.run(machine, REBOOT).await.map(drop);
+            }
+            created => created?.name_any(),
+        };
+        let cluster = cluster.name_any();
+        let started = self.await_start(&operation, machine, &cluster).await;
+        if matches!(started, Err(Error::Api(_))) {
+            // Left behind, the operation would reboot the machine at some later time.
+            operations
+                .delete(&operation, &DeleteParams::default())
+                .await?;
+        }
+        started
+    }
+
+    /// Waits until the operation has started, or withdraws it.
+    async fn await_start(&self, name: &str, machine: &Machine, cluster: &str) -> Result<(), Error> {
+        let deadline = Instant::now() + START_TIMEOUT;
+        let mut interrupt = pin!(tokio::signal::ctrl_c());
+        let mut is_interrupted = false;
+        loop {
+            is_interrupted = is_interrupted || interrupt.as_mut().now_or_never().is_some();
+            let cluster = self.clusters().get(cluster).await?;
+            let operation = self.operations().get(name).await?;
+            let reason = match operation.phase() {
+                OperationPhase::Running | OperationPhase::Succeeded => return Ok(()),
+                OperationPhase::Failed => {
+                    let cause = message(&operation).unwrap_or_default();
+                    return Err(refusal(&machine.name_any(), &cause));
+                }
+                OperationPhase::Pending if is_interrupted => Some("interrupted".to_owned()),
+                OperationPhase::Pending => {
+                    reason_to_withdraw(&operation, machine, &cluster, Instant::now() >= deadline)
+                }
+            };
+            if let Some(reason) = reason
+                && self.withdraw(&operation).await?
+            {
+                return Err(refusal(&machine.name_any(), &reason));
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    /// Deletes a pending operation; `false` if it has changed, and so may have started.
+    async fn withdraw(&self, operation: &MachineOperation) -> Result<bool, Error> {
+        let unchanged = DeleteParams::default().preconditions(Preconditions {
+            uid: operation.uid(),
+            resource_version: operation.resource_version(),
+        });
+        let (operations, name) = (self.operations(), operation.name_any());
+        match operations.delete(&name, &unchanged).await {
+            Ok(_) => Ok(true),
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn clusters(&self) -> Api<KubernetesCluster> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    fn operations(&self) -> Api<MachineOperation> {
+        Api::namespaced(self.client.clone(), &self.namespace)
     }
 }
 
-fn objection(conditions: &[Condition]) -> Option<&'static str> {
-    if condition::is_true(conditions, ROLLING_OUT) {
-        return Some("is in a rollout");
+fn request(machine: &str) -> MachineOperation {
+    let mut operation = MachineOperation {
+        spec: MachineOperationSpec {
+            machine_ref: LocalReference {
+                name: machine.to_owned(),
+            },
+            type_: OperationType::Reboot,
+            etcd_member: None,
+        },
+        ..MachineOperation::default()
+    };
+    operation.metadata.generate_name = Some(format!("reboot-{machine}-"));
+    operation
+}
+
+/// The reason to stop waiting for a pending operation.
+fn reason_to_withdraw(
+    operation: &MachineOperation,
+    machine: &Machine,
+    cluster: &KubernetesCluster,
+    is_overdue: bool,
+) -> Option<String> {
+    if machine.spec.maintenance {
+        return Some("it is in maintenance".to_owned());
     }
-    (!condition::is_true(conditions, READY)).then_some("is not Ready")
+    let mut blockers = cluster.status.iter().flat_map(|status| &status.blockers);
+    let blocker = blockers.find(|blocker| {
+        blocker.change == Change::Reboot && blocker.machine == machine.metadata.name
+    });
+    if let Some(blocker) = blocker.filter(|_| !operation.is_approved()) {
+        let (cluster, message) = (cluster.name_any(), printable(&blocker.message));
+        return Some(format!("the cluster {cluster} cannot spare it: {message}"));
+    }
+    let seconds = START_TIMEOUT.as_secs();
+    is_overdue.then(|| match message(operation) {
+        Some(message) => format!("the reboot did not start within {seconds} s: {message}"),
+        None => format!("no operator answered within {seconds} s"),
+    })
+}
+
+fn message(operation: &MachineOperation) -> Option<String> {
+    let message = operation.status.as_ref()?.message.as_deref();
+    message.map(printable)
+}
+
+fn objection(cluster: &KubernetesCluster) -> Option<String> {
+    let conditions = &cluster.status.as_ref()?.conditions;
+    let name = cluster.name_any();
+    if condition::is_true(conditions, ROLLING_OUT) {
+        return Some(format!("the cluster {name} is in a rollout"));
+    }
+    (!condition::is_true(conditions, READY)).then(|| format!("the cluster {name} is not Ready"))
+}
+
+fn refusal(machine: &str, reason: &str) -> Error {
+    let reason = reason.trim_end_matches('.');
+    Error::Refused(format!(
+        "{machine} was not rebooted: {reason}; see `nico status`, or say --force"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use nico_api::kubernetes_cluster::BlockerStatus;
+    use nico_api::{KubernetesClusterStatus, MachineOperationStatus, MachineSpec};
+
+    use super::*;
+
+    /// The reason for machine `m` when the cluster has one blocker.
+    fn reason(
+        operation: &MachineOperation,
+        (blocked, change): (&str, Change),
+        is_overdue: bool,
+    ) -> Option<String> {
+        let mut cluster = KubernetesCluster::default();
+        cluster.metadata.name = Some("home".to_owned());
+        cluster.status = Some(KubernetesClusterStatus {
+            blockers: vec![BlockerStatus {
+                machine: Some(blocked.to_owned()),
+                change,
+                message: "no quorum".to_owned(),
+                ..BlockerStatus::default()
+            }],
+            ..KubernetesClusterStatus::default()
+        });
+        let machine = Machine::new("m", MachineSpec::default());
+        reason_to_withdraw(operation, &machine, &cluster, is_overdue)
+    }
+
+    #[test]
+    fn only_a_blocker_of_this_reboot_refuses_it() {
+        let mut operation = request("m");
+        assert_eq!(
+            reason(&operation, ("m", Change::Reboot), false).unwrap(),
+            "the cluster home cannot spare it: no quorum"
+        );
+        assert_eq!(reason(&operation, ("m", Change::Update), false), None);
+        assert_eq!(reason(&operation, ("other", Change::Reboot), false), None);
+        let annotations = operation.annotations_mut();
+        annotations.insert(labels::APPROVED.to_owned(), "true".to_owned());
+        assert_eq!(reason(&operation, ("m", Change::Reboot), false), None);
+    }
+
+    #[test]
+    fn a_timeout_says_whether_an_operator_answered() {
+        let (mut operation, unrelated) = (request("m"), ("other", Change::Update));
+        let silent = reason(&operation, unrelated, true).unwrap();
+        assert_eq!(silent, "no operator answered within 30 s");
+        operation.status = Some(MachineOperationStatus {
+            message: Some("Waiting".to_owned()),
+            ..MachineOperationStatus::default()
+        });
+        let waiting = reason(&operation, unrelated, true).unwrap();
+        assert_eq!(waiting, "the reboot did not start within 30 s: Waiting");
+    }
 }

@@ -10,6 +10,7 @@ mod building;
 mod confirming;
 mod copying;
 mod installing;
+mod locking;
 mod reporting;
 mod sessions;
 
@@ -38,6 +39,7 @@ use super::trouble;
 use super::wanted::{Purpose, attempt_name};
 use super::workspace::Workspace;
 use crate::claim;
+use crate::host_lock::HostLock;
 use crate::nix::host::Cause;
 use crate::nix::{Provenance, Tell, Tree};
 use crate::program::Redactor;
@@ -76,6 +78,8 @@ struct Run<'a> {
     revisions: Option<u64>,
     /// Cancelled when the attempt is to be put down before it touches the host.
     stop: CancellationToken,
+    /// Keeps disruptive operations away from the host until the attempt has ended.
+    lock: Option<HostLock>,
 }
 
 /// What became of a system that was brought to a host.
@@ -111,6 +115,7 @@ pub(super) async fn apply(
         tell: Tell::default(),
         told: None,
         revisions: None,
+        lock: None,
         stop: world.context.shutdown.child_token(),
         redactor: attempt.wanted.files.redactor.clone(),
     };
@@ -189,6 +194,7 @@ impl Run<'_> {
             let staged = self.stage(&system, on_host, &workspace);
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
+        self.lock = Some(self.lock_host().await?);
         if installation != Installation::NotWanted {
             self.enter(Step::Install).await?;
             self.install(&installation, &workspace).await?;

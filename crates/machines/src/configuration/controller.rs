@@ -35,6 +35,7 @@ use super::plan::{Rhythm, plan};
 use super::settings::Settings;
 use super::workspace::Workspaces;
 use crate::git::{MirrorError, Mirrors};
+use crate::host_lock::HostLocks;
 use crate::metrics::ReconcileMetrics;
 use crate::metrics::configurations::ConfigurationMetrics;
 use crate::nix::Nix;
@@ -83,6 +84,7 @@ impl Categorized for Error {
 pub(super) struct World {
     pub(super) context: Context,
     pub(super) access: Access,
+    pub(super) locks: HostLocks,
     pub(super) observer: Observer,
     pub(super) nix: Nix,
     pub(super) workspaces: Workspaces,
@@ -143,6 +145,7 @@ impl Categorized for ReconcileError {
 pub(crate) async fn run(
     context: Context,
     access: Access,
+    locks: HostLocks,
     settings: Settings,
     metrics: ConfigurationMetrics,
     reconciles: ReconcileMetrics,
@@ -161,6 +164,7 @@ pub(crate) async fn run(
         observer: Observer::new(client.clone(), mirrors),
         workspaces,
         access,
+        locks,
         settings,
         metrics,
         reconciles,

@@ -148,6 +148,13 @@ impl Progress {
         self.status.host_files.dedup();
     }
 
+    /// The host is not changed before this MachineOperation has finished.
+    pub(super) fn waiting_for_operation(&mut self, operation: &str, now: Timestamp) {
+        let message = format!("waiting for MachineOperation {operation} to finish");
+        let reason = ConfigurationReason::InProgress;
+        self.set(READY, Truth::False, reason, &message, now);
+    }
+
     /// The host has not booted yet, and is not changed before.
     pub(super) fn booting(&mut self, now: Timestamp) {
         let message = "the host is still booting; it is waited for";

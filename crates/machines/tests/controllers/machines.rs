@@ -27,7 +27,7 @@ async fn start(behaviour: Behaviour) -> TestServer {
 }
 
 /// A machine at this address with the key of the Secret `ssh`.
-fn at(address: SocketAddr) -> MachineSpec {
+pub(crate) fn at(address: SocketAddr) -> MachineSpec {
     MachineSpec {
         ip_address: Some(address.ip().to_string()),
         ssh_port: address.port().into(),

@@ -13,6 +13,7 @@ mod host_files;
 mod installs;
 mod logins;
 mod machines;
+mod operations;
 mod real_installer;
 mod reference_defects;
 mod refusals;

@@ -35,9 +35,9 @@ const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct World {
     pub(crate) client: Client,
     registry: Registry,
+    settings: Settings,
     _control_plane: ControlPlane,
-    running: JoinHandle<Result<(), nico_machines::Error>>,
-    shutdown: DropGuard,
+    operator: Option<(JoinHandle<Result<(), nico_machines::Error>>, DropGuard)>,
 }
 
 /// What a test waits for: a condition of this type with this reason.
@@ -72,36 +72,45 @@ impl World {
         let client = control_plane.client().await.expect("a client");
         install_crds(&client).await;
 
-        let shutdown = CancellationToken::new();
-        let context = Context {
-            events: Events::new(client.clone(), "nico-operator"),
-            client: client.clone(),
-            shutdown: shutdown.clone(),
-            namespace: OPERATOR_NAMESPACE.to_owned(),
-        };
         let mut settings = Settings::default();
         settings.machines.discovery_interval = Duration::from_secs(3600);
         settings.machines.hardware_scan_interval = Duration::from_secs(3600);
         adjust(&mut settings.machines);
-        let mut registry = Registry::default();
-        let metrics = Metrics::register(&mut registry);
-        let running = tokio::spawn(nico_machines::run(context, settings, metrics));
-        Self {
+        let mut world = Self {
             client,
-            registry,
+            registry: Registry::default(),
+            settings,
             _control_plane: control_plane,
-            running,
-            shutdown: shutdown.drop_guard(),
-        }
+            operator: None,
+        };
+        world.start_operator();
+        world
+    }
+
+    pub(crate) fn start_operator(&mut self) {
+        let shutdown = CancellationToken::new();
+        let context = Context {
+            events: Events::new(self.client.clone(), "nico-operator"),
+            client: self.client.clone(),
+            shutdown: shutdown.clone(),
+            namespace: OPERATOR_NAMESPACE.to_owned(),
+        };
+        self.registry = Registry::default();
+        let metrics = Metrics::register(&mut self.registry);
+        let running = tokio::spawn(nico_machines::run(context, self.settings.clone(), metrics));
+        self.operator = Some((running, shutdown.drop_guard()));
     }
 
     /// Asks the operator to end and waits until it has.
-    pub(crate) async fn stop(self) {
-        drop(self.shutdown);
-        let outcome = in_time(self.running)
-            .await
-            .expect("the operator does not panic");
+    pub(crate) async fn stop_operator(&mut self) {
+        let (running, shutdown) = self.operator.take().expect("the operator runs");
+        drop(shutdown);
+        let outcome = in_time(running).await.expect("the operator does not panic");
         outcome.expect("the operator ends because it was asked to");
+    }
+
+    pub(crate) async fn stop(mut self) {
+        self.stop_operator().await;
     }
 
     pub(crate) fn secrets(&self) -> Api<Secret> {

@@ -1,0 +1,37 @@
+//! Keeps an attempt from changing a host while a disruptive operation runs on it.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+
+use super::{Run, StepError};
+use crate::host_lock::{HostLock, Work};
+use crate::operation::running_disruption;
+
+/// The interval at which a busy host is checked again.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+impl Run<'_> {
+    /// Waits until no operation runs on the host. None starts until the lock is dropped.
+    pub(super) async fn lock_host(&mut self) -> Result<HostLock, StepError> {
+        let (world, machine) = (self.world, &self.attempt.machine);
+        let mut reported = None;
+        loop {
+            if let Ok(lock) = world.locks.try_lock(machine, Work::Activation) {
+                let Some(operation) = running_disruption(&world.context.client, machine).await?
+                else {
+                    return Ok(lock);
+                };
+                drop(lock);
+                if reported.as_ref() != Some(&operation) {
+                    self.progress
+                        .waiting_for_operation(&operation, Timestamp::now());
+                    self.write().await?;
+                    reported = Some(operation);
+                }
+            }
+            let pause = self.stop.run_until_cancelled(tokio::time::sleep(INTERVAL));
+            pause.await.ok_or_else(|| self.interrupted())?;
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Watches MachineOperations and reconciles them.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::StreamExt;
+use k8s_openapi::jiff::Timestamp;
+use kube::api::ListParams;
+use kube::runtime::controller::Action;
+use kube::runtime::{Controller, watcher};
+use kube::{Api, ResourceExt};
+use nico_runtime::backoff::Backoff;
+use nico_runtime::category::{Categorized, Category};
+use nico_runtime::causes::chain;
+use nico_runtime::context::Context;
+use nico_runtime::shutdown::before_sync;
+use nico_ssh::Access;
+
+use super::Guarded;
+use super::execute::execute;
+use super::observe::{inspect_host, observe};
+use super::plan::{Plan, plan, plan_for_host};
+use crate::host_lock::HostLocks;
+use crate::metrics::ReconcileMetrics;
+
+/// The kind, as metrics name it.
+const KIND: &str = "MachineOperation";
+
+/// The interval at which a missing CRD or permission is checked again.
+const INSTALL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The delay after a write that lost against another one.
+const CONFLICT_DELAY: Duration = Duration::from_millis(200);
+
+/// The dependencies of a reconcile.
+struct Reconciler {
+    context: Context,
+    access: Access,
+    locks: HostLocks,
+    metrics: ReconcileMetrics,
+}
+
+/// Runs the controller until the shutdown of `context`, or until its watch ends. A command that
+/// is in progress at the shutdown is left to the host, and to the next operator.
+pub(crate) async fn run(
+    context: Context,
+    access: Access,
+    locks: HostLocks,
+    metrics: ReconcileMetrics,
+) {
+    let operations: Api<Guarded> = Api::all(context.client.clone());
+    let shutdown = context.shutdown.clone();
+    let installed = shutdown.run_until_cancelled(wait_until_installed(&operations));
+    if installed.await.is_none() {
+        return;
+    }
+    let reconciler = Arc::new(Reconciler {
+        context,
+        access,
+        locks,
+        metrics,
+    });
+    let controller = Controller::new(operations, watcher::Config::default());
+    let store = controller.store();
+    controller
+        .graceful_shutdown_on(shutdown.clone().cancelled_owned())
+        .run(reconcile, error_policy, reconciler)
+        .take_until(before_sync(shutdown, store))
+        .for_each(|result| async move {
+            if let Err(error) = result {
+                tracing::debug!(%error, "reconcile of an operation");
+            }
+        })
+        .await;
+}
+
+/// Waits for the CRD and the permissions, which users may upgrade after the binary.
+async fn wait_until_installed(operations: &Api<Guarded>) {
+    let mut logged = None;
+    loop {
+        let listed = operations.list(&ListParams::default().limit(1)).await;
+        let advice = match listed {
+            Err(kube::Error::Api(status)) if status.code == 404 => {
+                "MachineOperation is not installed; run: nico crds | kubectl apply -f -"
+            }
+            Err(kube::Error::Api(status)) if status.code == 403 => {
+                "the operator may not list machineoperations; upgrade the chart, or apply \
+                 deploy/rbac.yaml"
+            }
+            _ => return,
+        };
+        if logged.replace(advice) != Some(advice) {
+            tracing::warn!("no reboots and no removals of etcd members: {advice}");
+        }
+        tokio::time::sleep(INSTALL_INTERVAL).await;
+    }
+}
+
+async fn reconcile(
+    object: Arc<Guarded>,
+    reconciler: Arc<Reconciler>,
+) -> Result<Action, kube::Error> {
+    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    if let Err(invalid) = &object.0 {
+        let error = &invalid.error;
+        tracing::warn!(namespace, name, error, "cannot read a MachineOperation");
+        reconciler.metrics.invalid(KIND, &namespace);
+        return Ok(Action::await_change());
+    }
+    let started = Instant::now();
+    let advance = reconciler.advance(&namespace, &name);
+    let requeue = reconciler.context.shutdown.run_until_cancelled(advance);
+    let requeue = requeue.await.transpose()?.flatten();
+    reconciler.metrics.observe(KIND, started.elapsed());
+    Ok(requeue.map_or_else(Action::await_change, Action::requeue))
+}
+
+impl Reconciler {
+    /// Takes one step, and returns the delay before the next one.
+    async fn advance(&self, namespace: &str, name: &str) -> Result<Option<Duration>, kube::Error> {
+        // The lock is held until the phase `Running` has been written.
+        let Some((observed, _lock)) =
+            observe(&self.context.client, &self.locks, namespace, name).await?
+        else {
+            return Ok(None);
+        };
+        let operation = &observed.operation;
+        let (step, session) = match plan(&observed, Timestamp::now()) {
+            Plan::Step(step) => (step, None),
+            Plan::InspectHost(machine) => {
+                let (session, host) = match inspect_host(&self.access, machine).await {
+                    Ok((session, host)) => (Some(session), Ok(host)),
+                    Err(error) => (None, Err(error)),
+                };
+                let host = host.as_ref().map_err(String::as_str);
+                let step = plan_for_host(operation, machine, host, Timestamp::now());
+                (step, session)
+            }
+        };
+        let requeue = execute(&self.context, operation, step, session.as_ref()).await;
+        if let Some(session) = session {
+            session.close().await;
+        }
+        requeue
+    }
+}
+
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "the signature is that of kube"
+)]
+fn error_policy(object: Arc<Guarded>, error: &kube::Error, reconciler: Arc<Reconciler>) -> Action {
+    let category = error.category();
+    if category == Category::Conflict {
+        return Action::requeue(CONFLICT_DELAY);
+    }
+    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    reconciler.metrics.failed(KIND, &namespace, category);
+    let error = chain(error);
+    tracing::warn!(namespace, name, error, "cannot reconcile an operation");
+    Action::requeue(Backoff::RECONCILE.delay(1, rand::random()))
+}

@@ -1,0 +1,164 @@
+//! Performs a step: writes to the API, and commands on the host.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::{Api, ResourceExt};
+use nico_api::labels::{OPERATION_CONTROLLER, ORIGINAL_UID};
+use nico_api::machine_operation::OperationPhase;
+use nico_api::{MachineOperation, MachineOperationStatus};
+use nico_distribution::script;
+use nico_runtime::causes::chain;
+use nico_runtime::context::Context;
+use nico_runtime::events::{Event, EventKind};
+use nico_ssh::{Session, quote};
+use serde_json::json;
+
+use super::plan::{Command, CommandError, INTERVAL, Step, status_after};
+use crate::nix::host;
+use crate::program::{Redactor, tail};
+
+/// The time that a restart may take: a server's unit is active only when its API is ready.
+const RESTART_DEADLINE: Duration = Duration::from_secs(600);
+
+/// The time that the removal of an etcd member may take.
+const REMOVE_DEADLINE: Duration = Duration::from_secs(120);
+
+/// The file on a host that holds the UID of the last operation that restarted Kubernetes.
+const RESTART_MARKER: &str = "/run/nio-restarted";
+
+/// Performs a step, and returns the delay before the next one. `session` is the connection over
+/// which the host was inspected.
+///
+/// # Errors
+/// An error of the API; a conflict if the operation has changed since it was read.
+pub(super) async fn execute(
+    context: &Context,
+    operation: &MachineOperation,
+    step: Step,
+    session: Option<&Session>,
+) -> Result<Option<Duration>, kube::Error> {
+    let namespace = operation.namespace().unwrap_or_default();
+    let api: Api<MachineOperation> = Api::namespaced(context.client.clone(), &namespace);
+    let name = operation.name_any();
+    let written = match step {
+        Step::Wait(delay) => return Ok(Some(delay)),
+        Step::RecordUid => {
+            let patch = Patch::Merge(json!({"metadata": {
+                "resourceVersion": operation.resource_version(),
+                "annotations": {ORIGINAL_UID: operation.uid()},
+            }}));
+            api.patch(&name, &as_controller(), &patch).await.map(drop)
+        }
+        Step::Report(status) => report(context, &api, operation, status).await,
+        Step::Run(command) => {
+            let session = session.expect("a command is planned only for a host that answers");
+            let result = run(session, operation, &command).await;
+            // The command takes long enough for an annotation to change, and its result must
+            // not be lost to a conflict.
+            let current = api.get_opt(&name).await?;
+            let Some(current) = current.filter(|current| current.uid() == operation.uid()) else {
+                return Ok(None);
+            };
+            let status = status_after(&current, &command, result, Timestamp::now());
+            report(context, &api, &current, status).await
+        }
+        Step::Delete => {
+            let parameters = DeleteParams::default().preconditions(Preconditions {
+                uid: operation.uid(),
+                resource_version: None,
+            });
+            api.delete(&name, &parameters).await.map(drop)
+        }
+    };
+    match written {
+        Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+        written => written.map(|()| Some(INTERVAL)),
+    }
+}
+
+/// Writes the status unless the operation has changed: one whose approval was just withdrawn
+/// must not start.
+async fn report(
+    context: &Context,
+    api: &Api<MachineOperation>,
+    operation: &MachineOperation,
+    status: MachineOperationStatus,
+) -> Result<(), kube::Error> {
+    if operation.status.as_ref() == Some(&status) {
+        return Ok(());
+    }
+    let patch = Patch::Merge(json!({
+        "metadata": {"resourceVersion": operation.resource_version()},
+        "status": status,
+    }));
+    api.patch_status(&operation.name_any(), &as_controller(), &patch)
+        .await?;
+    let (kind, reason) = match status.phase.unwrap_or_default() {
+        phase if phase == operation.phase() => return Ok(()),
+        OperationPhase::Pending => return Ok(()),
+        OperationPhase::Running => (EventKind::Normal, "OperationStarted"),
+        OperationPhase::Succeeded => (EventKind::Normal, "OperationSucceeded"),
+        OperationPhase::Failed => (EventKind::Warning, "OperationFailed"),
+    };
+    let machine = &operation.spec.machine_ref.name;
+    let event = Event {
+        kind,
+        reason,
+        action: "Operate",
+        note: format!("{machine}: {}", status.message.unwrap_or_default()),
+    };
+    context.events.publish(operation, event).await;
+    Ok(())
+}
+
+fn as_controller() -> PatchParams {
+    PatchParams {
+        field_manager: Some(OPERATION_CONTROLLER.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+async fn run(
+    session: &Session,
+    operation: &MachineOperation,
+    command: &Command,
+) -> Result<(), CommandError> {
+    let (task, script, deadline) = match command {
+        Command::Reboot { boot_id } => {
+            let rebooted = host::reboot(session, boot_id).await;
+            return rebooted.map_err(|error| CommandError::Failed(error.to_string()));
+        }
+        Command::RestartKubernetes => {
+            let script = restart_once(&operation.uid().unwrap_or_default());
+            ("restart Kubernetes", script, RESTART_DEADLINE)
+        }
+        Command::RemoveEtcdMember(member) => {
+            let script = script::remove_etcd_member(*member);
+            ("remove the etcd member", script, REMOVE_DEADLINE)
+        }
+    };
+    // The script ignores its argument, which names it in errors and in the host's process list.
+    let shell = format!("sh -s -- {:?}", operation.spec.type_);
+    let output = session.run_as_root(&shell, script.as_bytes(), deadline);
+    let output = output
+        .await
+        .map_err(|error| CommandError::Interrupted(format!("Cannot {task}: {}", chain(&error))))?;
+    if output.success() {
+        return Ok(());
+    }
+    let said = tail(&output.stderr, &Redactor::default());
+    let status = output.status;
+    let message = format!("Cannot {task} (exit code {status}): {said}");
+    Err(CommandError::Failed(message))
+}
+
+/// A script that restarts Kubernetes unless the operation `uid` already has.
+fn restart_once(uid: &str) -> String {
+    let (uid, restart) = (quote(uid), quote(&script::restart_kubernetes()));
+    format!(
+        "[ \"$(cat {RESTART_MARKER} 2>/dev/null)\" != {uid} ] || exit 0\n\
+         printf '%s\\n' {restart} | sh -s && echo {uid} >{RESTART_MARKER}\n"
+    )
+}

@@ -1,0 +1,93 @@
+//! Reads an operation, its machine, and the state of the host.
+
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt};
+use nico_api::machine_operation::OperationPhase;
+use nico_api::{Machine, MachineOperation};
+use nico_runtime::causes::chain;
+use nico_ssh::{Access, Deadlines, Session};
+
+use super::Guarded;
+use super::plan::{Conflict, Host, Observed, lacks_approval};
+use crate::host_lock::{HostLock, HostLocks, Work};
+use crate::nix::host;
+
+/// Reads an operation from the API rather than a cache, since a stale phase would repeat a step.
+/// Locks the host for a disruptive operation that could start. `None` if the operation is gone.
+pub(super) async fn observe(
+    client: &Client,
+    locks: &HostLocks,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<(Observed, Option<HostLock>)>, kube::Error> {
+    let operations: Api<MachineOperation> = Api::namespaced(client.clone(), namespace);
+    let Some(operation) = operations.get_opt(name).await? else {
+        return Ok(None);
+    };
+    let machines: Api<Machine> = Api::namespaced(client.clone(), namespace);
+    let machine = machines.get_opt(&operation.spec.machine_ref.name).await?;
+    let (mut lock, mut conflict) = (None, None);
+    if let Some(machine) = &machine
+        && operation.spec.type_.is_disruptive()
+        && operation.phase() == OperationPhase::Pending
+        && !lacks_approval(&operation, machine)
+    {
+        match locks.try_lock(machine, Work::Operation) {
+            Ok(locked) => {
+                lock = Some(locked);
+                let running = running_disruption(client, machine).await?;
+                conflict = running.map(Conflict::Operation);
+            }
+            Err(Work::Activation) => conflict = Some(Conflict::Activation),
+            Err(Work::Operation) => conflict = Some(Conflict::Starting),
+        }
+    }
+    let observed = Observed {
+        operation,
+        machine,
+        conflict,
+    };
+    Ok(Some((observed, lock)))
+}
+
+/// The name of the disruptive operation that is running on `machine`.
+///
+/// # Errors
+/// An error of the API. Without the CRD or the permission to list it, no operation can run.
+pub(crate) async fn running_disruption(
+    client: &Client,
+    machine: &Machine,
+) -> Result<Option<String>, kube::Error> {
+    let namespace = machine.namespace().unwrap_or_default();
+    let operations: Api<Guarded> = Api::namespaced(client.clone(), &namespace);
+    let operations = match operations.list(&ListParams::default()).await {
+        Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(None),
+        listed => listed?,
+    };
+    let mut operations = operations.into_iter().filter_map(|object| object.0.ok());
+    let running = operations.find(|operation| {
+        operation.spec.machine_ref.name == machine.name_any()
+            && operation.spec.type_.is_disruptive()
+            && operation.phase() == OperationPhase::Running
+    });
+    Ok(running.map(|operation| operation.name_any()))
+}
+
+/// Connects to a host and reads its state.
+///
+/// # Errors
+/// The cause, as a message for the status.
+pub(super) async fn inspect_host(
+    access: &Access,
+    machine: &Machine,
+) -> Result<(Session, Host), String> {
+    let connected = access.connect(machine, &Deadlines::default()).await;
+    let session = connected.map_err(|error| chain(&error))?;
+    let state = host::inspect(&session).await;
+    let state = state.map_err(|error| chain(&error))?;
+    let host = Host {
+        boot_id: state.boot.ok_or("the host reports no boot ID")?,
+        is_activating: state.is_guarded,
+    };
+    Ok((session, host))
+}

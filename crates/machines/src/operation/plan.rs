@@ -1,0 +1,317 @@
+//! Decides the next step of an operation. Pure.
+//!
+//! A command runs only after the phase `Running` and the host's boot ID have been stored, and every
+//! command can be repeated. So a restarted operator continues from the status alone.
+
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::machine_operation::{OperationPhase, OperationType};
+use nico_api::{Machine, MachineOperation, MachineOperationStatus, labels};
+use nico_etcd::MemberId;
+
+/// A running operation fails after this time.
+const TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// An operation whose machine is missing or unreachable fails at this age, so that it does not
+/// take the host down by surprise much later.
+const REACH_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// etcd refuses to change its members for some seconds after a member has connected.
+const UNHEALTHY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A finished operation is deleted after this time.
+const RETENTION: Duration = Duration::from_secs(24 * 3600);
+
+/// The interval at which an unfinished operation is reconciled.
+pub(super) const INTERVAL: Duration = Duration::from_secs(3);
+
+const ACTIVATING: &str = "Waiting for the activation on the machine to finish";
+
+/// The objects that decide about an operation.
+#[derive(Clone, Debug)]
+pub(super) struct Observed {
+    pub(super) operation: MachineOperation,
+    pub(super) machine: Option<Machine>,
+    /// Other work on the host that keeps a disruptive operation from starting.
+    pub(super) conflict: Option<Conflict>,
+}
+
+/// Other work on the host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Conflict {
+    /// A configuration is being applied.
+    Activation,
+    /// Another operation is about to start.
+    Starting,
+    /// The operation with this name is running.
+    Operation(String),
+}
+
+/// The state of a host that answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Host {
+    pub(super) boot_id: String,
+    /// Whether the guard of an activation runs, perhaps that of an earlier operator.
+    pub(super) is_activating: bool,
+}
+
+/// The result of planning from the objects alone.
+#[derive(Debug)]
+pub(super) enum Plan<'a> {
+    /// The objects decide the step.
+    Step(Step),
+    /// The step depends on the host: see [`plan_for_host`].
+    InspectHost(&'a Machine),
+}
+
+/// The next thing to do.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Step {
+    /// Stores the operation's UID in an annotation, by which a restored copy is recognized.
+    RecordUid,
+    /// Writes this status, if it differs.
+    Report(MachineOperationStatus),
+    /// Runs a command on the host: see [`status_after`].
+    Run(Command),
+    /// Does nothing for this long.
+    Wait(Duration),
+    /// Deletes the operation.
+    Delete,
+}
+
+/// A command for the host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Command {
+    /// Reboots the host if it still has this boot ID.
+    Reboot { boot_id: String },
+    /// Restarts Kubernetes, unless this operation already has.
+    RestartKubernetes,
+    /// Removes the member, if etcd has it.
+    RemoveEtcdMember(MemberId),
+}
+
+/// A command that did not succeed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum CommandError {
+    /// The result is unknown, for example because the connection was lost.
+    Interrupted(String),
+    /// The command failed with this output.
+    Failed(String),
+}
+
+/// Plans the next step as far as the objects decide it.
+pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
+    let operation = &observed.operation;
+    if operation.is_finished() {
+        let finished = status(operation).finished_at;
+        let finished = finished.or_else(|| operation.creation_timestamp());
+        let left = RETENTION.saturating_sub(since(finished.as_ref(), now));
+        return Plan::Step(if left.is_zero() {
+            Step::Delete
+        } else {
+            Step::Wait(left)
+        });
+    }
+    let report = |status| Plan::Step(Step::Report(status));
+    match operation.annotations().get(labels::ORIGINAL_UID) {
+        None => return Plan::Step(Step::RecordUid),
+        Some(original) if Some(original) != operation.metadata.uid.as_ref() => {
+            let message = "Not run: the object is a copy of another operation, for example from \
+                           a backup. Create a new operation to repeat the work";
+            return report(finished(operation, OperationPhase::Failed, message, now));
+        }
+        Some(_) => {}
+    }
+    let Some(machine) = &observed.machine else {
+        let name = &operation.spec.machine_ref.name;
+        let cause = format!("There is no Machine {name} in this namespace");
+        return report(unreachable(operation, &cause, now));
+    };
+    if operation.phase() == OperationPhase::Running {
+        return Plan::InspectHost(machine);
+    }
+    let message = match &observed.conflict {
+        _ if machine.spec.maintenance => in_maintenance(machine),
+        _ if lacks_approval(operation, machine) => format!(
+            "Waiting for cluster {} to approve the disruption; see its status.blockers",
+            machine.label(labels::CLUSTER).unwrap_or_default()
+        ),
+        Some(Conflict::Activation) => ACTIVATING.to_owned(),
+        Some(Conflict::Operation(other)) => format!("Waiting for operation {other} to finish"),
+        Some(Conflict::Starting) => return Plan::Step(Step::Wait(INTERVAL)),
+        None => return Plan::InspectHost(machine),
+    };
+    report(waiting(operation, &message, now))
+}
+
+/// Whether the operation would take a cluster's node down without the cluster's consent.
+pub(super) fn lacks_approval(operation: &MachineOperation, machine: &Machine) -> bool {
+    operation.spec.type_.is_disruptive()
+        && machine.label(labels::CLUSTER).is_some()
+        && !operation.is_approved()
+}
+
+/// Plans the next step from the state of the host, or from the reason why it is unknown.
+pub(super) fn plan_for_host(
+    operation: &MachineOperation,
+    machine: &Machine,
+    host: Result<&Host, &str>,
+    now: Timestamp,
+) -> Step {
+    let is_running = operation.phase() == OperationPhase::Running;
+    let is_disruptive = operation.spec.type_.is_disruptive();
+    let host = match host {
+        Ok(host) => host,
+        Err(cause) => {
+            let cause = format!("The host does not answer: {cause}");
+            return Step::Report(unreachable(operation, &cause, now));
+        }
+    };
+    let has_rebooted = status(operation)
+        .boot_id
+        .is_some_and(|before| before != host.boot_id);
+    if is_running && is_disruptive && has_rebooted {
+        let phase = OperationPhase::Succeeded;
+        return Step::Report(finished(operation, phase, "The host has rebooted", now));
+    }
+    if machine.spec.maintenance {
+        return Step::Report(waiting(operation, &in_maintenance(machine), now));
+    }
+    if is_disruptive && host.is_activating {
+        return Step::Report(waiting(operation, ACTIVATING, now));
+    }
+    let Some(command) = command(operation, host) else {
+        let message = "spec.etcdMember is not the hexadecimal ID of a member";
+        return Step::Report(finished(operation, OperationPhase::Failed, message, now));
+    };
+    if !is_running {
+        return Step::Report(MachineOperationStatus {
+            phase: Some(OperationPhase::Running),
+            message: Some(describe(&command)),
+            started_at: Some(Time(now)),
+            finished_at: None,
+            boot_id: Some(host.boot_id.clone()),
+        });
+    }
+    if running_for(operation, now) >= TIMEOUT {
+        let last = status(operation).message.unwrap_or_default();
+        return Step::Report(waiting(operation, &last, now));
+    }
+    Step::Run(command)
+}
+
+/// The status after a command has run.
+pub(super) fn status_after(
+    operation: &MachineOperation,
+    command: &Command,
+    result: Result<(), CommandError>,
+    now: Timestamp,
+) -> MachineOperationStatus {
+    let succeeded = |message: &str| finished(operation, OperationPhase::Succeeded, message, now);
+    match (command, result) {
+        (Command::Reboot { .. }, Ok(())) => waiting(operation, &describe(command), now),
+        (Command::RestartKubernetes, Ok(())) => succeeded("Kubernetes has been restarted"),
+        (Command::RemoveEtcdMember(member), Ok(())) => {
+            succeeded(&format!("etcd no longer has the member {member}"))
+        }
+        // A host that is already shutting down refuses another reboot.
+        (Command::Reboot { .. }, Err(CommandError::Failed(cause)))
+        | (_, Err(CommandError::Interrupted(cause))) => waiting(operation, &cause, now),
+        (Command::RemoveEtcdMember(_), Err(CommandError::Failed(cause)))
+            if cause.contains("unhealthy cluster")
+                && running_for(operation, now) < UNHEALTHY_TIMEOUT =>
+        {
+            waiting(operation, &cause, now)
+        }
+        (_, Err(CommandError::Failed(cause))) => {
+            finished(operation, OperationPhase::Failed, &cause, now)
+        }
+    }
+}
+
+fn command(operation: &MachineOperation, host: &Host) -> Option<Command> {
+    Some(match operation.spec.type_ {
+        OperationType::Reboot => Command::Reboot {
+            boot_id: host.boot_id.clone(),
+        },
+        OperationType::RestartKubernetes => Command::RestartKubernetes,
+        OperationType::RemoveEtcdMember => {
+            Command::RemoveEtcdMember(operation.spec.etcd_member.as_ref()?.parse().ok()?)
+        }
+    })
+}
+
+fn describe(command: &Command) -> String {
+    match command {
+        Command::Reboot { .. } => "Rebooting the host".to_owned(),
+        Command::RestartKubernetes => "Restarting Kubernetes".to_owned(),
+        Command::RemoveEtcdMember(member) => format!("Removing the etcd member {member}"),
+    }
+}
+
+fn in_maintenance(machine: &Machine) -> String {
+    format!("Machine {} is in maintenance", machine.name_any())
+}
+
+/// The status of an operation whose host cannot be reached. Only a disruption that has started
+/// gets the full timeout: the removal of a member is better retried on another control plane.
+fn unreachable(
+    operation: &MachineOperation,
+    cause: &str,
+    now: Timestamp,
+) -> MachineOperationStatus {
+    let is_disrupting =
+        operation.phase() == OperationPhase::Running && operation.spec.type_.is_disruptive();
+    if !is_disrupting && since(operation.creation_timestamp().as_ref(), now) >= REACH_TIMEOUT {
+        return finished(operation, OperationPhase::Failed, cause, now);
+    }
+    waiting(operation, cause, now)
+}
+
+/// The status of an operation that waits in its phase, or has run out of time.
+fn waiting(operation: &MachineOperation, message: &str, now: Timestamp) -> MachineOperationStatus {
+    if running_for(operation, now) >= TIMEOUT {
+        let minutes = TIMEOUT.as_secs() / 60;
+        let message = format!("Timed out after {minutes} minutes. {message}");
+        return finished(operation, OperationPhase::Failed, &message, now);
+    }
+    MachineOperationStatus {
+        phase: Some(operation.phase()),
+        message: Some(message.to_owned()),
+        ..status(operation)
+    }
+}
+
+fn finished(
+    operation: &MachineOperation,
+    phase: OperationPhase,
+    message: &str,
+    now: Timestamp,
+) -> MachineOperationStatus {
+    MachineOperationStatus {
+        phase: Some(phase),
+        message: Some(message.to_owned()),
+        finished_at: Some(Time(now)),
+        ..status(operation)
+    }
+}
+
+fn status(operation: &MachineOperation) -> MachineOperationStatus {
+    operation.status.clone().unwrap_or_default()
+}
+
+fn running_for(operation: &MachineOperation, now: Timestamp) -> Duration {
+    since(status(operation).started_at.as_ref(), now)
+}
+
+/// The time that has passed; zero for a time that is absent or in the future.
+fn since(time: Option<&Time>, now: Timestamp) -> Duration {
+    time.and_then(|time| Duration::try_from(now.duration_since(time.0)).ok())
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,214 @@
+use k8s_openapi::jiff::SignedDuration;
+use nico_api::{MachineOperationSpec, MachineSpec};
+
+use super::*;
+use OperationType::{Reboot, RemoveEtcdMember, RestartKubernetes};
+
+fn at(seconds: i64) -> Timestamp {
+    Timestamp::UNIX_EPOCH + SignedDuration::from_secs(seconds)
+}
+
+/// An operation that was created at second 0, and everything around it.
+struct Case {
+    observed: Observed,
+    host: Result<Host, &'static str>,
+}
+
+impl Case {
+    /// `facts` are words that change a new operation on a free machine whose host answers.
+    fn new(type_: OperationType, facts: &str) -> Self {
+        let spec = MachineOperationSpec {
+            type_,
+            etcd_member: (type_ == RemoveEtcdMember).then(|| "a1".to_owned()),
+            ..MachineOperationSpec::default()
+        };
+        let mut operation = MachineOperation::new("op", spec);
+        operation.spec.machine_ref.name = "m".to_owned();
+        operation.metadata.uid = Some("uid".to_owned());
+        operation.metadata.creation_timestamp = Some(Time(at(0)));
+        let mut case = Self {
+            observed: Observed {
+                operation,
+                machine: Some(Machine::new("m", MachineSpec::default())),
+                conflict: None,
+            },
+            host: Ok(Host {
+                boot_id: "first".to_owned(),
+                is_activating: false,
+            }),
+        };
+        case.annotate(labels::ORIGINAL_UID, "uid");
+        facts.split_whitespace().for_each(|fact| case.add(fact));
+        case
+    }
+
+    fn annotate(&mut self, key: &str, value: &str) {
+        let annotations = self.observed.operation.annotations_mut();
+        annotations.insert(key.to_owned(), value.to_owned());
+    }
+
+    fn add(&mut self, fact: &str) {
+        let observed = &mut self.observed;
+        match fact {
+            "unseen" => observed.operation.annotations_mut().clear(),
+            "restored" => self.annotate(labels::ORIGINAL_UID, "another"),
+            "approved" => self.annotate(labels::APPROVED, "true"),
+            "no-member" => observed.operation.spec.etcd_member = None,
+            "running" => {
+                observed.operation.status = Some(MachineOperationStatus {
+                    phase: Some(OperationPhase::Running),
+                    started_at: Some(Time(at(0))),
+                    boot_id: Some("first".to_owned()),
+                    ..MachineOperationStatus::default()
+                });
+            }
+            "finished" => {
+                let phase = OperationPhase::Succeeded;
+                observed.operation.status = Some(finished(&observed.operation, phase, "", at(400)));
+            }
+            "no-machine" => observed.machine = None,
+            "maintenance" => observed.machine.as_mut().unwrap().spec.maintenance = true,
+            "cluster" => {
+                let machine_labels = observed.machine.as_mut().unwrap().labels_mut();
+                machine_labels.insert(labels::CLUSTER.to_owned(), "home".to_owned());
+            }
+            "applying" => observed.conflict = Some(Conflict::Activation),
+            "other" => observed.conflict = Some(Conflict::Operation("other".to_owned())),
+            "contended" => observed.conflict = Some(Conflict::Starting),
+            "guard" => self.host.as_mut().unwrap().is_activating = true,
+            "rebooted" => self.host.as_mut().unwrap().boot_id = "second".to_owned(),
+            "down" => self.host = Err("refused"),
+            _ => panic!("unknown fact {fact}"),
+        }
+    }
+
+    fn step(&self, now: Timestamp) -> Step {
+        match plan(&self.observed, now) {
+            Plan::Step(step) => step,
+            Plan::InspectHost(machine) => {
+                let host = self.host.as_ref().map_err(|cause| *cause);
+                plan_for_host(&self.observed.operation, machine, host, now)
+            }
+        }
+    }
+}
+
+fn summary(status: MachineOperationStatus) -> String {
+    format!("{:?}: {}", status.phase.unwrap(), status.message.unwrap())
+}
+
+/// Each row has the type, the facts, the time in seconds, and the start of the expected step.
+fn check(table: &[(OperationType, &str, i64, &str)]) {
+    for (type_, facts, now, expected) in table {
+        let step = match Case::new(*type_, facts).step(at(*now)) {
+            Step::Report(status) => summary(status),
+            step => format!("{step:?}"),
+        };
+        assert!(step.starts_with(expected), "{type_:?} {facts}: {step}");
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_disruption_starts_only_when_nothing_blocks_it() {
+    for type_ in [Reboot, RestartKubernetes] {
+        check(&[
+            (type_, "", 0, "Running: "),
+            (type_, "cluster", 9000, "Pending: Waiting for cluster home to approve"),
+            (type_, "cluster approved", 9000, "Running: "),
+            (type_, "cluster approved maintenance", 9000, "Pending: Machine m is in maintenance"),
+            (type_, "applying", 9000, "Pending: Waiting for the activation"),
+            (type_, "guard", 9000, "Pending: Waiting for the activation"),
+            (type_, "other", 9000, "Pending: Waiting for operation other"),
+            (type_, "contended", 0, "Wait("),
+        ]);
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn the_removal_of_a_member_needs_no_approval_and_no_idle_host() {
+    check(&[
+        (RemoveEtcdMember, "cluster guard", 0, "Running: Removing the etcd member a1"),
+        (RemoveEtcdMember, "running guard rebooted", 1, "Run(RemoveEtcdMember("),
+        (RemoveEtcdMember, "maintenance", 0, "Pending: Machine m is in maintenance"),
+        (RemoveEtcdMember, "no-member", 0, "Failed: spec.etcdMember"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn an_operation_that_cannot_reach_its_host_fails_after_a_minute() {
+    check(&[
+        (Reboot, "down", 59, "Pending: The host does not answer: refused"),
+        (Reboot, "down", 60, "Failed: The host does not answer: refused"),
+        (Reboot, "no-machine", 59, "Pending: There is no Machine m"),
+        (Reboot, "no-machine", 60, "Failed: There is no Machine m"),
+        (RemoveEtcdMember, "running down", 60, "Failed: The host does not answer"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_reboot_is_repeated_only_for_the_boot_at_which_it_started() {
+    let started = Case::new(Reboot, "").step(at(5));
+    let Step::Report(status) = started else { panic!("{started:?}") };
+    assert_eq!(status.boot_id.as_deref(), Some("first"));
+    assert_eq!(status.started_at, Some(Time(at(5))));
+    check(&[
+        (Reboot, "running", 899, "Run(Reboot { boot_id: \"first\" })"),
+        (Reboot, "running cluster", 1, "Run(Reboot"),
+        (Reboot, "running guard", 1, "Running: Waiting for the activation"),
+        (Reboot, "running maintenance", 1, "Running: Machine m is in maintenance"),
+        (Reboot, "running down", 899, "Running: The host does not answer"),
+        (Reboot, "running rebooted", 1, "Succeeded"),
+        (Reboot, "running rebooted maintenance guard", 9000, "Succeeded"),
+        (Reboot, "running down", 900, "Failed: Timed out after 15 minutes. The host does not"),
+        (Reboot, "running", 900, "Failed: Timed out"),
+        (Reboot, "running no-machine", 900, "Failed: Timed out"),
+        (RestartKubernetes, "running", 1, "Run(RestartKubernetes)"),
+        (RestartKubernetes, "running rebooted", 1, "Succeeded"),
+    ]);
+}
+
+#[test]
+fn a_restored_operation_is_not_run() {
+    check(&[
+        (Reboot, "unseen", 0, "RecordUid"),
+        (Reboot, "restored approved", 0, "Failed: Not run"),
+        (Reboot, "restored running", 0, "Failed: Not run"),
+    ]);
+}
+
+#[test]
+fn a_finished_operation_is_deleted_a_day_after_it_finished() {
+    check(&[
+        (Reboot, "finished", 86_400, "Wait(400s)"),
+        (Reboot, "finished no-machine", 86_800, "Delete"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn only_errors_that_may_pass_are_retried() {
+    let reboot = Command::Reboot { boot_id: "first".to_owned() };
+    let (restart, remove) = (Command::RestartKubernetes, Command::RemoveEtcdMember(MemberId(0xa1)));
+    let failed = |cause: &str| Err(CommandError::Failed(cause.to_owned()));
+    let lost = || Err(CommandError::Interrupted("lost".to_owned()));
+    let unhealthy = "etcdserver: unhealthy cluster";
+    for (command, result, now, expected) in [
+        (&reboot, Ok(()), 1, "Running: Rebooting the host"),
+        (&reboot, failed("no bus"), 1, "Running: no bus"),
+        (&restart, Ok(()), 1, "Succeeded: Kubernetes has been restarted"),
+        (&restart, lost(), 1, "Running: lost"),
+        (&restart, lost(), 900, "Failed: Timed out after 15 minutes. lost"),
+        (&restart, failed(unhealthy), 1, "Failed: etcdserver: unhealthy cluster"),
+        (&remove, Ok(()), 1, "Succeeded: etcd no longer has the member a1"),
+        (&remove, failed(unhealthy), 29, "Running: etcdserver: unhealthy cluster"),
+        (&remove, failed(unhealthy), 30, "Failed: etcdserver: unhealthy cluster"),
+        (&remove, failed("no leader"), 1, "Failed: no leader"),
+    ] {
+        let operation = Case::new(Reboot, "running").observed.operation;
+        assert_eq!(summary(status_after(&operation, command, result, at(now))), expected);
+    }
+}
