@@ -99,8 +99,8 @@ async fn a_second_control_plane_reboots_only_after_the_first_has_proven_healthy(
     .await;
     assert!(!is_approved("cp-02").await);
 
-    renew_lease(&lab.new_client, "cp-01").await.unwrap();
     eventually("cp-02 may reboot", async || {
+        renew_lease(&lab.new_client, "cp-01").await.unwrap();
         is_approved("cp-02").await.then_some(())
     })
     .await;

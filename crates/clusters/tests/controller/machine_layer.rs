@@ -1,7 +1,7 @@
 //! A stand-in for the machine layer: it applies every configuration at once, starts a Node in
 //! the new cluster, and notes when a rule was broken.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use futures::{StreamExt, TryStreamExt};
@@ -9,7 +9,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
 use nico_api::{Machine, NixosConfiguration, labels};
@@ -35,6 +35,8 @@ struct Behaviour {
     versions: Mutex<BTreeMap<String, String>>,
     /// Which configuration each machine carries.
     carries: Mutex<BTreeMap<String, String>>,
+    /// The Nodes that have a Lease.
+    leased: Mutex<BTreeSet<String>>,
     /// Machines in the order in which they were changed: name and commit, or [`MINIMAL`].
     log: Mutex<Vec<(String, String)>>,
 }
@@ -147,12 +149,31 @@ impl Worker {
                 .await?;
         }
         self.check(&configuration, &machine).await?;
-        // A kubelet renews its Lease all the time. This one does when the operator waits for it.
+        self.play_kubelet(&configuration, &machine).await?;
+        self.apply(&configuration, name, &machine).await
+    }
+
+    /// Renews the Node's Lease while the operator waits for that, and deletes it afterwards: the
+    /// API server would mark a Node with an old Lease as not Ready.
+    async fn play_kubelet(
+        &self,
+        configuration: &NixosConfiguration,
+        node: &str,
+    ) -> Result<(), kube::Error> {
         let health_check = configuration.annotations().get(labels::HEALTH_CHECK);
         if health_check.is_some_and(|check| check.contains("AwaitingLease")) {
-            renew_lease(&self.new_cluster, &machine).await?;
+            self.behaviour
+                .leased
+                .lock()
+                .unwrap()
+                .insert(node.to_owned());
+            return renew_lease(&self.new_cluster, node).await;
         }
-        self.apply(&configuration, name, &machine).await
+        if health_check.is_none() && self.behaviour.leased.lock().unwrap().remove(node) {
+            let leases: Api<Lease> = Api::namespaced(self.new_cluster.clone(), "kube-node-lease");
+            leases.delete(node, &DeleteParams::default()).await?;
+        }
+        Ok(())
     }
 
     /// A machine carries one configuration, of the cluster that claimed it.
@@ -355,6 +376,7 @@ impl Worker {
 pub(crate) async fn renew_lease(client: &Client, node: &str) -> Result<(), kube::Error> {
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-node-lease");
     let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": node},
         "spec": {"renewTime": MicroTime(Timestamp::now())}});
     let (parameters, lease) = (PatchParams::apply("kubelet"), Patch::Apply(lease));
     leases.patch(node, &parameters, &lease).await.map(drop)
