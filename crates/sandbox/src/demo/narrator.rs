@@ -140,7 +140,6 @@ impl Narrator {
                     .output(&format!("{seconds:5.1} s  {milestone}"));
             }
         }
-        *shown = rows;
     }
 
     /// After a failure: what a person would look at first.

@@ -109,6 +109,8 @@ impl Narrator {
             .collect();
         let availability = Availability::start(&control_planes).map_err(DemoError::Probe)?;
         let mut probes = availability.subscribe();
+        let is_probed = probes.wait_for(|probes| probes.len() == control_planes.len());
+        drop(self.unless_interrupted(is_probed).await?);
         self.availability = Some(availability);
 
         settings.api_server_flags = vec![MISTYPED_FLAG];

@@ -118,18 +118,27 @@ pub(super) fn table(rows: &[Row]) -> Vec<String> {
 }
 
 /// The changes of Nodes and API servers, one line for each machine, for output that cannot be redrawn.
-pub(super) fn milestones(before: &[Row], after: &[Row]) -> Vec<String> {
-    let milestone = |row: &Row| {
-        let old = before.iter().find(|old| old.machine == row.machine)?;
-        let cells = COLUMNS.iter().zip(old.cells.iter().zip(&row.cells));
-        let changed: Vec<String> = cells
-            .skip(FIRST_MILESTONE_COLUMN)
-            .filter(|(_, (old, new))| old != new && *new != "-")
-            .map(|(title, (_, new))| format!("{title} {new}"))
-            .collect();
-        (!changed.is_empty()).then(|| format!("{}: {}", row.machine, changed.join(", ")))
-    };
-    after.iter().filter_map(milestone).collect()
+/// `told` has the last state that was reported or first seen, and is updated.
+pub(super) fn milestones(told: &mut Vec<Row>, rows: &[Row]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for row in rows {
+        let Some(old) = told.iter_mut().find(|old| old.machine == row.machine) else {
+            told.push(row.clone());
+            continue;
+        };
+        let cells = COLUMNS.iter().zip(old.cells.iter_mut().zip(&row.cells));
+        let mut changes = Vec::new();
+        for (title, (old, new)) in cells.skip(FIRST_MILESTONE_COLUMN) {
+            if old != new && new != "-" {
+                changes.push(format!("{title} {new}"));
+                old.clone_from(new);
+            }
+        }
+        if !changes.is_empty() {
+            lines.push(format!("{}: {}", row.machine, changes.join(", ")));
+        }
+    }
+    lines
 }
 
 fn reachability(machine: &Machine) -> String {
@@ -292,7 +301,7 @@ mod tests {
                 .map(ToString::to_string)
                 .collect(),
         };
-        let before = [
+        let mut told = vec![
             row("a", ["copy", "-", "down"]),
             row("b", ["build", "-", "-"]),
         ];
@@ -301,10 +310,10 @@ mod tests {
             row("b", ["copy", "-", "-"]),
         ];
         assert_eq!(
-            milestones(&before, &after),
+            milestones(&mut told, &after),
             ["a: node ready, API server ready"]
         );
-        assert_eq!(milestones(&after, &after), Vec::<String>::new());
+        assert_eq!(milestones(&mut told, &after), Vec::<String>::new());
     }
 
     #[test]
