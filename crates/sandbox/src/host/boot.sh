@@ -176,6 +176,10 @@ ExecStart=-$switch
 END
   ln -s ../system-profile.service "$wanted"
 fi
+# Debian's etcd.service shows through /usr. NICO would take it for a second etcd on this host, and never
+# remove the member of a host that has lost its data.
+mkdir -p /run/systemd/system
+ln -s /dev/null /run/systemd/system/etcd.service
 mkdir -p /run/systemd/journald.conf.d
 printf '[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=no\n' >/run/systemd/journald.conf.d/host.conf
 
