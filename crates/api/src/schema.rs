@@ -81,7 +81,7 @@ pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
 pub(crate) fn duration(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "string",
-        "pattern": "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$",
+        "pattern": "^([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+$",
     })
 }
 

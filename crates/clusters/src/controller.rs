@@ -103,7 +103,9 @@ pub async fn run_with(
         Config::default(),
     )
     .default_backoff()
-    .touched_objects();
+    .touched_objects()
+    // Without the CRD this watch fails all the time, and each error would delay all other triggers.
+    .filter(|change| std::future::ready(change.is_ok()));
 
     let controller = Controller::new(
         Api::<GuardedCluster>::all(client.clone()),

@@ -108,7 +108,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::DrainNode { machine, .. } => normal(
             "NodeDraining",
             "Drain",
-            format!("moving Pods away from Machine {machine}"),
+            format!("cordoning and draining the Node of Machine {machine}"),
         ),
         Action::DeleteNode { machine, node, .. } => normal(
             "NodeRemoved",

@@ -289,7 +289,13 @@ pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
     say(report.state.tone(), sentence(report.state.say()));
     if !report.waits_for.is_empty() {
         say(Tone::Plain, "It waits for:".to_owned());
-        lines.extend(list("  ", &plain(&report.waits_for), width));
+        let with_reason =
+            |text: &String| match report.blockers.iter().find(|it| it.message == *text) {
+                Some(blocker) => format!("{text} ({})", blocker.reason),
+                None => text.clone(),
+            };
+        let waits = Vec::from_iter(report.waits_for.iter().map(with_reason));
+        lines.extend(list("  ", &plain(&waits), width));
     }
     let mut say = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
     if report.steps.is_empty() {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use k8s_openapi::api::core::v1::{Node, Secret};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams, PostParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Config, Resource, ResourceExt};
@@ -274,9 +274,8 @@ impl Lab {
             "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster",
             "metadata": {"name": name}, "spec": spec,
         });
-        let resource = ApiResource::erase::<KubernetesCluster>(&());
-        let clusters = Api::namespaced_with(self.client.clone(), "default", &resource);
-        let cluster: DynamicObject = serde_json::from_value(cluster).unwrap();
+        let clusters: Api<KubernetesCluster> = self.api();
+        let cluster = serde_json::from_value(cluster).unwrap();
         clusters
             .create(&PostParams::default(), &cluster)
             .await
