@@ -166,5 +166,6 @@ is_local_failure() {
 }
 
 curl_error() {
-  sed -n '1{s/^curl: ([0-9]*) //;p;}' "$work/$1.error"
+  # Without the duration, the message stays the same from one inspection to the next.
+  sed -n '1{s/^curl: ([0-9]*) //;s/ after [0-9]* m[a-z]*//;p;}' "$work/$1.error"
 }
