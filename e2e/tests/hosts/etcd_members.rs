@@ -96,11 +96,21 @@ async fn a_first_activation_is_rolled_back_only_before_there_is_etcd_data() -> R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unconfirmed_member_that_cannot_leave_stays_and_can_be_removed() -> Result<()> {
+async fn an_unconfirmed_member_is_rolled_back_only_if_it_has_left_etcd() -> Result<()> {
     if skipped() {
         return Ok(());
     }
     let one = start().await?;
+    let short_timeout = json!({"activation": {"confirmTimeout": "5s"}});
+    // k3s writes a tombstone when its member has been removed.
+    one.units(&[("k3s", SERVER)])?;
+    let left = format!("mkdir -p {DATA}/wal; touch {DATA}/../tombstone; ip link set eth0 down");
+    one.configure(short_timeout.clone()).await?;
+    one.push("left", &left)?;
+    one.reason("RolledBack").await?;
+    one.units(&[])?;
+    let fixed = one.push("empty", EMPTY)?;
+    one.applied(&fixed).await?;
     delete(&one).await?;
     ensure!(one.running()? == "minimal");
 
@@ -108,8 +118,7 @@ async fn an_unconfirmed_member_that_cannot_leave_stays_and_can_be_removed() -> R
     one.units(&[("k3s", SERVER), ("exporter", EXPORTER)])?;
     let cut_off = "[ -e /var/once ] || { touch /var/once; ip link set eth0 down; }";
     let joined = one.push("joined", cut_off)?;
-    one.configure(json!({"activation": {"confirmTimeout": "2s"}}))
-        .await?;
+    one.configure(short_timeout).await?;
     one.until("grep -x state=failed /var/lib/nio/activation/record")
         .await?;
     ensure!(one.running()? == "joined");
