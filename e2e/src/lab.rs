@@ -6,6 +6,7 @@ use anyhow::{Result, anyhow, ensure};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Client;
 use kube::api::Api;
+use nico_api::labels::RECONCILE_AT;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::kubectl::Kubectl;
@@ -194,10 +195,23 @@ impl Lab {
         Ok(())
     }
 
-    /// The cluster of the examples under another name.
+    /// The cluster of the examples under another name, with rollouts that hardly wait between nodes.
     pub fn cluster(&self, name: &str) -> String {
-        let wanted = format!("name: {name}");
-        manifests::cluster(self.stack.sandbox()).replace("name: home", &wanted)
+        manifests::cluster(self.stack.sandbox())
+            .replace("name: home", &format!("name: {name}"))
+            .replace("spec:\n", "spec:\n  rollout: {minHealthyTime: 1s}\n")
+    }
+
+    /// Commits the working tree of the repository, has a cluster reconciled, and returns the commit.
+    ///
+    /// # Errors
+    /// What `git` or `kubectl` says.
+    pub async fn push(&self, cluster: &str, message: &str) -> Result<String> {
+        let commit = self.stack.sandbox().repository().commit(message)?;
+        let request = format!("{RECONCILE_AT}={commit}");
+        self.kubectl(&["annotate", "kcluster", cluster, &request, "--overwrite"])
+            .await?;
+        Ok(commit)
     }
 
     /// All Machines.

@@ -1,6 +1,8 @@
 //! Three control planes become one cluster, whatever their machines are called and whenever one of
 //! them loses its power, and one that loses its disk comes back to it.
 
+mod failures;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -69,6 +71,7 @@ async fn create_cluster(lab: &Lab) -> Result<()> {
             "gitRepo": lab.stack.sandbox().repository().url(),
             "configurationSubdir": SUBDIRECTORY,
             "controlPlane": {"machines": MACHINES},
+            "rollout": {"minHealthyTime": "0s"},
         },
     });
     lab.apply(&cluster.to_string()).await?;
@@ -111,7 +114,8 @@ async fn is_one_cluster(lab: &Lab) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machines_that_are_all_called_nixos_become_nodes_with_their_own_names() -> Result<()> {
+async fn machines_that_are_all_called_nixos_and_all_fail_at_first_become_one_cluster() -> Result<()>
+{
     if skipped() {
         return Ok(());
     }
@@ -120,7 +124,7 @@ async fn machines_that_are_all_called_nixos_become_nodes_with_their_own_names() 
         for machine in MACHINES {
             on(lab, machine, "echo nixos >/etc/hostname && hostname nixos")?;
         }
-        create_cluster(lab).await?;
+        failures::create_and_fix(lab).await?;
         is_ready(lab).await?;
         is_one_cluster(lab).await
     })
@@ -149,7 +153,11 @@ async fn a_first_control_plane_with_a_new_disk_joins_its_old_cluster() -> Result
             host.power_on()
         })?;
         on(lab, "cp-01", BY_HAND)?;
-        // The old one leads to cp-01 alone.
+        let repository = lab.stack.sandbox().repository();
+        let flags = r#"_: [ "--node-label=revision=2" ]"#;
+        repository.write("k3s-flags.nix", flags)?;
+        lab.push("home", "Start a rollout").await?;
+        // The old kubeconfig leads to cp-01 alone, and the other configurations are only staged now.
         eventually("the kubeconfig is that of another machine", async || {
             let secret = lab.secrets().get("home-kubeconfig").await?;
             let machine = secret.annotations().get(KUBECONFIG_MACHINE).cloned();

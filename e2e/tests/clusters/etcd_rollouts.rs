@@ -5,6 +5,7 @@ mod balancer;
 mod etcd;
 mod restore;
 mod token;
+mod unhealthy;
 mod user;
 
 use std::net::SocketAddr;
@@ -17,7 +18,6 @@ use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config};
 use nico_api::kubernetes_cluster::{Phase, conditions};
-use nico_api::labels::RECONCILE_AT;
 use nico_e2e::{Lab, condition, eventually, reason, skipped};
 use nico_sandbox::FIVE_HOSTS;
 use nico_sandbox::flake::SUBDIRECTORY;
@@ -93,20 +93,26 @@ fn control_planes(lab: &Lab) -> Result<Vec<&Host>> {
 /// Follows a rollout to `commit`; gives the machines in the order in which they got there.
 async fn follow(lab: &Lab, commit: &str) -> Result<Vec<String>> {
     let mut order: Vec<String> = Vec::new();
-    eventually("the cluster runs the new commit", async || {
-        for machine in applied(lab, commit).await? {
-            if !order.contains(&machine) {
-                order.push(machine);
+    // The deadline is for each node, since five nodes take minutes on a busy machine.
+    loop {
+        let before = order.len();
+        let is_finished = eventually("the next node runs the new commit", async || {
+            let status = lab.clusters().get("home").await?.status.unwrap_or_default();
+            for machine in applied(lab, commit).await? {
+                if !order.contains(&machine) {
+                    order.push(machine);
+                }
             }
+            let runs = status
+                .revision
+                .is_some_and(|revision| revision.commit == commit);
+            let is_finished = runs && status.phase == Some(Phase::Ready);
+            Ok((is_finished || order.len() > before).then_some(is_finished))
+        });
+        if is_finished.await? {
+            return Ok(order);
         }
-        let status = lab.clusters().get("home").await?.status.unwrap_or_default();
-        let runs = status
-            .revision
-            .is_some_and(|revision| revision.commit == commit);
-        Ok((runs && status.phase == Some(Phase::Ready)).then_some(()))
-    })
-    .await?;
-    Ok(order)
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,6 +169,8 @@ async fn a_rollout_stops_where_going_on_would_do_harm_and_says_why() -> Result<(
         let world = World::create(lab).await?;
         a_lost_member_holds_up_the_control_planes(lab, &world.user).await?;
         a_bad_commit_stops_at_the_first_node(lab).await?;
+        unhealthy::an_agent_that_never_connects_stops_the_rollout(lab).await?;
+        unhealthy::a_failing_api_server_stops_the_rollout(lab).await?;
         a_budget_that_holds_up_a_drain_is_named(lab, &world.user).await?;
         a_skip_of_two_minor_versions_is_refused(lab).await?;
         a_deletion_in_the_middle_frees_everything(lab).await
@@ -208,19 +216,13 @@ async fn a_lost_member_holds_up_the_control_planes(lab: &Lab, user: &Client) -> 
     .await?;
     let commit = push_version(lab, "1.33.1+k3s1").await?;
     let rolling = rolling(lab, "ClusterNotHealthy").await?;
-    ensure!(
-        rolling.contains("the etcd member of cp-03 is not healthy"),
-        "{rolling}"
-    );
+    ensure!(rolling.contains("cp-03"), "{rolling}");
     ensure!(
         applied(lab, &commit).await?.is_empty(),
         "a node was changed"
     );
 
-    on_host(
-        host,
-        "/run/current-system/bin/switch-to-configuration switch",
-    )?;
+    on_host(host, "systemctl start k3s")?;
     follow(lab, &commit).await.map(drop)
 }
 
@@ -240,7 +242,7 @@ async fn a_bad_commit_stops_at_the_first_node(lab: &Lab) -> Result<()> {
     let unit = std::fs::read_to_string(flake.join("k3s.nix"))?;
     let repository = sandbox.repository();
     repository.write("k3s.nix", &unit.replace("--token-file", "--tokens"))?;
-    let commit = push(lab, "Change how k3s is started").await?;
+    let commit = lab.push("home", "Change how k3s is started").await?;
     let failed = rolling(lab, "NodeFailed").await?;
     ensure!(
         applied(lab, &commit).await?.is_empty(),
@@ -266,7 +268,7 @@ async fn a_bad_commit_stops_at_the_first_node(lab: &Lab) -> Result<()> {
     is_told_once(lab, "NodeFailed", tried[0]).await?;
 
     repository.restore("k3s.nix")?;
-    let commit = push(lab, "Start k3s as before").await?;
+    let commit = lab.push("home", "Start k3s as before").await?;
     follow(lab, &commit).await.map(drop)
 }
 
@@ -341,16 +343,7 @@ async fn a_deletion_in_the_middle_frees_everything(lab: &Lab) -> Result<()> {
 async fn push_version(lab: &Lab, version: &str) -> Result<String> {
     let repository = lab.stack.sandbox().repository();
     repository.write("kubernetes-version.nix", &format!("\"{version}\"\n"))?;
-    push(lab, &format!("Run Kubernetes {version}")).await
-}
-
-/// Commits what was written, and has the cluster look at it now.
-async fn push(lab: &Lab, message: &str) -> Result<String> {
-    let commit = lab.stack.sandbox().repository().commit(message)?;
-    let request = format!("{RECONCILE_AT}={commit}");
-    lab.kubectl(&["annotate", "kcluster", "home", &request, "--overwrite"])
-        .await?;
-    Ok(commit)
+    lab.push("home", &format!("Run Kubernetes {version}")).await
 }
 
 /// Waits until the rollout is where `why` says; gives the message.

@@ -104,6 +104,7 @@ async fn a_rollout_a_bad_commit_and_a_machine_that_is_off_are_told_in_plain_word
             "spec": {
                 "gitRepo": repository.url(), "configurationSubdir": "clusters/home",
                 "controlPlane": {"machines": ["cp-01"]},
+                "rollout": {"minHealthyTime": "0s"},
             },
         });
         lab.apply(&cluster.to_string()).await?;

@@ -65,8 +65,7 @@ async fn a_real_api_server_refuses_no_request_of_the_operator_under_the_charts_r
 
 async fn form_update_shrink_and_delete(lab: &Lab) -> Result<()> {
     lab.create_machines().await?;
-    lab.apply(&(lab.cluster("home") + "  rollout: {minHealthyTime: 1s}\n"))
-        .await?;
+    lab.apply(&lab.cluster("home")).await?;
     cluster::wait_for(lab, "the cluster is Ready", cluster::is_settled).await?;
 
     let repository = lab.stack.sandbox().repository();
