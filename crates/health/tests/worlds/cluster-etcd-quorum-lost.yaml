@@ -20,7 +20,7 @@ status:
   - type: EtcdHealthy
     status: 'False'
     reason: EtcdQuorumLost
-    message: 1 of 3 voting members are healthy
+    message: 'etcd has lost its quorum: 1 of 3 voting members are healthy'
     lastTransitionTime: '2026-03-01T11:59:50Z'
   - type: RollingOut
     status: 'True'

@@ -13,6 +13,9 @@ pub(super) static DETECTOR: Detector = Detector {
     detect,
 };
 
+/// The operator's message usually begins with the same words.
+const SUMMARY: &str = "etcd has lost its quorum: ";
+
 fn detect(context: &Context<'_>, found: &mut Found) {
     for cluster in &context.world.clusters {
         let Some(etcd) = cluster.lost_quorum() else {
@@ -28,7 +31,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             })
             .collect();
         unreachable.sort();
-        let mut message = format!("etcd has lost its quorum: {}", gist(etcd.words()));
+        let cause = etcd.words().trim_start_matches(SUMMARY);
+        let mut message = format!("{SUMMARY}{}", gist(cause));
         if !unreachable.is_empty() {
             message += &format!("; unreachable control planes: {}", unreachable.join(", "));
         }
