@@ -50,7 +50,7 @@ fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
         return true;
     }
     if !leaving.is_draining() {
-        let Some(begin) = drain::begin(input, machine) else {
+        let Some(begin) = drain::begin(input, machine, Change::Remove) else {
             return true;
         };
         planner.push(machine, Move::Act(begin));

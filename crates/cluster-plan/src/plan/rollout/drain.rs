@@ -14,9 +14,13 @@ use super::{Move, Planner};
 
 /// The action that starts the drain of a machine; `None` if it needs none.
 ///
-/// A Node that is down is not drained, because no kubelet would stop its Pods. Nor is a machine that
-/// keeps its system. A control plane is drained if another Node can take its Pods.
-pub(super) fn begin(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Action> {
+/// A Node that is down is not drained, because no kubelet would stop its Pods. Nor is a machine whose
+/// update keeps its system. A control plane is drained if another Node can take its Pods.
+pub(super) fn begin(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Option<Action> {
     let Workload::Answers(view) = input.workload else {
         return None;
     };
@@ -27,7 +31,10 @@ pub(super) fn begin(input: &RolloutInput<'_>, machine: &MachineState) -> Option<
         other.name != node.name && other.ready && !other.unschedulable && is_tolerated
     };
     let has_destination = machine.role == Role::Worker || view.nodes.iter().any(takes_pods);
-    let is_disturbed = machine.runs_pods() && !machine.keeps_its_system();
+    let is_disturbed = match change {
+        Change::Update => machine.runs_pods() && !machine.keeps_its_system(),
+        _ => machine.node_is_ready(),
+    };
     // A cordon from an earlier rollout stays NICO's to remove.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);
     (input.strategy.drain.enabled && is_disturbed && has_destination).then(|| Action::DrainNode {

@@ -172,7 +172,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             return;
         }
         planner.cluster.start(machine, Change::Update);
-        let step = match drain::begin(input, machine) {
+        let step = match drain::begin(input, machine, Change::Update) {
             Some(drain) => Move::Act(drain),
             None => Move::Activate(health::check_for(input, machine)),
         };

@@ -9,6 +9,14 @@ fn pods_stay_where_the_system_stays() {
 }
 
 #[test]
+fn a_worker_that_leaves_is_drained_whatever_became_of_its_last_update() {
+    for leaving in ["w-01 staged-same ready", "w-01 activated ready"] {
+        let case = Case::of(&["cp-01 current ready"]).leaving(&[leaving]);
+        assert_eq!(case.drained().moves(), ["drain w-01"], "{leaving}");
+    }
+}
+
+#[test]
 fn a_worker_is_drained_before_it_changes_and_takes_pods_again_afterwards() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 staged ready"]).drained();
     assert_eq!(case.moves(), ["drain w-01"]);
