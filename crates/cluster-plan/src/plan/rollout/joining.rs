@@ -15,7 +15,7 @@ use nico_distribution::Distribution;
 use crate::action::Action;
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::etcd::Peer;
-use crate::plan::readiness::{ConfigurationState, MachineState, Obstacle};
+use crate::plan::readiness::{ConfigurationState, MachineState, NodeState, Obstacle};
 use crate::plan::version::Version;
 use crate::role::Role;
 
@@ -101,7 +101,7 @@ pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
     let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .of_role(Role::ControlPlane)
         .filter(|node| node.stage != Stage::Joining)
-        .partition(|node| node.machine.is_alive());
+        .partition(|node| node.machine.is_alive() || node.machine.node == NodeState::Ready);
     // A control plane that is down delays nobody, unless all are down.
     let present = if alive.is_empty() { down } else { alive };
     let older = present.into_iter().find(|it| may_be_older(it.machine))?;

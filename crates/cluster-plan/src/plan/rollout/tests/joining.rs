@@ -120,3 +120,14 @@ fn the_node_of_an_earlier_installation_is_removed_once_it_is_down() {
         assert_eq!(case.moves(), expected, "{state}");
     }
 }
+
+#[test]
+fn a_join_waits_until_the_last_control_plane_runs_the_desired_commit() {
+    for (second, joins) in [
+        ("cp-02 changing ready", false),
+        ("cp-02 current ready", true),
+    ] {
+        let moves = moves(&["cp-01 current ready", second, "w-01 none down"]);
+        assert_eq!(moves.contains(&"create w-01".to_owned()), joins, "{second}");
+    }
+}
