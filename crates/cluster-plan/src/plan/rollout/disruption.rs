@@ -1,6 +1,6 @@
 //! The disruption check: may this node go down now?
 //!
-//! Updates, reboots and removals all call [`blockers`], and start only if it returns nothing.
+//! Updates, rollbacks, reboots and removals all call [`blockers`], and start only if it returns nothing.
 //! A healthy node may go down only while the cluster is known to be healthy without it. A node that
 //! is down already needs less, because the change may be its repair.
 
@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, LocalEtcd};
-use nico_etcd::Effect;
+use nico_etcd::{Effect, Quorum};
 
 use crate::observed::Workload;
 use crate::plan::etcd::Peer;
@@ -24,6 +24,8 @@ use super::{Stage, joining};
 pub(super) enum Disruption<'a> {
     /// The machine activates the desired revision.
     Update(&'a MachineState),
+    /// The machine returns to its previous revision.
+    RollBack(&'a MachineState),
     /// The machine reboots, or restarts Kubernetes.
     Reboot(&'a MachineState),
     /// The machine leaves the cluster.
@@ -42,6 +44,11 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .chain(restart(cluster, machine))
                 .collect()
         }
+        // Only a revision that was activated needs a restart to be undone.
+        Disruption::RollBack(machine) => match machine.configuration {
+            ConfigurationState::Applied => Vec::from_iter(quorum_at_risk(cluster, machine)),
+            _ => vec![],
+        },
         Disruption::Reboot(machine) => {
             let departing = unless_empty(cluster.departing(machine), after(Change::Remove));
             let own = cluster.nodes.iter().find(|node| node.is(machine));
@@ -162,12 +169,8 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
         let cause = format!("the API server of {} has only just failed", machine.machine);
         return Some(Blocker::StateUnknown(cause));
     }
-    let own = input.peer_of(machine);
-    if let Some(own) = own.filter(|own| own.is_up && !own.is_learner) {
-        let quorum = input.etcd?.quorum();
-        if quorum.holds() && quorum.stopping(own.is_up) == Effect::Lost {
-            return Some(Blocker::EtcdQuorumAtRisk(quorum));
-        }
+    if let Some(blocker) = quorum_at_risk(cluster, machine) {
+        return Some(blocker);
     }
     let Workload::Answers(view) = input.workload else {
         return None;
@@ -181,6 +184,32 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
         LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
     };
     rejoins.then(|| joining::admission(cluster, view, machine))?
+}
+
+/// Blocks the restart of a control plane whose etcd member the quorum needs. Without visible members,
+/// each control plane with a Node counts as one, which works while the Node is Ready.
+fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    let (quorum, counts) = match input.etcd {
+        Some(etcd) => {
+            let own = input.peer_of(machine)?;
+            (etcd.quorum(), own.is_up && !own.is_learner)
+        }
+        None => {
+            let leaving = input.leaving.iter().map(|it| &it.machine);
+            let nodes = (input.machines.iter().chain(leaving))
+                .filter(|it| it.role == Role::ControlPlane)
+                .filter_map(|it| it.seen.as_ref());
+            let quorum = Quorum {
+                voters: nodes.clone().count(),
+                healthy: nodes.filter(|node| node.ready).count(),
+            };
+            let is_up = input.answers() && machine.node == NodeState::Ready;
+            (quorum, is_up && machine.role == Role::ControlPlane)
+        }
+    };
+    (counts && quorum.holds() && quorum.stopping(true) == Effect::Lost)
+        .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }
 
 /// The rules for a node that leaves for good. A healthy one leaves alone, and after all machines

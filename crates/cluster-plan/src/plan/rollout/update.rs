@@ -53,7 +53,11 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     match input.strategy.on_failure {
         FailurePolicy::Stop => {}
         FailurePolicy::RollBackNode if machine.marks.previous().is_some() => {
-            planner.push(machine, Move::RollBack(failure));
+            let blockers = disruption::blockers(&planner.cluster, Disruption::RollBack(machine));
+            if blockers.is_empty() {
+                planner.push(machine, Move::RollBack(failure));
+            }
+            planner.block(machine, Change::Update, blockers);
         }
         FailurePolicy::RollBackNode => planner.push(machine, Move::NoteFailure(failure)),
     }
