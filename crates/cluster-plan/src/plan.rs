@@ -212,11 +212,10 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         .iter()
         .map(|(name, role)| readiness::judge(inventory, name, *role, desired.get(name)))
         .collect();
-    let touchable: Vec<MachineState> = members
+    let (excluded, touchable): (Vec<_>, Vec<_>) = members
         .iter()
-        .filter(|member| !blocked.contains_key(&member.machine))
         .cloned()
-        .collect();
+        .partition(|member| blocked.contains_key(&member.machine));
     let strategy = observed.cluster.spec.rollout();
     let target = match &wanted {
         Some(wanted) => Some(wanted.revision()),
@@ -232,6 +231,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     };
     let rollout = rollout::plan(&RolloutInput {
         machines: &touchable,
+        excluded: &excluded,
         leaving: &leaving(inventory, &selection),
         released: &selection.releases,
         is_complete: selection.control_plane.is_complete() && selection.workers.is_complete(),

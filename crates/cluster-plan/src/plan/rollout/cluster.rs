@@ -24,6 +24,8 @@ use super::stage::{self, Stage};
 pub struct RolloutInput<'a> {
     /// The machines that stay, in the order in which they were selected.
     pub machines: &'a [MachineState],
+    /// The selected machines that get no configuration, because they may not run NixOS.
+    pub excluded: &'a [MachineState],
     /// The machines that have a configuration and are no longer selected.
     pub leaving: &'a [Leaving],
     /// The machines that have only their claim left.
@@ -234,6 +236,16 @@ impl<'a> ClusterState<'a> {
         machine: &'s MachineState,
     ) -> impl Iterator<Item = &'s RolloutNode<'a>> {
         self.of_role(role).filter(move |node| !node.is(machine))
+    }
+
+    /// The machines of a role that are down and only look new: they have a Node, but their
+    /// configuration was lost, as in a restore of the management cluster.
+    pub(super) fn forgotten(&self, role: Role) -> impl Iterator<Item = &MachineState> {
+        let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
+        // Any other joining machine may be waiting for the very updates that it would block.
+        let counted = joining.filter(|it| !it.machine.host.is_available || !it.has_yet_to_join());
+        (counted.map(|it| it.machine).chain(self.input.excluded))
+            .filter(move |it| it.role == role && matches!(it.node, NodeState::NotReady(_)))
     }
 
     /// Whether the machine's etcd member is being removed.

@@ -99,7 +99,11 @@ fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<B
     let is_unavailable = |node: &&RolloutNode<'_>| {
         node.active.is_some() || (machine.is_alive() && !node.machine.is_alive())
     };
-    let down = names(others().filter(is_unavailable));
+    let mut down = names(others().filter(is_unavailable));
+    let forgotten = cluster
+        .forgotten(Role::Worker)
+        .filter(|_| machine.is_alive());
+    down.extend(forgotten.map(|it| it.machine.clone()));
     (down.len() >= limit).then_some(Blocker::MaxUnavailable { down, limit })
 }
 
@@ -142,6 +146,11 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
             .filter(|node| node.active.is_none() && !node.machine.is_alive())
             .filter(|node| may_join || !node.has_yet_to_join()),
     );
+    for forgotten in cluster.forgotten(Role::ControlPlane) {
+        if !unhealthy.contains(&forgotten.machine) {
+            unhealthy.push(forgotten.machine.clone());
+        }
+    }
     unhealthy.extend(lost_control_planes(cluster, machine));
     let mut blockers = Vec::from_iter(unless_empty(
         unhealthy.clone(),
@@ -197,7 +206,7 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
         }
         None => {
             let leaving = input.leaving.iter().map(|it| &it.machine);
-            let nodes = (input.machines.iter().chain(leaving))
+            let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
                 .filter(|it| it.role == Role::ControlPlane)
                 .filter_map(|it| it.seen.as_ref());
             let quorum = Quorum {

@@ -131,6 +131,7 @@ pub(super) fn member(line: &str) -> MachineState {
 
 struct Case {
     members: Vec<MachineState>,
+    excluded: Vec<MachineState>,
     leaving: Vec<Leaving>,
     workload: Workload,
     strategy: RolloutStrategy,
@@ -151,6 +152,7 @@ impl Case {
                 ..View::default()
             }),
             members,
+            excluded: vec![],
             leaving: vec![],
             strategy: RolloutStrategy {
                 drain: DrainStrategy {
@@ -255,6 +257,7 @@ impl Case {
     fn step(&self) -> RolloutPlan {
         plan(&RolloutInput {
             machines: &self.members,
+            excluded: &self.excluded,
             released: &[],
             has_lost_kubeconfig: false,
             distribution: self.distribution,

@@ -121,3 +121,30 @@ fn without_visible_members_the_nodes_protect_the_quorum_during_a_repair() {
         assert_eq!(has_activation, activates, "{third}");
     }
 }
+
+#[test]
+fn a_node_that_is_down_counts_although_its_configuration_was_lost() {
+    for (staged, lost, reason) in [
+        (
+            "w-01 staged ready",
+            "w-02 new down",
+            BlockerReason::MaxUnavailable,
+        ),
+        (
+            "w-01 staged ready",
+            "w-02 none down",
+            BlockerReason::MaxUnavailable,
+        ),
+        (
+            "cp-02 staged ready",
+            "cp-03 none down",
+            BlockerReason::ControlPlaneUnhealthy,
+        ),
+    ] {
+        let mut case = Case::of(&["cp-01 current ready", staged, lost]);
+        case.members[2].host.is_available = lost.contains("new");
+        assert!(case.reasons().contains(&reason), "{lost}");
+        case.excluded = case.members.split_off(2);
+        assert_eq!(case.reasons(), [reason], "{lost}");
+    }
+}
