@@ -136,8 +136,11 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     let all = inventory
         .iter()
         .filter_map(|(_, view)| Some((view, report_of(view)?)));
-    let (ours, others): (Vec<_>, Vec<_>) =
-        all.partition(|(view, _)| view.configuration.is_some_and(has_activated));
+    let (ours, others): (Vec<_>, Vec<_>) = all.partition(|(view, _)| match view.configuration {
+        Some(configuration) => has_activated(configuration),
+        // A restore of the management cluster may lose the configuration of a working machine.
+        None => view.node.is_some_and(|node| node.ready),
+    });
     let mut reports: Vec<&Report> = ours.into_iter().map(|(_, report)| report).collect();
     let status = inventory.observed.cluster.status.iter();
     let known = status.flat_map(|it| &it.etcd).flat_map(|it| &it.members);

@@ -125,3 +125,11 @@ fn a_lost_quorum_is_called_that_also_while_the_survivor_restarts() {
         assert_eq!(world.plan().status.control_plane_ready.unwrap(), "0/3");
     }
 }
+
+#[test]
+fn members_are_observed_after_a_restore_has_lost_the_configurations() {
+    let mut world = healthy(&[1, 2, 3]);
+    world.observed.configurations.clear();
+    world.observed.cluster.status = None;
+    assert_eq!(world.plan().status.etcd.unwrap().members.len(), 3);
+}
