@@ -1,6 +1,7 @@
 //! A cluster, its objects, and its Nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use kube::ResourceExt;
 use nico_api::names::MachineName;
@@ -9,7 +10,9 @@ use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, Riva
 use nico_cluster_plan::role::Role;
 use serde_json::json;
 
+use crate::etcd::Etcd;
 use crate::events::{Choice, Shape};
+use crate::invariants::Decision;
 use crate::operator::Operator;
 use crate::secrets::Token;
 use crate::world::at;
@@ -33,11 +36,10 @@ pub(crate) struct Cluster {
     pub(crate) head: usize,
     pub(crate) operator: Operator,
     pub(crate) is_gone: bool,
-    /// The control planes that are members of its etcd, whether they work or not.
-    pub(crate) etcd: BTreeSet<MachineName>,
-    /// When one of them got its vote last.
-    pub(crate) voted: Option<i64>,
-    /// Since when a quorum of them works, while one does.
+    pub(crate) etcd: Etcd,
+    /// The plan that last asked for a disruption of each machine.
+    pub(crate) decisions: BTreeMap<MachineName, Rc<Decision>>,
+    /// Since when its API answers, while it does.
     pub(crate) answers_since: Option<i64>,
     /// Nodes that went before the cluster answered again, and are Ready there all the same.
     pub(crate) unnoticed: BTreeSet<MachineName>,
@@ -48,6 +50,9 @@ pub(crate) struct Cluster {
 pub(crate) struct NodeObject {
     /// What it said last, which need not be true.
     pub(crate) says_ready: bool,
+    /// `renewTime` of its Lease.
+    pub(crate) renewed_at: i64,
+    pub(crate) is_tainted: bool,
     pub(crate) unschedulable: bool,
     pub(crate) is_cordoned_by_a_person: bool,
     pub(crate) drain: Option<Drain>,
@@ -91,11 +96,34 @@ impl Cluster {
             head: 0,
             operator: Operator::default(),
             is_gone: false,
-            etcd: BTreeSet::new(),
-            voted: None,
+            etcd: Etcd::default(),
+            decisions: BTreeMap::new(),
             answers_since: None,
             unnoticed: BTreeSet::new(),
         }
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.object.metadata.deletion_timestamp.is_some()
+    }
+
+    /// Whether an operator ever got an answer from its API.
+    pub(crate) fn has_answered(&self) -> bool {
+        matches!(self.kubeconfig, KubeconfigState::Published(_))
+    }
+
+    /// Whether the last status names a machine as part of the cluster.
+    pub(crate) fn selects(&self, machine: &MachineName) -> bool {
+        self.object.status.as_ref().is_some_and(|status| {
+            let control_planes = status.selected_control_plane_machines.iter();
+            let mut selected = control_planes.chain(&status.selected_data_plane_machines);
+            selected.any(|name| name == machine.as_str())
+        })
+    }
+
+    pub(crate) fn configuration_of(&self, machine: &MachineName) -> Option<&NixosConfiguration> {
+        let mut configurations = self.configurations.values();
+        configurations.find(|it| it.spec.machine_ref.name == machine.as_str())
     }
 
     /// The machines on which a configuration ever worked, with their roles.
@@ -129,6 +157,9 @@ impl Cluster {
         for (machine, node) in &mut self.nodes {
             node.lost_its_machine |= with_owners || !machines.contains(machine.as_str());
         }
+        for (machine, member) in &mut self.etcd.members {
+            member.lost_its_machine |= with_owners || !machines.contains(machine.as_str());
+        }
         if with_owners {
             self.configurations.clear();
             self.orphans.clear();
@@ -159,7 +190,7 @@ impl Cluster {
 }
 
 impl NodeObject {
-    pub(crate) fn shown(&self, name: &MachineName) -> Node {
+    pub(crate) fn shown(&self, name: &MachineName, with_lease: bool) -> Node {
         Node {
             name: name.to_string(),
             uid: format!("uid-of-{name}"),
@@ -167,9 +198,11 @@ impl NodeObject {
             ready: self.says_ready,
             message: "kubelet is silent".to_owned(),
             unschedulable: self.unschedulable,
-            repels_pods: false,
+            repels_pods: self.is_tainted,
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
             machine_id: Some(self.installation.to_string()),
+            lease: with_lease.then(|| at(self.renewed_at)),
+            is_deleted: false,
             drain: self.drain.clone(),
         }
     }
@@ -186,15 +219,4 @@ impl NodeObject {
         };
         self.has_pod.then_some(pod).into_iter().collect()
     }
-}
-
-/// Whether the configuration of a machine is being taken off.
-pub(crate) fn is_leaving(
-    configurations: &BTreeMap<String, NixosConfiguration>,
-    machine: &MachineName,
-) -> bool {
-    configurations
-        .values()
-        .filter(|configuration| configuration.spec.machine_ref.name == machine.as_str())
-        .any(|configuration| configuration.metadata.deletion_timestamp.is_some())
 }

@@ -1,8 +1,13 @@
 //! Everything that can happen.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use nico_api::machine_operation::OperationType;
 use proptest::prelude::*;
 use serde_json::json;
+
+/// The longest time for which a bad revision works, in seconds. No rollout can catch one that works
+/// for longer than a node has to stay healthy.
+const LATEST_BREAK: i64 = 12;
 
 /// The clusters and machines of a run.
 #[derive(Clone, Debug)]
@@ -11,6 +16,8 @@ pub(crate) struct Setup {
     pub(crate) clusters: Vec<Shape>,
     /// Machines that nobody asked for at first.
     pub(crate) spare: usize,
+    /// Whether the clusters are Ready before the first event.
+    pub(crate) starts_ready: bool,
 }
 
 /// What a cluster asks for.
@@ -20,49 +27,77 @@ pub(crate) struct Shape {
     pub(crate) workers: usize,
     /// Workers that may be down at once.
     pub(crate) budget: usize,
-    /// Whether the API of the cluster shows its etcd members.
-    pub(crate) shows_etcd: bool,
+    pub(crate) distribution: Distribution,
+    pub(crate) taints_control_planes: bool,
     pub(crate) drains: bool,
     pub(crate) rolls_back: bool,
 }
 
+/// The Kubernetes distribution in the flake.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Distribution {
+    /// One process. An etcd member leaves with its Node.
+    K3s,
+    /// etcd and the API server outlive the kubelet. A member stays when its Node is deleted.
+    Kubeadm,
+    /// Behaves like k3s, but its etcd cannot be observed.
+    Unknown,
+}
+
 impl Setup {
-    /// One cluster and exactly its machines.
-    pub(crate) fn one_cluster(control_planes: usize, workers: usize) -> Self {
+    /// One Ready cluster and exactly its machines. The control planes have the first numbers.
+    pub(crate) fn one_cluster(
+        distribution: Distribution,
+        control_planes: usize,
+        workers: usize,
+    ) -> Self {
         let shape = Shape {
             control_planes,
             workers,
             budget: 1.max(workers / 10),
-            shows_etcd: true,
+            distribution,
+            taints_control_planes: distribution == Distribution::Kubeadm,
             drains: true,
             rolls_back: true,
         };
         Self {
             clusters: vec![shape],
             spare: 0,
+            starts_ready: true,
         }
     }
 }
 
 pub(crate) fn any_setup() -> impl Strategy<Value = Setup> {
+    let distribution = prop_oneof![
+        2 => Just(Distribution::K3s),
+        2 => Just(Distribution::Kubeadm),
+        1 => Just(Distribution::Unknown),
+    ];
     let shape = (
         prop_oneof![Just(1_usize), Just(2), Just(3), Just(3), Just(5)],
         0..5_usize,
         1..3_usize,
+        distribution,
         any::<[bool; 3]>(),
     )
         .prop_map(
-            |(control_planes, workers, budget, [shows_etcd, drains, rolls_back])| Shape {
+            |(control_planes, workers, budget, distribution, [taints, drains, rolls_back])| Shape {
                 control_planes,
                 workers,
                 budget,
-                shows_etcd,
+                distribution,
+                taints_control_planes: taints,
                 drains,
                 rolls_back,
             },
         );
-    (prop::collection::vec(shape, 1..3), 0..3_usize)
-        .prop_map(|(clusters, spare)| Setup { clusters, spare })
+    let clusters = prop::collection::vec(shape, 1..3);
+    (clusters, 0..3_usize, any::<bool>()).prop_map(|(clusters, spare, starts_ready)| Setup {
+        clusters,
+        spare,
+        starts_ready,
+    })
 }
 
 /// One thing that happens. Numbers pick a cluster, a machine or a Node, modulo how many there are.
@@ -74,12 +109,22 @@ pub(crate) enum Event {
     OperateAll,
     /// The machine layer takes up the configuration of a machine.
     Apply(usize),
-    /// The machine layer takes up all of them.
+    /// The machine layer advances one MachineOperation.
+    RunOperation(usize),
+    /// The machine layer reconciles all configurations and operations.
     ApplyAll,
-    /// Every Node says how it is.
-    Heartbeat,
+    /// The machine layer probes every host.
+    Probe,
     /// Time passes, in seconds.
     Pass(i64),
+    /// All controllers work undisturbed.
+    Run {
+        rounds: usize,
+        /// The time between two rounds.
+        seconds: i64,
+    },
+    /// Power, SSH, API servers and Git come back; pauses, maintenance and alarms end.
+    Recover,
     /// The operator stops in the middle, and another one starts.
     Crash(usize),
     /// The next action is refused.
@@ -88,7 +133,21 @@ pub(crate) enum Event {
     PowerOn(usize),
     /// SSH stops or starts to answer; the Node goes on.
     ToggleSsh(usize),
-    /// A Node says the opposite of what is true, until its next heartbeat.
+    /// An API server fails or recovers, while its kubelet and etcd member go on.
+    ToggleApiServer(usize),
+    /// A person sets or clears `spec.maintenance` of a Machine.
+    ToggleMaintenance(usize),
+    /// A person sets `spec.maintenance` and switches the machine off.
+    ShutDownForMaintenance(usize),
+    /// The etcd of a cluster elects one of its voters.
+    Elect(usize, usize),
+    /// An etcd member of a cluster raises an alarm, or a person disarms it.
+    ToggleAlarm(usize, usize),
+    /// A user requests a reboot or a restart of a machine.
+    Request(usize, OperationType),
+    /// The next command of a MachineOperation fails.
+    FailOperation,
+    /// The condition `Ready` of a Node flips, until its kubelet or the node controller corrects it.
     Lie(usize),
     /// A commit for a cluster.
     Push(usize, Quality),
@@ -159,8 +218,9 @@ impl Event {
             Self::Operate(_)
                 | Self::OperateAll
                 | Self::Apply(_)
+                | Self::RunOperation(_)
                 | Self::ApplyAll
-                | Self::Heartbeat
+                | Self::Probe
                 | Self::Pass(_)
         )
     }
@@ -173,21 +233,56 @@ pub(crate) enum Quality {
     /// With the next minor version of Kubernetes.
     Upgrade,
     DoesNotEvaluate(usize),
+    /// The activation fails before Kubernetes starts.
     DoesNotActivate(usize),
-    /// The system activates, and the Node never comes up.
-    BreaksNode(usize),
-    BreaksEveryNode,
+    /// An unrelated unit fails the activation after a new control plane has become a voter.
+    FailsAfterJoining(usize),
+    /// The activation succeeds, and a component does not work.
+    Breaks {
+        component: Component,
+        /// `None` for every machine.
+        machine: Option<usize>,
+        /// Seconds for which the component works after each start.
+        after: i64,
+    },
+}
+
+/// A part of Kubernetes that a commit can break.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Component {
+    Kubelet,
+    ApiServer,
+}
+
+impl Quality {
+    /// The same quality with a machine number below `machines`.
+    pub(crate) fn among(mut self, machines: usize) -> Self {
+        if let Self::DoesNotEvaluate(machine)
+        | Self::DoesNotActivate(machine)
+        | Self::FailsAfterJoining(machine)
+        | Self::Breaks {
+            machine: Some(machine),
+            ..
+        } = &mut self
+        {
+            *machine %= machines;
+        }
+        self
+    }
 }
 
 pub(crate) fn any_event() -> impl Strategy<Value = Event> {
     let which = 0..16_usize;
+    let component = prop_oneof![Just(Component::Kubelet), Just(Component::ApiServer)];
+    let after = prop_oneof![Just(0), 1..=LATEST_BREAK];
+    let breaks = (component, prop::option::weighted(0.3, which.clone()), after);
     let quality = prop_oneof![
         4 => Just(Quality::Good),
         1 => Just(Quality::Upgrade),
         1 => which.clone().prop_map(Quality::DoesNotEvaluate),
         1 => which.clone().prop_map(Quality::DoesNotActivate),
-        1 => which.clone().prop_map(Quality::BreaksNode),
-        1 => Just(Quality::BreaksEveryNode),
+        2 => which.clone().prop_map(Quality::FailsAfterJoining),
+        4 => breaks.prop_map(|(component, machine, after)| Quality::Breaks { component, machine, after }),
     ];
     let plane = prop_oneof![Just(Plane::Control), Just(Plane::Data)];
     let choice = prop_oneof![Just(Choice::Every), Just(Choice::Even), Just(Choice::Odd)];
@@ -197,8 +292,20 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         10 => Just(Event::OperateAll),
         20 => which.clone().prop_map(Event::Apply),
         10 => Just(Event::ApplyAll),
-        15 => Just(Event::Heartbeat),
-        15 => (1..700_i64).prop_map(Event::Pass),
+        8 => Just(Event::Probe),
+        15 => (1..20_i64).prop_map(Event::Pass),
+        6 => (1..700_i64).prop_map(Event::Pass),
+        10 => (1..12_usize, 1..20_i64).prop_map(|(rounds, seconds)| Event::Run { rounds, seconds }),
+        4 => Just(Event::Recover),
+        1 => which.clone().prop_map(Event::ToggleApiServer),
+        1 => which.clone().prop_map(Event::ToggleMaintenance),
+        1 => which.clone().prop_map(Event::ShutDownForMaintenance),
+        1 => (which.clone(), which.clone()).prop_map(|(cluster, voter)| Event::Elect(cluster, voter)),
+        1 => (which.clone(), which.clone()).prop_map(|(cluster, member)| Event::ToggleAlarm(cluster, member)),
+        5 => which.clone().prop_map(Event::RunOperation),
+        2 => which.clone().prop_map(|machine| Event::Request(machine, OperationType::Reboot)),
+        1 => which.clone().prop_map(|machine| Event::Request(machine, OperationType::RestartKubernetes)),
+        1 => Just(Event::FailOperation),
         3 => which.clone().prop_map(Event::Crash),
         3 => which.clone().prop_map(Event::Conflict),
         2 => which.clone().prop_map(Event::PowerOff),
@@ -222,19 +329,4 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         1 => any::<bool>().prop_map(|with_owners| Event::Restore { with_owners }),
         1 => which.prop_map(Event::DeleteCluster),
     ]
-}
-
-/// A cluster comes up, and an upgrade follows.
-pub(crate) fn rollout() -> Vec<Event> {
-    let round = [
-        Event::OperateAll,
-        Event::ApplyAll,
-        Event::Pass(30),
-        Event::Heartbeat,
-    ];
-    let rounds = |number| round.into_iter().cycle().take(number * round.len());
-    rounds(8)
-        .chain([Event::Push(0, Quality::Upgrade)])
-        .chain(rounds(4))
-        .collect()
 }

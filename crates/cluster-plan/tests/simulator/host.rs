@@ -1,16 +1,15 @@
-//! A machine, and what the machine layer does with it.
+//! The true state of a host: its system, its kubelet, and its control plane processes.
 
-use nico_api::condition::{self, Truth};
-use nico_api::nixos_configuration::StagedSystem;
-use nico_api::nixos_configuration::conditions::{READY, STALLED};
-use nico_api::{NixosConfiguration, NixosConfigurationSpec};
-use nico_cluster_plan::plan::configuration::asks_for_the_same;
+use nico_api::NixosConfigurationSpec;
+use nico_cluster_plan::role::Role;
 
-use crate::events::Quality;
-use crate::world::at;
+use crate::events::{Component, Distribution, Quality};
 
-/// How long a machine takes to come up, in seconds.
-const BOOT: i64 = 20;
+/// Seconds from an activation or a restart of the units until Kubernetes works again.
+const RESTART: i64 = 8;
+
+/// Seconds from power-on until Kubernetes works again.
+const BOOT: i64 = 30;
 
 /// A commit of the repository.
 #[derive(Clone, Copy, Debug)]
@@ -20,11 +19,36 @@ pub(crate) struct Commit {
     pub(crate) minor: u32,
 }
 
-impl Commit {
-    /// Whether the commit is bad for a machine in the way that `bad` says.
-    fn is(self, bad: fn(usize) -> Quality, machine: usize) -> bool {
-        self.quality == bad(machine)
-    }
+/// An activated system with Kubernetes.
+#[derive(Clone, Debug)]
+pub(crate) struct System {
+    pub(crate) spec: NixosConfigurationSpec,
+    pub(crate) commit: Commit,
+    /// Number of its cluster.
+    pub(crate) cluster: usize,
+    pub(crate) distribution: Distribution,
+    pub(crate) role: Role,
+    /// Number of its join token.
+    pub(crate) token: u32,
+}
+
+/// The Kubernetes data on a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Data {
+    pub(crate) cluster: usize,
+    /// The etcd member to which the data belong. It may have been removed since.
+    pub(crate) member: Option<u64>,
+}
+
+/// The origin of the last stop or restart of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Nico {
+        /// Whether the host worked until then.
+        was_serving: bool,
+    },
+    /// A power cut, a lost disk, or a join that is not complete.
+    Environment,
 }
 
 /// A machine as it really is.
@@ -34,24 +58,28 @@ pub(crate) struct Host {
     pub(crate) number: usize,
     pub(crate) has_power: bool,
     pub(crate) answers_ssh: bool,
-    /// What it runs.
-    pub(crate) runs: Option<(NixosConfigurationSpec, Commit)>,
-    /// The join token that it knows.
-    pub(crate) token: Option<u32>,
-    /// Whether its Node was removed from its cluster, to which it comes back when it starts anew.
+    /// A failure of the API server alone, which a restart ends.
+    pub(crate) has_api_server_fault: bool,
+    pub(crate) system: Option<System>,
+    pub(crate) data: Option<Data>,
+    /// Whether its Node or etcd member was removed. It does not come back before a restart.
     pub(crate) was_removed: bool,
-    /// Number of the cluster whose data are on its disk. A server of k3s goes on with them.
-    pub(crate) data: Option<usize>,
-    /// Names the system on its disk: another one after each installation.
+    /// Whether NICO brought a revision that breaks it while it worked.
+    pub(crate) is_victim: bool,
+    pub(crate) cause: Cause,
+    /// Identifies the system on its disk: another one after each installation.
     pub(crate) installation: usize,
-    /// How often it was refused with the generation of a configuration.
-    refusals: (Option<i64>, u32),
-    /// When its Node is up again.
+    /// The generation of its configuration that failed last, and the number of failures.
+    pub(crate) failures: (Option<i64>, u32),
+    /// The number of its boots, which is its boot ID.
+    pub(crate) boots: u64,
+    /// The time at which its SSH server is started.
+    booted_at: i64,
+    /// Whether containers survive from before the last activation.
+    has_containers: bool,
+    /// The time at which its processes are started.
     up_at: i64,
 }
-
-/// How often an activation is undone before nothing more is tried.
-const MAX_ROLLBACKS: u32 = 3;
 
 impl Host {
     pub(crate) fn new(number: usize) -> Self {
@@ -59,156 +87,134 @@ impl Host {
             number,
             has_power: true,
             answers_ssh: true,
-            runs: None,
-            token: None,
-            was_removed: false,
+            has_api_server_fault: false,
+            system: None,
             data: None,
+            was_removed: false,
+            is_victim: false,
+            cause: Cause::Environment,
             installation: 0,
-            refusals: (None, 0),
+            failures: (None, 0),
+            boots: 0,
+            booted_at: 0,
+            has_containers: false,
             up_at: 0,
         }
     }
 
-    /// Its disk is replaced, and NixOS installed on it by hand.
-    pub(crate) fn reinstall(&mut self) {
-        self.runs = None;
-        self.data = None;
-        self.was_removed = false;
-        self.installation += 1;
+    pub(crate) fn can_be_reached(&self, now: i64) -> bool {
+        self.has_power && self.answers_ssh && now >= self.booted_at
     }
 
-    /// Its service does not start, and the machine layer undoes the activation.
-    pub(crate) fn is_refused(&mut self, configuration: &mut NixosConfiguration, now: i64) {
-        let generation = configuration.metadata.generation;
-        let (last, count) = self.refusals;
-        let count = if last == generation { count + 1 } else { 1 };
-        self.refusals = (generation, count);
-        report(configuration, "RolledBack", count >= MAX_ROLLBACKS, now);
+    /// Its system, if that belongs to the cluster.
+    pub(crate) fn system_of(&self, cluster: usize) -> Option<&System> {
+        self.system.as_ref().filter(|it| it.cluster == cluster)
     }
 
-    /// Whether its Node works.
-    pub(crate) fn is_up(&self, now: i64) -> bool {
-        let is_broken = self.runs.as_ref().is_none_or(|(_, commit)| {
-            commit.is(Quality::BreaksNode, self.number)
-                || commit.quality == Quality::BreaksEveryNode
-        });
-        self.has_power && !is_broken && now >= self.up_at
+    pub(crate) fn is_control_plane(&self) -> bool {
+        let system = self.system.as_ref();
+        system.is_some_and(|system| system.role == Role::ControlPlane)
+    }
+
+    /// Whether the units have started, which says nothing about what they do.
+    pub(crate) fn has_started(&self, now: i64) -> bool {
+        self.has_power && self.system.is_some() && now >= self.up_at
+    }
+
+    pub(crate) fn kubelet_works(&self, now: i64) -> bool {
+        self.has_started(now) && !self.is_broken(Component::Kubelet, now)
+    }
+
+    /// Whether the etcd process runs. With kubeadm it is a container that outlives the kubelet.
+    pub(crate) fn etcd_runs(&self, now: i64) -> bool {
+        let is_kubeadm = |system: &System| system.distribution == Distribution::Kubeadm;
+        let was_started = self.has_containers || !self.is_broken(Component::Kubelet, self.up_at);
+        let outlives_kubelet = was_started && self.system.as_ref().is_some_and(is_kubeadm);
+        self.is_control_plane()
+            && self.has_started(now)
+            && (outlives_kubelet || self.kubelet_works(now))
+    }
+
+    /// Whether the API server process runs. To be ready it also needs a quorum.
+    pub(crate) fn api_server_runs(&self, now: i64) -> bool {
+        self.etcd_runs(now)
+            && !self.has_api_server_fault
+            && !self.is_broken(Component::ApiServer, now)
+    }
+
+    /// Whether every process of its role runs.
+    pub(crate) fn works(&self, now: i64) -> bool {
+        self.kubelet_works(now) && (!self.is_control_plane() || self.api_server_runs(now))
+    }
+
+    /// Whether its system breaks a component, now or some seconds after each start.
+    ///
+    /// The API server of an unknown distribution does not count: NICO has no way to check it.
+    pub(crate) fn has_bad_revision(&self) -> bool {
+        let is_known = |system: &System| system.distribution != Distribution::Unknown;
+        let is_checked = self.is_control_plane() && self.system.as_ref().is_some_and(is_known);
+        self.is_broken(Component::Kubelet, i64::MAX)
+            || (is_checked && self.is_broken(Component::ApiServer, i64::MAX))
+    }
+
+    fn is_broken(&self, which: Component, now: i64) -> bool {
+        match self.system.as_ref().map(|system| system.commit.quality) {
+            Some(Quality::Breaks {
+                component,
+                machine,
+                after,
+            }) => {
+                component == which
+                    && machine.is_none_or(|machine| machine == self.number)
+                    && now >= self.up_at + after
+            }
+            _ => false,
+        }
     }
 
     pub(crate) fn power(&mut self, on: bool, now: i64) {
         if on && !self.has_power {
-            self.up_at = now + BOOT;
-            self.was_removed = false;
+            self.boot(now);
+        }
+        if !on {
+            self.cause = Cause::Environment;
         }
         self.has_power = on;
     }
 
-    pub(crate) fn can_be_reached(&self) -> bool {
-        self.has_power && self.answers_ssh
+    pub(crate) fn boot(&mut self, now: i64) {
+        self.restart(now);
+        self.boots += 1;
+        self.booted_at = now + BOOT - RESTART;
+        self.up_at = now + BOOT;
+        self.has_containers = false;
     }
 
-    /// Takes up a configuration, as the machine layer does, with the join token that it leads to, if that is
-    /// there. Whether the host was changed.
-    pub(crate) fn take_up(
-        &mut self,
-        configuration: &mut NixosConfiguration,
-        commit: Commit,
-        token: Option<u32>,
-        now: i64,
-    ) -> bool {
-        let spec = configuration.spec.clone();
-        let is_new = |host: &Self| {
-            host.runs
-                .as_ref()
-                .is_none_or(|(runs, _)| !is_same(runs, &spec) || host.token != token)
-        };
-        if token.is_none() {
-            report(configuration, "SecretNotFound", false, now);
-            return false;
-        }
-        if !self.can_be_reached() {
-            let is_settled = !spec.hold && !is_new(self) && is_reported(configuration);
-            if !is_settled {
-                report(configuration, "MachineNotReachable", false, now);
-            }
-            return false;
-        }
-        if commit.is(Quality::DoesNotEvaluate, self.number) {
-            report(configuration, "EvaluationFailed", true, now);
-            return false;
-        }
-        if spec.hold {
-            let runs_it = !is_new(self);
-            report(configuration, "Staged", false, now);
-            let status = configuration.status.get_or_insert_default();
-            status.system_path = runs_it.then(String::new);
-            status.staged = Some(StagedSystem {
-                commit: spec.reference,
-                system_path: String::new(),
-                kubernetes_version: Some(format!("1.{}.0", commit.minor)),
-            });
-            return false;
-        }
-        let is_change = is_new(self);
-        if is_change && commit.is(Quality::DoesNotActivate, self.number) {
-            self.up_at = now + BOOT;
-            report(configuration, "RolledBack", false, now);
-            return true;
-        }
-        if is_change {
-            self.up_at = now + BOOT;
-            self.runs = Some((spec.clone(), commit));
-            self.token = token;
-            self.was_removed = false;
-        }
-        report(configuration, "Applied", false, now);
-        let status = configuration.status.get_or_insert_default();
-        status.applied_commit = Some(spec.reference);
-        status.staged = None;
-        is_change
+    /// Restarts the units of Kubernetes.
+    pub(crate) fn restart(&mut self, now: i64) {
+        self.has_containers = self.etcd_runs(now);
+        self.up_at = self.up_at.max(now + RESTART);
+        self.was_removed = false;
+        self.has_api_server_fault = false;
     }
-}
 
-/// Whether two specs bring the same to a host.
-pub(crate) fn is_same(one: &NixosConfigurationSpec, other: &NixosConfigurationSpec) -> bool {
-    asks_for_the_same(one, other)
-}
+    /// Lets the start complete at once, as for an activation that ends after it.
+    pub(crate) fn finish_start(&mut self, now: i64) {
+        self.up_at = now;
+    }
 
-/// Whether nothing more is tried before the configuration changes.
-pub(crate) fn is_stalled(configuration: &NixosConfiguration) -> bool {
-    let status = configuration.status.as_ref();
-    is_reported(configuration)
-        && status.is_some_and(|status| condition::is_true(&status.conditions, STALLED))
-}
+    /// Activates `#minimal`, which stops Kubernetes and deletes its data.
+    pub(crate) fn empty(&mut self) {
+        self.system = None;
+        self.data = None;
+        self.is_victim = false;
+        self.was_removed = false;
+    }
 
-fn is_reported(configuration: &NixosConfiguration) -> bool {
-    configuration
-        .status
-        .as_ref()
-        .is_some_and(|status| status.observed_generation == configuration.metadata.generation)
-}
-
-pub(crate) fn report(
-    configuration: &mut NixosConfiguration,
-    reason: &str,
-    is_stalled: bool,
-    now: i64,
-) {
-    let generation = configuration.metadata.generation;
-    let status = configuration.status.get_or_insert_default();
-    status.observed_generation = generation;
-    let mut set = |kind: &str, truth: bool, reason: &str| {
-        let truth = Truth::from(truth);
-        condition::set(
-            &mut status.conditions,
-            kind,
-            truth,
-            reason,
-            reason,
-            generation,
-            at(now),
-        );
-    };
-    set(READY, reason == "Applied", reason);
-    set(STALLED, is_stalled, "WaitingForChange");
+    /// Replaces the disk and installs NixOS by hand.
+    pub(crate) fn reinstall(&mut self) {
+        self.empty();
+        self.cause = Cause::Environment;
+        self.installation += 1;
+    }
 }

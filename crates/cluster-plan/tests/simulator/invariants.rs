@@ -1,27 +1,38 @@
 //! Invariants after every step.
 //!
+//! - [`safety`]: of the quorum and of bad revisions
+//! - [`progress`]: of the condition `RollingOut`
+//! - [`control_planes`]: of drains, the leader, learners and alarms
 //! - [`departures`]: of machines that leave
 //! - [`ending`]: once the faults stopped
 
+mod control_planes;
 mod departures;
 mod ending;
+mod progress;
+mod safety;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::names::MachineName;
-use nico_api::{NixosConfiguration, condition, labels};
+use nico_api::{Machine, NixosConfiguration, condition, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Node, Observed, Source, Workload};
 use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::configuration::asks_for_the_same;
 use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::role::Role;
 
-use crate::host::is_same;
+use crate::configuration::role_of as role;
 use crate::world::World;
 
 pub(crate) use ending::of_the_end;
+pub(crate) use safety::{
+    Decision, Disruption, of_bad_revision, of_budget, of_emptying, of_member_removal, of_quorum,
+};
 
 /// How long a cluster may be silent before nothing is known of it, in seconds.
 const SILENCE: i64 = 60;
@@ -154,6 +165,8 @@ fn first_control_plane(
 struct Taken<'a> {
     role: Role,
     node: Option<&'a Node>,
+    /// Whether it has not been returned to service since its last update.
+    is_in_progress: bool,
 }
 
 /// No plan takes down more than the cluster can bear, by what it could see.
@@ -164,6 +177,8 @@ pub(crate) fn of_plan(
     plan: &Plan,
 ) -> Result<(), String> {
     departures::of_plan(world, number, observed, plan)?;
+    progress::of_plan(world, number, observed, plan)?;
+    control_planes::of_plan(world, number, observed, plan)?;
     joins(world, number, plan)?;
     drains(observed, plan)?;
     let activated: Vec<&NixosConfiguration> = plan
@@ -196,12 +211,13 @@ pub(crate) fn of_plan(
         .iter()
         .map(|configuration| Taken {
             role: role(configuration),
+            is_in_progress: Marks::of(configuration).changing_since.is_some(),
             node: nodes
                 .iter()
                 .find(|node| node.name == configuration.spec.machine_ref.name),
         })
         .collect();
-    control_planes(world, number, observed, plan, &taken)?;
+    one_control_plane(world, number, observed, plan, &taken)?;
     workers(world, number, observed, plan, &nodes, &taken)
 }
 
@@ -247,8 +263,8 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
             .filter(|(machine, _)| cluster.nodes.contains_key(machine))
             .filter(|(machine, _)| stay.iter().any(|name| name == machine.as_str()))
             .map(|(machine, _)| &world.hosts[&machine])
-            .filter(|host| host.is_up(world.now))
-            .filter_map(|host| Some(host.runs.as_ref()?.1.minor))
+            .filter(|host| host.kubelet_works(world.now))
+            .filter_map(|host| Some(host.system.as_ref()?.commit.minor))
             .min();
         if oldest.is_some_and(|oldest| minor > oldest) && tells_the_truth(world, number) {
             return Err(format!(
@@ -265,12 +281,12 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
 fn tells_the_truth(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
     cluster.nodes.iter().all(|(machine, node)| {
-        node.says_ready == world.hosts[machine].is_up(world.now)
+        node.says_ready == world.kubelet_works(number, machine)
             || cluster.operator.unnoticed.contains(machine)
     })
 }
 
-fn control_planes(
+fn one_control_plane(
     world: &World,
     number: usize,
     observed: &Observed,
@@ -289,15 +305,6 @@ fn control_planes(
             taken.len()
         ));
     }
-    let (up, all) = world.quorum(number);
-    let serves = taken
-        .iter()
-        .any(|taken| taken.node.is_some_and(|node| node.ready));
-    if serves && tells_the_truth(world, number) && all >= 3 && up - 1 < all / 2 + 1 {
-        return Err(format!(
-            "of {all} control planes {up} work, and one more is taken down"
-        ));
-    }
     Ok(())
 }
 
@@ -312,6 +319,7 @@ fn workers(
     let budget = world.clusters[number].shape.budget;
     let taken = taken
         .iter()
+        .filter(|taken| !taken.is_in_progress)
         .filter(|taken| taken.role == Role::Worker && taken.node.is_some_and(|node| node.ready))
         .count();
     if taken == 0 {
@@ -355,7 +363,8 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
 fn runs_already(existing: &NixosConfiguration, wanted: &NixosConfiguration) -> bool {
     let marks = Marks::of(existing);
     let runs = marks.previous();
-    marks.changing_since.is_none() && runs.is_some_and(|runs| is_same(&runs, &wanted.spec))
+    marks.changing_since.is_none()
+        && runs.is_some_and(|runs| asks_for_the_same(&runs, &wanted.spec))
 }
 
 /// Whether a configuration ever worked on its machine, whatever its status says.
@@ -375,7 +384,7 @@ fn changing(world: &World, number: usize, members: &[&NixosConfiguration], wante
         .count()
 }
 
-/// Whether the closure is on the machine, or the machine is known not to answer.
+/// Whether the closure is on the machine, or the machine is known to be unavailable.
 fn is_prepared(world: &World, configuration: &NixosConfiguration) -> bool {
     let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
     let conditions = configuration
@@ -384,12 +393,8 @@ fn is_prepared(world: &World, configuration: &NixosConfiguration) -> bool {
         .map(|status| status.conditions.as_slice())
         .unwrap_or_default();
     let reason = condition::find(conditions, "Ready").map(|ready| ready.reason.as_str());
-    !world.machines.contains_key(&machine)
+    let is_unavailable = |it: &Arc<Machine>| it.spec.maintenance || !it.is_discoverable();
+    world.machines.get(&machine).is_none_or(is_unavailable)
         || matches!(reason, Some("Staged" | "MachineNotReachable"))
         || configuration.metadata.deletion_timestamp.is_some()
-}
-
-fn role(configuration: &NixosConfiguration) -> Role {
-    let label = configuration.labels().get(labels::ROLE).unwrap();
-    Role::from_label(label).unwrap()
 }

@@ -1,53 +1,60 @@
-//! Drives the decisions of the cluster layer through a model of the world: machines that fail,
-//! reboot, vanish and come back, Nodes that lie, API conflicts, operators that stop between any
-//! two actions, several clusters that want the same machines. After every step the invariants of
-//! a rollout are checked, and once the faults stop every cluster must become what its spec says.
+//! Drives the planner through a model of the world in which "the unit started", "the Node is
+//! Ready", "this API server works" and "this etcd member exists" are four separate facts.
 //!
-//! - [`world`]: machines and clusters, and what happens to them
-//! - [`cluster`]: a cluster, its objects, and its Nodes
-//! - [`view`]: what an operator sees
-//! - [`host`]: a machine, and what the machine layer does with it
-//! - [`secrets`]: the join token, its copies, and what machines know of it
-//! - [`operator`]: observes, plans, and does one action at a time
-//! - [`events`]: everything that can happen
-//! - [`invariants`]: what must hold whatever happens
+//! Hosts fail, commits are bad, Node status is stale, the operator stops between any two actions,
+//! and several clusters compete for machines. The invariants are checked after every step. Once
+//! the faults stop, every cluster must converge to its spec.
 //!
-//! `NICO_SIMULATOR_STEPS` sets the number of steps, `NICO_SIMULATOR_SEED` where they start; the
-//! same seed gives the same runs. A failure is shrunk to few events.
+//! - [`events`]: everything that can happen; [`world`]: its effects
+//! - [`host`], [`cluster`], [`etcd`], [`secrets`], [`configuration`]: the true state
+//! - [`view`], [`inspection`]: what the operator observes
+//! - [`operator`]: observes, plans, and performs one action at a time
+//! - [`invariants`]: what must always hold; [`coverage`]: what the runs must reach
+//! - [`run`]: plays and shrinks one run; [`scenarios`]: scripted runs
+//!
+//! Each random run has its own seed. `NICO_SIMULATOR_SEED` sets the first, and
+//! `NICO_SIMULATOR_STEPS` the number of steps after which no further run starts.
 
 #![allow(clippy::unwrap_used, reason = "a test may end here")]
 
 mod cluster;
+mod configuration;
+mod coverage;
+mod etcd;
 mod events;
 mod host;
+mod inspection;
 mod invariants;
 mod operator;
+mod run;
+mod scenarios;
 mod secrets;
 mod view;
 mod world;
 
-use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::num::NonZero;
-use std::panic::resume_unwind;
+use std::sync::Mutex;
 use std::time::Instant;
 
-use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed, TestError, TestRunner};
-
-use events::{Event, Setup};
-use world::World;
+use coverage::Coverage;
+use run::Script;
 
 /// Steps over random clusters in one run of the tests.
 const STEPS: u64 = 1_000_000;
 
-/// How long a failure is shrunk, in milliseconds.
-const SHRINKING: u32 = 60_000;
-
-/// Where the runs start, so that every run of the tests is the same.
+/// The seed of the first run.
 const SEED: u64 = 1;
 
-/// Events before the faults stop.
-const EVENTS: usize = 400;
+/// The results of many runs.
+#[derive(Debug, Default)]
+struct Totals {
+    steps: u64,
+    runs: u64,
+    coverage: Coverage,
+    /// The seeds of the runs that failed, by the kind of violation.
+    failures: BTreeMap<String, Vec<u64>>,
+}
 
 fn from_environment(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
@@ -57,86 +64,52 @@ fn from_environment(name: &str) -> Option<u64> {
     )
 }
 
-/// Lets everything happen, then has the faults stop. Gives the number of steps.
-fn simulate(setup: &Setup, events: &[Event]) -> Result<u64, String> {
-    let mut world = World::new(setup);
-    for event in events {
-        world
-            .happen(event)
-            .map_err(|broken| format!("{broken}\nafter {event:?}\n{}", world.story()))?;
-    }
-    world
-        .settle()
-        .map_err(|broken| format!("{broken}\nafter the faults stopped\n{}", world.story()))?;
-    Ok(world.steps)
-}
-
 #[test]
 fn no_rollout_breaks_a_cluster_and_every_rollout_ends() {
-    let wanted = from_environment("NICO_SIMULATOR_STEPS").unwrap_or(STEPS);
-    let seed = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
-    println!("NICO_SIMULATOR_SEED={seed}");
+    let steps = from_environment("NICO_SIMULATOR_STEPS").unwrap_or(STEPS);
+    let first = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
+    println!("NICO_SIMULATOR_SEED={first}");
     let started = Instant::now();
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get) as u64;
-    let (steps, runs) = std::thread::scope(|scope| {
-        let seeds = (0..threads).map(|thread| seed.wrapping_add(thread));
-        let running: Vec<_> = seeds
-            .map(|seed| scope.spawn(move || simulate_many(seed, wanted / threads)))
-            .collect();
-        running
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-            .fold((0, 0), |(steps, runs), (more, others)| {
-                (steps + more, runs + others)
-            })
-    });
-    let seconds = started.elapsed().as_secs_f64();
-    println!("{steps} steps in {runs} runs, {seconds:.1} s");
-}
-
-/// Runs over random clusters and events until there were `wanted` steps. Gives the number of
-/// steps and of runs.
-fn simulate_many(seed: u64, wanted: u64) -> (u64, u64) {
-    let (steps, runs) = (Cell::new(0), Cell::new(0));
-    let mut seeds = TestRunner::new(Config {
-        rng_seed: RngSeed::Fixed(seed),
-        ..Config::default()
-    });
-    let scripts = (
-        events::any_setup(),
-        prop::collection::vec(events::any_event(), 0..EVENTS),
-    );
-    while steps.get() < wanted {
-        let config = Config {
-            cases: 16,
-            max_shrink_time: SHRINKING,
-            max_shrink_iters: 1_000_000,
-            failure_persistence: None,
-            ..Config::default()
-        };
-        let mut batch = TestRunner::new_with_rng(config, seeds.new_rng());
-        let outcome = batch.run(&scripts, |(setup, events)| {
-            let done = simulate(&setup, &events).map_err(TestCaseError::fail)?;
-            steps.set(steps.get() + done);
-            runs.set(runs.get() + 1);
-            Ok(())
-        });
-        match outcome {
-            Ok(()) => {}
-            Err(TestError::Fail(why, (setup, events))) => {
-                panic!("{why}\nNICO_SIMULATOR_SEED={seed}\n{setup:?}\n{events:?}")
-            }
-            Err(TestError::Abort(why)) => panic!("{why}"),
+    let totals = Mutex::new(Totals::default());
+    std::thread::scope(|scope| {
+        for thread in 0..threads {
+            let seeds = (0..).map(move |run| first.wrapping_add(run * threads + thread));
+            let share = (steps + threads - 1 - thread) / threads;
+            let totals = &totals;
+            scope.spawn(move || play_many(seeds, share, totals));
         }
+    });
+    let totals = totals.into_inner().unwrap();
+    println!("{:.1} s: {totals:?}", started.elapsed().as_secs_f64());
+    for seed in totals
+        .failures
+        .values()
+        .flat_map(|seeds| seeds.iter().min())
+    {
+        let script = Script::random(*seed).shrunk();
+        let violation = script.play().1.unwrap_err();
+        println!("\nNICO_SIMULATOR_STEPS=1 NICO_SIMULATOR_SEED={seed}\n{violation}\n{script:?}");
     }
-    (steps.get(), runs.get())
+    assert_eq!(totals.failures, BTreeMap::new());
+    if steps >= STEPS {
+        assert_eq!(totals.coverage.missing(), [], "no run reached these");
+    }
 }
 
-#[test]
-fn clusters_of_every_size_roll_without_faults() {
-    for (control_planes, workers) in [(1, 0), (1, 1), (2, 0), (3, 0), (3, 50), (5, 200)] {
-        let setup = Setup::one_cluster(control_planes, workers);
-        let steps = simulate(&setup, &events::rollout()).unwrap();
-        println!("{control_planes}+{workers}: {steps} steps");
+/// Plays one run for each seed, until `steps` steps are done.
+fn play_many(mut seeds: impl Iterator<Item = u64>, steps: u64, totals: &Mutex<Totals>) {
+    let mut done = 0;
+    while let Some(seed) = seeds.next().filter(|_| done < steps) {
+        let (world, outcome) = Script::random(seed).play();
+        done += world.steps;
+        let mut totals = totals.lock().unwrap();
+        totals.steps += world.steps;
+        totals.runs += 1;
+        totals.coverage.add(&world.coverage);
+        if let Err(violation) = outcome {
+            let seeds = totals.failures.entry(run::kind(&violation)).or_default();
+            seeds.push(seed);
+        }
     }
 }

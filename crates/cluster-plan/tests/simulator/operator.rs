@@ -1,17 +1,21 @@
 //! Observes, plans, and does one action at a time, so that anything can happen in between.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::names::MachineName;
-use nico_api::{NixosConfiguration, labels};
+use nico_api::{MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
+use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::plan::{self, Intervals};
 
-use crate::invariants;
+use crate::configuration::machine_of;
+use crate::events::Distribution;
+use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
 
 /// Looks at a cluster, at most, until it has nothing more to do.
@@ -21,7 +25,11 @@ const LOOKS: usize = 200;
 #[derive(Default)]
 pub(crate) struct Operator {
     actions: VecDeque<Action>,
+    /// What could be known when those actions were planned.
+    decision: Rc<Decision>,
     status: Option<KubernetesClusterStatus>,
+    /// Since when it has seen each API server fail.
+    pub(crate) failing_since: BTreeMap<MachineName, i64>,
     pub(crate) meets_conflict: bool,
     pub(crate) contact: Option<Contact>,
     /// The Nodes that the cluster showed when it last answered.
@@ -40,7 +48,7 @@ impl World {
         let operator = &mut self.clusters[number].operator;
         if let Some(action) = operator.actions.pop_front() {
             let is_refused = std::mem::take(&mut operator.meets_conflict);
-            if is_refused || !self.perform(number, &action) {
+            if is_refused || !self.perform(number, &action)? {
                 self.clusters[number].operator.actions.clear();
             }
             self.step()?;
@@ -64,6 +72,9 @@ impl World {
         invariants::of_status(self, number, &observed, &plan.status)?;
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
+        if !plan.actions.is_empty() {
+            self.clusters[number].operator.decision = Rc::new(Decision::of(self, number, &plan));
+        }
         let operator = &mut self.clusters[number].operator;
         operator.actions = plan.actions.into();
         operator.status = Some(plan.status);
@@ -84,7 +95,17 @@ impl World {
     }
 
     /// Does an action; false when the API refuses it.
-    fn perform(&mut self, number: usize, action: &Action) -> bool {
+    fn perform(&mut self, number: usize, action: &Action) -> Result<bool, String> {
+        if is_for_workload_cluster(action) && !self.answers(number) {
+            return Ok(false);
+        }
+        if let Some(machine) = disrupted_by(action) {
+            let cluster = &mut self.clusters[number];
+            let decision = Rc::clone(&cluster.operator.decision);
+            cluster.decisions.insert(machine, decision);
+        }
+        self.tell(&format!("c-{number} {}", short(action)));
+        let decision = Rc::clone(&self.clusters[number].operator.decision);
         let uid = self.clusters[number].object.uid().unwrap();
         let name = self.clusters[number].object.name_any();
         match action {
@@ -92,7 +113,12 @@ impl World {
                 let finalizers = self.clusters[number].object.finalizers_mut();
                 finalizers.push(labels::CLUSTER_FINALIZER.to_owned());
             }
-            Action::RemoveFinalizer => self.clusters[number].is_gone = true,
+            Action::RemoveFinalizer => {
+                self.clusters[number].is_gone = true;
+                let is_owned =
+                    |it: &MachineOperation| it.labels().get(labels::CLUSTER) == Some(&name);
+                self.operations.retain(|it| !is_owned(it));
+            }
             Action::Adopt { orphan, ran } => {
                 let cluster = &mut self.clusters[number];
                 cluster.orphans.remove(&orphan.name);
@@ -107,11 +133,14 @@ impl World {
                 version,
             } => {
                 if !self.is_as_read(machine, version) {
-                    return false;
+                    return Ok(false);
                 }
                 self.made_again.remove(machine);
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
                     node.lost_its_machine = false;
+                }
+                if let Some(member) = self.clusters[number].etcd.members.get_mut(machine) {
+                    member.lost_its_machine = false;
                 }
                 self.change(machine, |machine| {
                     let labels = machine.labels_mut();
@@ -123,8 +152,11 @@ impl World {
             }
             Action::Release { machine, version } => {
                 if !self.is_as_read(machine, version) {
-                    return !self.machines.contains_key(machine);
+                    return Ok(!self.machines.contains_key(machine));
                 }
+                self.clusters[number]
+                    .worked
+                    .retain(|_, (it, _)| it != machine);
                 self.change(machine, |machine| {
                     machine.labels_mut().remove(labels::CLUSTER);
                     machine.labels_mut().remove(labels::ROLE);
@@ -132,25 +164,26 @@ impl World {
                 });
             }
             Action::CreateJoinToken => {
-                if !self.clusters[number].etcd.is_empty() {
-                    self.broken = Some(format!("{name} runs, and gets another token"));
+                if !self.clusters[number].etcd.members.is_empty() {
+                    return Err(format!("{name} runs, and gets another token"));
                 }
                 self.clusters[number].token.change();
             }
             Action::RestoreJoinToken { copy } => {
                 if !self.clusters[number].token.restore(copy) {
-                    return false;
+                    return Ok(false);
                 }
             }
             Action::CopySecret { copy, .. } => {
                 if !self.clusters[number].token.copy(copy, self.now) {
-                    return false;
+                    return Ok(false);
                 }
             }
             Action::CreateConfiguration(configuration)
             | Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::InformMachine(configuration)
+            | Action::RecordHealth(configuration)
             | Action::SettleConfiguration(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::NoteFailure { configuration, .. } => self.store(number, configuration),
@@ -164,7 +197,17 @@ impl World {
             Action::DeleteNode { machine, .. } => {
                 let cluster = &mut self.clusters[number];
                 cluster.nodes.remove(machine);
-                cluster.etcd.remove(machine);
+                if cluster.shape.distribution != Distribution::Kubeadm {
+                    self.disrupt(
+                        number,
+                        machine,
+                        Disruption::RemoveMember,
+                        &decision,
+                        |world| {
+                            world.clusters[number].etcd.members.remove(machine);
+                        },
+                    )?;
+                }
                 if let Some(host) = self.hosts.get_mut(machine) {
                     host.was_removed = true;
                 }
@@ -201,7 +244,23 @@ impl World {
                     }
                 }
             }
+            Action::RemoveEtcdMember { operation, .. } => {
+                self.approvals.insert(operation.name_any(), decision);
+                self.create_operation((**operation).clone());
+            }
+            Action::ApproveOperation { name, .. } => {
+                self.approvals.insert(name.clone(), decision);
+                return Ok(self.annotate(name, labels::APPROVED, "true"));
+            }
+            Action::RecordOperationHealth {
+                name, health_check, ..
+            } => return Ok(self.annotate(name, labels::HEALTH_CHECK, health_check)),
+            Action::DeleteOperation { uid, .. } => {
+                self.operations
+                    .retain(|it| it.metadata.uid.as_ref() != Some(uid));
+            }
             Action::SetSecretOwner { .. }
+            | Action::DeleteNodePassword { .. }
             | Action::RetryConfiguration { .. }
             | Action::MarkInstalled { .. }
             | Action::PublishKubeconfig(_)
@@ -213,8 +272,15 @@ impl World {
                 self.clusters[number].kubeconfig = KubeconfigState::Missing(None);
             }
         }
-        self.tell(&format!("c-{number} {}", short(action)));
-        true
+        Ok(true)
+    }
+
+    /// Sets an annotation of an operation. Returns whether the operation exists.
+    fn annotate(&mut self, name: &str, key: &str, value: &str) -> bool {
+        let annotations = self.operation(name).map(ResourceExt::annotations_mut);
+        annotations
+            .map(|it| it.insert(key.to_owned(), value.to_owned()))
+            .is_some()
     }
 
     fn is_as_read(&self, machine: &MachineName, version: &str) -> bool {
@@ -243,6 +309,29 @@ impl World {
     }
 }
 
+fn is_for_workload_cluster(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::DeleteNode { .. }
+            | Action::DrainNode { .. }
+            | Action::EvictPod { .. }
+            | Action::RestoreNode { .. }
+    )
+}
+
+/// The machine that an action restarts, empties or removes, now or later.
+fn disrupted_by(action: &Action) -> Option<MachineName> {
+    match action {
+        Action::CreateConfiguration(configuration)
+        | Action::UpdateConfiguration(configuration)
+        | Action::RollBackConfiguration { configuration, .. } => Some(machine_of(configuration)),
+        Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
+            Some(machine.clone())
+        }
+        _ => None,
+    }
+}
+
 /// An action in a few words.
 fn short(action: &Action) -> String {
     match action {
@@ -261,6 +350,19 @@ fn short(action: &Action) -> String {
                 it.spec.reference.trim_start_matches('0')
             )
         }
+        Action::RecordHealth(it) => {
+            format!(
+                "health of {}: {:?}",
+                it.name_any(),
+                Marks::of(it).health_check.phase
+            )
+        }
+        Action::RemoveEtcdMember { operation, member } => {
+            format!(
+                "remove member {member} by {}",
+                operation.spec.machine_ref.name
+            )
+        }
         Action::InformMachine(it) => format!("inform {}", it.name_any()),
         Action::SettleConfiguration(it) => format!("settle {}", it.name_any()),
         Action::RollBackConfiguration {
@@ -271,6 +373,10 @@ fn short(action: &Action) -> String {
             configuration,
             failure,
         } => format!("note failure of {}: {failure:?}", configuration.name_any()),
+        Action::DrainNode { machine, .. } => format!("drain {machine}"),
+        Action::EvictPod { machine, .. } => format!("evict from {machine}"),
+        Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),
+        Action::DeleteNode { machine, .. } => format!("delete Node {machine}"),
         other => format!("{other:?}"),
     }
 }

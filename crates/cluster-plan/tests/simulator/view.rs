@@ -11,9 +11,14 @@ use nico_cluster_plan::observed::{
     Etcd, EtcdMember, KubeconfigState, Node, ObjectVersion, Observed, Problem, Published, Source,
     View, Workload,
 };
-use nico_cluster_plan::role::Role;
+use nico_cluster_plan::plan::questions;
+use nico_distribution::ApiServer;
 
+use crate::events::Distribution;
 use crate::world::{World, at};
+
+/// Seconds for which an API server has to fail before the operator believes it.
+const FAILURE_THRESHOLD: i64 = 30;
 
 /// What lies in the Secret of every cluster.
 const KUBECONFIG: &str = "
@@ -23,13 +28,21 @@ contexts: [{name: c, context: {cluster: c, user: u}}]
 ";
 
 impl World {
-    /// What an operator sees of a cluster.
+    /// What an operator sees of a cluster. Like the real one, it asks only the planner's questions.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
-        let workload = self.workload(number);
-        let cluster = &mut self.clusters[number];
-        let is_missing = matches!(cluster.kubeconfig, KubeconfigState::Missing(_));
-        if is_missing && matches!(workload, Workload::Answers(_)) {
-            cluster.kubeconfig = KubeconfigState::Published(Published {
+        let mut observed = self.objects(number);
+        let hosts = questions::hosts_to_inspect(&observed).into_iter();
+        observed.inspections = hosts.map(|it| (it.clone(), self.inspect(&it))).collect();
+        observed.just_failed = self.just_failed(number, &observed);
+        let has_kubeconfig = |machine: &MachineName| {
+            self.hosts[machine].can_be_reached(self.now) && self.api_server_works(number, machine)
+        };
+        if !observed.has_answered()
+            && questions::first_kubeconfig(&observed)
+                .iter()
+                .any(has_kubeconfig)
+        {
+            observed.kubeconfig = KubeconfigState::Published(Published {
                 uid: "kubeconfig".to_owned(),
                 version: "1".to_owned(),
                 machine: None,
@@ -37,9 +50,32 @@ impl World {
                 found: None,
                 problem: None,
             });
+            self.clusters[number].kubeconfig = observed.kubeconfig.clone();
         }
+        if observed.has_answered() {
+            observed.workload = self.workload(number, questions::is_rollout_under_way(&observed));
+        }
+        observed
+    }
+
+    /// The hosts whose API server this operator has seen failing for a short time only.
+    fn just_failed(&mut self, number: usize, observed: &Observed) -> BTreeSet<MachineName> {
+        let since = &mut self.clusters[number].operator.failing_since;
+        let failing = observed.inspections.iter().filter(|(_, inspection)| {
+            matches!(inspection, Ok(it) if matches!(it.api_server, ApiServer::NotReady(_)))
+        });
+        *since = failing
+            .map(|(name, _)| (name.clone(), since.get(name).copied().unwrap_or(self.now)))
+            .collect();
+        let recent = since
+            .iter()
+            .filter(|(_, at)| self.now - **at < FAILURE_THRESHOLD);
+        recent.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The objects in the management cluster.
+    fn objects(&self, number: usize) -> Observed {
         let cluster = &self.clusters[number];
-        let is_published = matches!(cluster.kubeconfig, KubeconfigState::Published(_));
         let others = self.clusters.iter().enumerate();
         let rivals = others
             .filter(|(other, cluster)| *other != number && !cluster.is_gone)
@@ -94,22 +130,21 @@ impl World {
             secrets: cluster.token.secrets(),
             has_bootstrap_token: true,
             kubeconfig: cluster.kubeconfig.clone(),
-            workload: if is_published {
-                workload
-            } else {
-                Workload::NotAsked
-            },
+            workload: Workload::NotAsked,
+            inspections: BTreeMap::new(),
+            just_failed: BTreeSet::new(),
+            operations: self.operations.clone(),
         }
     }
 
-    fn workload(&mut self, number: usize) -> Workload {
+    fn workload(&mut self, number: usize, with_leases: bool) -> Workload {
         let now = at(self.now);
-        let has_quorum = self.has_quorum(number);
+        let answers = self.answers(number);
         let cluster = &mut self.clusters[number];
         let was_in_doubt = cluster.was_in_doubt();
         let contact = &mut cluster.operator.contact;
         let contact = contact.get_or_insert_with(|| Contact::new(was_in_doubt));
-        if !has_quorum {
+        if !answers {
             return Workload::Unreachable {
                 is_refusal: false,
                 since: contact.failed(now),
@@ -121,7 +156,7 @@ impl World {
         let nodes: Vec<Node> = cluster
             .nodes
             .iter()
-            .map(|(name, node)| node.shown(name))
+            .map(|(name, node)| node.shown(name, with_leases))
             .collect();
         cluster.operator.last_nodes = Some(nodes.clone());
         if back_since == Some(now) {
@@ -133,18 +168,23 @@ impl World {
             .filter(|(_, node)| node.drain.is_some())
             .map(|(name, node)| (name.to_string(), node.pods()));
         let draining = draining.collect();
-        let shows_etcd = cluster.shape.shows_etcd;
-        let mut members: BTreeMap<String, EtcdMember> = self
-            .joining(number)
-            .map(|machine| (machine.to_string(), EtcdMember::Joining))
-            .collect();
-        members.extend(self.etcd(number).map(|(machine, works)| {
-            let how = match works {
-                true => EtcdMember::Healthy,
-                false => EtcdMember::Unhealthy,
+        let shows_etcd = cluster.shape.distribution != Distribution::Unknown;
+        let cluster = &self.clusters[number];
+        let control_planes = cluster.nodes.keys().filter(|it| {
+            self.hosts[*it].is_control_plane() || cluster.etcd.members.contains_key(*it)
+        });
+        let members = control_planes.map(|machine| {
+            let how = match (
+                cluster.etcd.is_voter(machine),
+                cluster.nodes[machine].says_ready,
+            ) {
+                (false, _) => EtcdMember::Joining,
+                (true, true) => EtcdMember::Healthy,
+                (true, false) => EtcdMember::Unhealthy,
             };
             (machine.to_string(), how)
-        }));
+        });
+        let members = members.collect();
         Workload::Answers(View {
             nodes,
             not_ready: None,
@@ -152,43 +192,14 @@ impl World {
                 true => Etcd::Members(members),
                 false => Etcd::Unseen,
             },
-            voted: self.clusters[number].voted.filter(|_| shows_etcd).map(at),
+            voted: cluster
+                .etcd
+                .promoted_at
+                .filter(|_| cluster.shape.distribution == Distribution::K3s)
+                .map(at),
             draining,
+            node_passwords: BTreeMap::new(),
             back_since,
-        })
-    }
-
-    /// How many etcd members of a cluster work, and how many there are.
-    pub(crate) fn quorum(&self, number: usize) -> (usize, usize) {
-        let up = self.etcd(number).filter(|(_, works)| *works).count();
-        (up, self.clusters[number].etcd.len())
-    }
-
-    /// Whether the API of a cluster can answer.
-    pub(crate) fn has_quorum(&self, number: usize) -> bool {
-        let (up, all) = self.quorum(number);
-        up > all / 2
-    }
-
-    /// Control planes of a cluster whose Node is there, and that are no etcd members yet.
-    pub(crate) fn joining(&self, number: usize) -> impl Iterator<Item = MachineName> {
-        let cluster = &self.clusters[number];
-        cluster
-            .joined()
-            .filter(|(_, role)| *role == Role::ControlPlane)
-            .map(|(machine, _)| machine)
-            .filter(|machine| cluster.nodes.contains_key(machine))
-            .filter(|machine| !cluster.etcd.contains(machine))
-    }
-
-    /// Whether each etcd member of a cluster works.
-    pub(crate) fn etcd(&self, number: usize) -> impl Iterator<Item = (&MachineName, bool)> {
-        let cluster = &self.clusters[number];
-        let runs: BTreeSet<MachineName> = cluster.joined().map(|(machine, _)| machine).collect();
-        cluster.etcd.iter().map(move |machine| {
-            let host = &self.hosts[machine];
-            let works = runs.contains(machine) && host.is_up(self.now) && host.data == Some(number);
-            (machine, works)
         })
     }
 }

@@ -1,31 +1,32 @@
 //! Machines and clusters, and what happens to them.
 
+mod activation;
 mod happen;
-mod heartbeat;
+mod kubernetes;
 mod machine_layer;
+mod operations;
 mod settling;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
-use nico_api::{Machine, NixosConfiguration};
+use nico_api::{Machine, MachineOperation, NixosConfiguration};
 use serde_json::json;
 
-use crate::cluster::{Cluster, NodeObject};
+use crate::cluster::Cluster;
+use crate::coverage::Coverage;
 use crate::events::{Quality, Setup};
 use crate::host::{Commit, Host};
-use crate::invariants;
+use crate::invariants::{self, Decision};
 
 /// Minor version of Kubernetes in the first commit.
 const FIRST_MINOR: u32 = 30;
 
-/// How long a cluster takes to notice a Node of which it hears nothing, in seconds.
-const NOTICING: i64 = 50;
-
 /// How many lines of a run are told when something breaks.
-const STORY: usize = 80;
+const STORY: usize = 60;
 
 pub(crate) fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -43,17 +44,25 @@ fn parity(is_even: bool) -> &'static str {
 pub(crate) struct World {
     pub(crate) now: i64,
     pub(crate) steps: u64,
+    /// The number of the script's events that have begun.
+    pub(crate) played: usize,
     pub(crate) hosts: BTreeMap<MachineName, Host>,
     /// The Machine objects that exist.
     pub(crate) machines: BTreeMap<MachineName, Arc<Machine>>,
     /// Machines whose objects a person deleted and made again, and that nobody claimed since.
     pub(crate) made_again: BTreeSet<MachineName>,
     pub(crate) clusters: Vec<Cluster>,
+    /// Oldest first.
+    pub(crate) operations: Vec<MachineOperation>,
+    /// The plan that approved or created each operation, by its name.
+    pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
+    fails_next_operation: bool,
     pub(crate) commits: Vec<Commit>,
     pub(crate) git_answers: bool,
-    /// What must never happen, and did.
-    pub(crate) broken: Option<String>,
+    pub(crate) coverage: Coverage,
     story: VecDeque<String>,
+    /// The number of lines that the story has ever had.
+    told: u64,
     versions: u64,
 }
 
@@ -67,17 +76,22 @@ impl World {
         let mut world = Self {
             now: 1_000_000,
             steps: 0,
+            played: 0,
             hosts: BTreeMap::new(),
             machines: BTreeMap::new(),
             made_again: BTreeSet::new(),
             clusters: vec![],
+            operations: vec![],
+            approvals: BTreeMap::new(),
+            fails_next_operation: false,
             commits: vec![Commit {
                 quality: Quality::Good,
                 minor: FIRST_MINOR,
             }],
             git_answers: true,
-            broken: None,
+            coverage: Coverage::default(),
             story: VecDeque::new(),
+            told: 0,
             versions: 0,
         };
         for number in 0..wanted + setup.spare {
@@ -119,6 +133,7 @@ impl World {
     }
 
     pub(crate) fn tell(&mut self, line: &str) {
+        self.told += 1;
         if self.story.len() == STORY {
             self.story.pop_front();
         }
@@ -134,35 +149,9 @@ impl World {
     pub(crate) fn step(&mut self) -> Result<(), String> {
         self.steps += 1;
         for number in 0..self.clusters.len() {
-            self.note_whether_it_answers(number);
+            self.note_availability(number);
         }
-        match self.broken.take() {
-            Some(broken) => Err(broken),
-            None => invariants::of_world(self),
-        }
-    }
-
-    fn note_whether_it_answers(&mut self, number: usize) {
-        let answers = self.has_quorum(number);
-        let now = self.now;
-        let cluster = &mut self.clusters[number];
-        let is_lost =
-            |name: &MachineName, node: &NodeObject| node.says_ready && !self.hosts[name].is_up(now);
-        if answers {
-            cluster.answers_since.get_or_insert(now);
-            let nodes = &cluster.nodes;
-            let is_still_lost =
-                |name: &MachineName| nodes.get(name).is_some_and(|node| is_lost(name, node));
-            cluster.unnoticed.retain(is_still_lost);
-            cluster.operator.unnoticed.retain(is_still_lost);
-        } else {
-            cluster.answers_since = None;
-            // Whether the operator knows of this silence is told by its next look.
-            cluster.operator.unnoticed.clear();
-            let lost = cluster.nodes.iter();
-            let lost = lost.filter(|(name, node)| is_lost(name, node));
-            cluster.unnoticed.extend(lost.map(|(name, _)| name.clone()));
-        }
+        invariants::of_world(self)
     }
 
     /// The commit that a configuration asks for.

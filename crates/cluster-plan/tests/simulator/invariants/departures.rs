@@ -8,7 +8,7 @@ use nico_cluster_plan::role::Role;
 
 use crate::world::World;
 
-use super::{role, tells_the_truth};
+use super::role;
 
 /// A machine that works leaves drained, and no control plane that the quorum needs.
 pub(super) fn of_plan(
@@ -49,22 +49,10 @@ pub(super) fn of_plan(
             continue;
         }
         let cluster = &world.clusters[number];
-        if node.ready && cluster.shape.shows_etcd && cluster.etcd.contains(machine) {
+        if node.ready && cluster.etcd.is_voter(machine) {
             not_yet_replaced(world, number, plan, machine)?;
         }
         control_planes += usize::from(node.ready);
-        let others: Vec<bool> = world
-            .etcd(number)
-            .filter(|(member, _)| *member != machine)
-            .map(|(_, works)| works)
-            .collect();
-        let works = others.iter().filter(|works| **works).count();
-        let all = others.len();
-        if tells_the_truth(world, number) && works <= all / 2 {
-            return Err(format!(
-                "control plane {machine} leaves, and {works} of {all} others work"
-            ));
-        }
     }
     if control_planes > 1 {
         return Err(format!("{control_planes} control planes leave at once"));
@@ -114,8 +102,8 @@ fn not_yet_replaced(
     machine: &MachineName,
 ) -> Result<(), String> {
     let stays = &plan.status.selected_control_plane_machines;
-    let joins = |name: &MachineName| stays.iter().any(|stays| stays == name.as_str());
-    match world.joining(number).find(joins) {
+    let learner = world.clusters[number].etcd.learner();
+    match learner.filter(|name| stays.iter().any(|stays| stays == name.as_str())) {
         Some(joining) => Err(format!(
             "control plane {machine} leaves before {joining} votes"
         )),

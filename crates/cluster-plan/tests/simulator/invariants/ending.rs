@@ -5,22 +5,23 @@ use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::{Machine, condition, labels};
+use nico_cluster_plan::plan::configuration::asks_for_the_same;
 use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::role::Role;
 
 use crate::cluster::Cluster;
-use crate::host::is_same;
 use crate::world::World;
 
 /// Every cluster is what its spec says, or says why it cannot start.
 pub(crate) fn of_the_end(world: &World) -> Result<(), String> {
-    for cluster in &world.clusters {
-        of_cluster_at_the_end(world, cluster)?;
+    for number in 0..world.clusters.len() {
+        of_cluster_at_the_end(world, number)?;
     }
     Ok(())
 }
 
-fn of_cluster_at_the_end(world: &World, cluster: &Cluster) -> Result<(), String> {
+fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
+    let cluster = &world.clusters[number];
     let name = cluster.object.name_any();
     if cluster.object.metadata.deletion_timestamp.is_some() {
         let uid = cluster.object.uid().unwrap();
@@ -48,8 +49,7 @@ fn of_cluster_at_the_end(world: &World, cluster: &Cluster) -> Result<(), String>
         let mut selected = status.selected_control_plane_machines.iter();
         selected.any(|name| name == machine.as_str())
     };
-    let staying = cluster.etcd.iter().filter(|machine| stays(machine)).count();
-    if staying <= cluster.etcd.len() / 2 && !cluster.etcd.is_empty() {
+    if cluster.has_answered() && !cluster.etcd.is_majority(stays) && !world.answers(number) {
         // A person deleted the Machines of so many members that their data are lost: what was
         // done to the others by us is checked step by step.
         return Ok(());
@@ -69,6 +69,8 @@ fn of_cluster_at_the_end(world: &World, cluster: &Cluster) -> Result<(), String>
         return Ok(());
     }
     everybody_matches(world, cluster, &status, is_short)?;
+    members_match_control_planes(world, number, &status)?;
+    operations_have_ended(world, cluster)?;
     for configuration in cluster.configurations.values() {
         let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
         let mut selected = status
@@ -80,10 +82,10 @@ fn of_cluster_at_the_end(world: &World, cluster: &Cluster) -> Result<(), String>
             continue;
         }
         let host = &world.hosts[&machine];
-        let runs = host.runs.as_ref().map(|(runs, _)| runs);
+        let runs = host.system.as_ref().map(|system| &system.spec);
         let head = format!("{:040x}", cluster.head);
         if configuration.spec.reference != head
-            || !runs.is_some_and(|runs| is_same(runs, &configuration.spec))
+            || !runs.is_some_and(|runs| asks_for_the_same(runs, &configuration.spec))
             || configuration.spec.hold
             || Marks::of(configuration) != Marks::default()
         {
@@ -122,6 +124,42 @@ fn of_cluster_at_the_end(world: &World, cluster: &Cluster) -> Result<(), String>
         }
     }
     Ok(())
+}
+
+/// No etcd member is left behind, and every control plane is a voter with a working API server.
+fn members_match_control_planes(
+    world: &World,
+    number: usize,
+    status: &KubernetesClusterStatus,
+) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    for machine in cluster.etcd.members.keys() {
+        if cluster.configuration_of(machine).is_none() || !world.has_member_data(number, machine) {
+            return Err(format!("the etcd member of {machine} is left behind"));
+        }
+    }
+    let mut control_planes = status.selected_control_plane_machines.iter();
+    match control_planes.find(|name| !world.api_server_works(number, &name.parse().unwrap())) {
+        Some(name) => Err(format!("control plane {name} has no working API server")),
+        None => Ok(()),
+    }
+}
+
+/// Every reboot and restart has had its turn, and the cluster has deleted its own operations.
+fn operations_have_ended(world: &World, cluster: &Cluster) -> Result<(), String> {
+    let left = world.operations.iter().find(|operation| {
+        cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
+            && !(operation.is_finished() && operation.spec.type_.is_disruptive())
+    });
+    match left {
+        Some(operation) => Err(format!(
+            "{} is left: {:?}, {:?}",
+            operation.name_any(),
+            operation.spec,
+            cluster.object.status.as_ref().map(|it| &it.blockers)
+        )),
+        None => Ok(()),
+    }
 }
 
 /// A member that its selector does not match is the first control plane, or there is no other, and

@@ -2,13 +2,13 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
-use nico_cluster_plan::observed::KubeconfigState;
 
-use super::{NOTICING, World, at, parity};
+use super::{World, at, parity};
 use crate::cluster::{Cluster, NodeObject};
 use crate::events::{Event, Plane, Quality};
-use crate::host::Commit;
+use crate::host::{Cause, Commit};
 use crate::operator::Operator;
 
 impl World {
@@ -28,15 +28,35 @@ impl World {
                 let all = self.configurations();
                 if !all.is_empty() {
                     let (cluster, name) = &all[number % all.len()];
-                    self.apply(*cluster, name);
+                    self.apply(*cluster, name)?;
                 }
             }
             Event::ApplyAll => {
                 for (cluster, name) in self.configurations() {
-                    self.apply(cluster, &name);
+                    self.apply(cluster, &name)?;
+                }
+                for index in 0..self.operations.len() {
+                    self.run_operation(index)?;
                 }
             }
-            Event::Heartbeat => self.heartbeat(),
+            Event::RunOperation(number) => {
+                let open = 0..self.operations.len();
+                let open: Vec<usize> = open
+                    .filter(|it| !self.operations[*it].is_finished())
+                    .collect();
+                if !open.is_empty() {
+                    self.run_operation(open[number % open.len()])?;
+                }
+            }
+            Event::Request(number, type_) => self.request(&self.host_name(number), type_),
+            Event::FailOperation => self.fails_next_operation = true,
+            Event::Probe => self.probe_machines(),
+            Event::Run { rounds, seconds } => {
+                for _ in 0..rounds {
+                    self.round(seconds)?;
+                }
+            }
+            Event::Recover => self.recover(),
             Event::Pass(seconds) => self.pass(seconds),
             Event::Crash(number) => self.cluster(number).operator = Operator::default(),
             Event::Conflict(number) => self.cluster(number).operator.meets_conflict = true,
@@ -46,6 +66,25 @@ impl World {
                 let name = self.host_name(number);
                 let host = self.hosts.get_mut(&name).unwrap();
                 host.answers_ssh = !host.answers_ssh;
+            }
+            Event::ToggleApiServer(number) => {
+                let name = self.host_name(number);
+                self.hosts.get_mut(&name).unwrap().has_api_server_fault ^= true;
+            }
+            Event::ToggleMaintenance(number) => {
+                let name = self.host_name(number);
+                self.change(&name, |machine| machine.spec.maintenance ^= true);
+            }
+            Event::ShutDownForMaintenance(number) => {
+                let name = self.host_name(number);
+                self.change(&name, |machine| machine.spec.maintenance = true);
+                self.power(number, false);
+            }
+            Event::Elect(number, voter) => self.elect(number % self.clusters.len(), voter),
+            Event::ToggleAlarm(number, member) => {
+                let etcd = &mut self.cluster(number).etcd;
+                let member = etcd.members.values().cycle().nth(member);
+                etcd.alarm = member.map(|it| it.id).filter(|_| etcd.alarm.is_none());
             }
             Event::Lie(number) => self.node(number, |node| node.says_ready = !node.says_ready),
             Event::Push(number, quality) => self.push(number, quality),
@@ -82,6 +121,9 @@ impl World {
                 for cluster in &mut self.clusters {
                     if let Some(node) = cluster.nodes.get_mut(&name) {
                         node.lost_its_machine = true;
+                    }
+                    if let Some(member) = cluster.etcd.members.get_mut(&name) {
+                        member.lost_its_machine = true;
                     }
                 }
                 self.made_again.insert(name);
@@ -122,9 +164,8 @@ impl World {
     /// its kubeconfig, and its machines by their claims.
     fn restore(&mut self, with_owners: bool) {
         let is_known = |cluster: &Cluster| {
-            let is_published = matches!(cluster.kubeconfig, KubeconfigState::Published(_));
             let are_claimed = cluster.nodes.values().all(|node| !node.lost_its_machine);
-            cluster.has_formed() && (is_published && are_claimed || !with_owners)
+            cluster.has_formed() && (cluster.has_answered() && are_claimed || !with_owners)
         };
         let mut clusters = self.clusters.iter().filter(|cluster| !cluster.is_gone);
         if !clusters.all(is_known) {
@@ -133,24 +174,28 @@ impl World {
         for cluster in self.clusters.iter_mut().filter(|cluster| !cluster.is_gone) {
             cluster.restore(with_owners);
         }
+        for host in self.hosts.values_mut().filter(|_| with_owners) {
+            // The record of an update in progress is lost with the configurations.
+            host.is_victim = false;
+            host.cause = Cause::Environment;
+        }
+        // The machine layer does not run the restored copy of an operation.
+        for index in 0..self.operations.len() {
+            self.set_phase(index, OperationPhase::Failed);
+        }
         for name in self.machines.keys().cloned().collect::<Vec<_>>() {
             self.change(&name, |machine| machine.status = None);
         }
     }
 
-    /// Time passes, in which a cluster that answers notices the Nodes of which it hears nothing.
-    fn pass(&mut self, seconds: i64) {
-        self.now += seconds;
-        let now = self.now;
-        for cluster in &mut self.clusters {
-            let long_enough = |since: i64| now - since >= NOTICING;
-            if !cluster.answers_since.is_some_and(long_enough) {
-                continue;
-            }
-            for (name, node) in &mut cluster.nodes {
-                node.says_ready &= self.hosts[name].is_up(now);
-            }
-        }
+    /// Whether the data of each cluster outlive the loss of a disk.
+    fn can_lose_disk(&self, name: &MachineName) -> bool {
+        let host = &self.hosts[name];
+        let Some(system) = host.system.as_ref().filter(|_| host.is_control_plane()) else {
+            return true;
+        };
+        let etcd = &self.clusters[system.cluster].etcd;
+        etcd.is_majority(|voter| voter != name && self.member_works(system.cluster, voter))
     }
 
     pub(super) fn cluster(&mut self, number: usize) -> &mut Cluster {
@@ -188,6 +233,7 @@ impl World {
         let head = self.cluster(number).head;
         let minor = self.commits[head].minor;
         let minor = minor + u32::from(quality == Quality::Upgrade);
+        let quality = quality.among(self.hosts.len());
         self.commits.push(Commit { quality, minor });
         self.cluster(number).head = self.commits.len() - 1;
     }

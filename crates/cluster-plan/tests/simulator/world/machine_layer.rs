@@ -1,20 +1,22 @@
-//! The machine layer: applies configurations to hosts, and sees which system is on each.
+//! The machine layer: applies configurations to hosts, and probes the hosts.
 
 use kube::ResourceExt;
-use nico_api::labels;
+use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
-use nico_cluster_plan::observed::KubeconfigState;
-use nico_cluster_plan::plan::founding;
-use nico_cluster_plan::plan::marks::Marks;
-use nico_cluster_plan::role::Role;
+use nico_api::nixos_configuration::StagedSystem;
+use nico_api::reason::ConfigurationReason as Reason;
+use nico_cluster_plan::plan::configuration::asks_for_the_same;
 use serde_json::json;
 
 use super::World;
 use crate::cluster::Cluster;
-use crate::host::{is_stalled, report};
+use crate::configuration::{has_reason, is_stalled, machine_of, report, role_of};
+use crate::events::Quality;
+use crate::host::{Cause, System};
+use crate::invariants::Disruption;
 
-/// How long etcd takes in nobody after another got its vote, in seconds.
-const SETTLING: i64 = 5;
+/// Failed activations of one generation after which the machine layer stops trying.
+const MAX_FAILURES: u32 = 3;
 
 impl World {
     pub(crate) fn configurations(&self) -> Vec<(usize, String)> {
@@ -25,124 +27,127 @@ impl World {
         self.clusters.iter().enumerate().flat_map(of).collect()
     }
 
-    /// Takes up a configuration.
-    pub(super) fn apply(&mut self, number: usize, name: &str) {
-        self.steps += 1;
-        let cluster = &mut self.clusters[number];
-        let Some(configuration) = cluster.configurations.get_mut(name) else {
-            return;
+    /// Reconciles one NixosConfiguration.
+    pub(super) fn apply(&mut self, number: usize, name: &str) -> Result<(), String> {
+        let Some(mut configuration) = self.clusters[number].configurations.get(name).cloned()
+        else {
+            return Ok(());
         };
-        let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
-        let host = self.hosts.get_mut(&machine).unwrap();
-        let is_there = self.machines.contains_key(&machine);
+        self.steps += 1;
         if configuration.metadata.deletion_timestamp.is_some() {
-            if is_there && !host.can_be_reached() {
-                return;
-            }
-            if is_there {
-                host.runs = None;
-                host.data = None;
-            }
-            cluster.configurations.remove(name);
-            cluster.worked.remove(name);
-            cluster.orphans.remove(name);
-            self.note_configuration(&machine, false);
-            return;
+            return self.remove(number, &configuration);
         }
-        if !is_there {
-            report(configuration, "MachineNotFound", false, self.now);
-            return;
+        if let Some((reason, is_stalled)) = self.reconcile(number, &mut configuration)? {
+            report(&mut configuration, reason, is_stalled, self.now);
+            let configurations = &mut self.clusters[number].configurations;
+            configurations.insert(name.to_owned(), configuration);
         }
+        Ok(())
+    }
+
+    /// Empties the host of a deleted configuration. Without a Machine the host keeps running.
+    fn remove(&mut self, number: usize, configuration: &NixosConfiguration) -> Result<(), String> {
+        let machine = machine_of(configuration);
+        if let Some(object) = self.machines.get(&machine) {
+            if object.spec.maintenance || !self.hosts[&machine].can_be_reached(self.now) {
+                return Ok(());
+            }
+            let decision = self.clusters[number].decisions[&machine].clone();
+            self.disrupt(number, &machine, Disruption::Empty, &decision, |world| {
+                let host = world.hosts.get_mut(&machine).unwrap();
+                host.empty();
+                host.cause = Cause::Nico { was_serving: false };
+            })?;
+        }
+        let (cluster, name) = (&mut self.clusters[number], configuration.name_any());
+        cluster.configurations.remove(&name);
+        cluster.worked.remove(&name);
+        cluster.orphans.remove(&name);
+        self.note_configuration(&machine, false);
+        Ok(())
+    }
+
+    /// Stages or activates a configuration. Returns the reason to report and whether the
+    /// configuration is stalled, or `None` if its status stays.
+    fn reconcile(
+        &mut self,
+        number: usize,
+        configuration: &mut NixosConfiguration,
+    ) -> Result<Option<(Reason, bool)>, String> {
+        let machine = machine_of(configuration);
+        let Some(object) = self.machines.get(&machine) else {
+            return Ok(Some((Reason::MachineNotFound, false)));
+        };
         if is_stalled(configuration) {
-            return;
+            return Ok(None);
         }
-        let commit = usize::from_str_radix(&configuration.spec.reference, 16).unwrap();
-        let was_held = configuration.spec.hold;
-        let role = configuration.labels().get(labels::ROLE).unwrap();
-        let starts_empty = !was_held && host.can_be_reached() && host.data != Some(number);
-        if starts_empty && Role::from_label(role) == Some(Role::ControlPlane) {
-            let told = founding::told_by(&configuration.spec).unwrap().to_owned();
-            if !self.lets_in(number, &machine, &told) {
-                let cluster = &mut self.clusters[number];
-                let configuration = cluster.configurations.get_mut(name).unwrap();
-                let host = self.hosts.get_mut(&machine).unwrap();
-                host.is_refused(configuration, self.now);
-                return;
+        let (cluster, host) = (&self.clusters[number], &self.hosts[&machine]);
+        let spec = &configuration.spec;
+        let Some(token) = cluster.token.asked_for(spec) else {
+            return Ok(Some((Reason::SecretNotFound, false)));
+        };
+        let runs_it = host
+            .system_of(number)
+            .is_some_and(|it| it.token == token && asks_for_the_same(&it.spec, spec));
+        if runs_it && has_reason(configuration, Reason::Applied) {
+            return Ok(None);
+        }
+        if object.spec.maintenance {
+            return Ok(Some((Reason::MachineInMaintenance, false)));
+        }
+        if !host.can_be_reached(self.now) {
+            return Ok(Some((Reason::MachineNotReachable, false)));
+        }
+        let commit = self.commit_of(configuration);
+        if commit.quality == Quality::DoesNotEvaluate(host.number) {
+            return Ok(Some((Reason::EvaluationFailed, true)));
+        }
+        if spec.hold {
+            let status = configuration.status.get_or_insert_default();
+            status.system_path = runs_it.then(String::new);
+            status.staged = Some(StagedSystem {
+                commit: spec.reference.clone(),
+                system_path: String::new(),
+                kubernetes_version: Some(format!("1.{}.0", commit.minor)),
+            });
+            return Ok(Some((Reason::Staged, false)));
+        }
+        let system = System {
+            spec: spec.clone(),
+            commit,
+            cluster: number,
+            distribution: cluster.shape.distribution,
+            role: role_of(configuration),
+            token,
+        };
+        let reason = match runs_it {
+            true if commit.quality == Quality::FailsAfterJoining(host.number) => {
+                Reason::ActivationFailed
             }
+            true => Reason::Applied,
+            false => self.activate(configuration, system)?,
+        };
+        if reason != Reason::Applied {
+            let generation = configuration.metadata.generation;
+            let failures = &mut self.hosts.get_mut(&machine).unwrap().failures;
+            let earlier = u32::from(failures.0 == generation) * failures.1;
+            *failures = (generation, earlier + 1);
+            return Ok(Some((reason, failures.1 >= MAX_FAILURES)));
         }
-        let cluster = &mut self.clusters[number];
-        let configuration = cluster.configurations.get_mut(name).unwrap();
-        let host = self.hosts.get_mut(&machine).unwrap();
-        let token = cluster.token.asked_for(&configuration.spec);
-        let is_first = !cluster.worked.contains_key(name);
-        let is_in_hand = Marks::of(configuration).changing_since.is_some();
-        let is_its_turn = is_first || is_in_hand || host.runs.is_none();
-        let changed = host.take_up(configuration, self.commits[commit], token, self.now);
-        if changed && !is_its_turn {
-            self.broken = Some(format!("{machine} was changed, and it was not its turn"));
-        }
-        assert!(
-            !(changed && was_held),
-            "{machine} was changed while it was held"
-        );
-        let status = configuration.status.as_ref();
-        if status.is_some_and(|status| status.applied_commit.is_some()) {
-            let role = Role::from_label(&configuration.labels()[labels::ROLE]).unwrap();
-            let worked = (machine.clone(), role);
-            cluster.worked.insert(name.to_owned(), worked);
-        }
-        if changed {
-            if host.runs.is_some() {
-                host.data = Some(number);
-            }
-            self.note_configuration(&machine, true);
-            self.tell(&format!("{machine} was changed to commit {commit}"));
-        }
+        let status = configuration.status.get_or_insert_default();
+        status.applied_commit = Some(configuration.spec.reference.clone());
+        status.staged = None;
+        self.note_configuration(&machine, true);
+        let worked = &mut self.clusters[number].worked;
+        worked.insert(configuration.name_any(), (machine, role_of(configuration)));
+        Ok(Some((reason, false)))
     }
 
-    /// Whether a server that starts with an empty disk founds its cluster, or is let in, as k3s has
-    /// it.
-    fn lets_in(&mut self, number: usize, machine: &MachineName, told: &str) -> bool {
-        let others = self.etcd(number).filter(|(member, _)| *member != machine);
-        let has_cluster = others.count() > 0;
-        if told == machine.as_str() {
-            let cluster = &mut self.clusters[number];
-            let was_seen = matches!(cluster.kubeconfig, KubeconfigState::Published(_));
-            if has_cluster && was_seen {
-                let name = cluster.object.name_any();
-                self.broken = Some(format!("{machine} founds a second {name}"));
-            } else if has_cluster {
-                cluster.etcd.clear();
-                cluster.nodes.clear();
-            }
-            return true;
-        }
-        // A member that is lost or has no vote yet, and a Node of before that has its name.
-        let is_well = self.etcd(number).all(|(_, works)| works);
-        let is_full = self.joining(number).any(|joining| joining != *machine);
-        let node = self.clusters[number].nodes.get(machine);
-        let installation = self.hosts[machine].installation;
-        let is_known = node.is_some_and(|node| node.installation != installation);
-        let cluster = &self.clusters[number];
-        // Where members can't be seen, a server is started again until it is let in.
-        let is_settling = cluster.shape.shows_etcd
-            && cluster.etcd.len() > 1
-            && cluster
-                .voted
-                .is_some_and(|voted| self.now - voted < SETTLING);
-        has_cluster && is_well && !is_full && !is_known && !is_settling
-    }
-
-    /// Whether the data of each cluster outlive the loss of a disk.
-    pub(super) fn can_lose_disk(&self, name: &MachineName) -> bool {
-        (0..self.clusters.len()).all(|number| {
-            let cluster = &self.clusters[number];
-            let mut servers = cluster.joined();
-            let is_server = servers.any(|(it, role)| it == *name && role == Role::ControlPlane);
-            let left = self.etcd(number);
-            let left = left.filter(|(member, works)| *member != name && *works);
-            !is_server || left.count() > cluster.etcd.len() / 2
-        })
+    /// Whether the system that is staged on a machine is the one that it runs.
+    pub(crate) fn runs_staged_system(&self, number: usize, machine: &MachineName) -> bool {
+        let configuration = self.clusters[number].configuration_of(machine);
+        let status = configuration.and_then(|it| it.status.as_ref());
+        status.is_some_and(|status| status.system_path.is_some())
     }
 
     fn note_configuration(&mut self, machine: &MachineName, has: bool) {
@@ -151,24 +156,32 @@ impl World {
         });
     }
 
-    /// Sees which machines answer, and which system is on their disks.
+    /// Records which machines answer, and which installation is on their disks.
     pub(super) fn probe_machines(&mut self) {
-        for (name, host) in self.hosts.clone() {
-            let answers = Some(host.can_be_reached());
-            if answers == Some(true) {
-                self.note_installation(&name, host.installation);
+        let hosts = self.hosts.iter();
+        let probes: Vec<(MachineName, bool, usize)> = hosts
+            .map(|(name, host)| {
+                (
+                    name.clone(),
+                    host.can_be_reached(self.now),
+                    host.installation,
+                )
+            })
+            .collect();
+        for (name, answers, installation) in probes {
+            if answers {
+                self.note_installation(&name, installation);
             }
             let machine = self.machines.get(&name);
             let status = machine.map(|machine| machine.status.as_ref());
-            if status.is_some_and(|status| status.and_then(|it| it.discoverable) != answers) {
+            if status.is_some_and(|status| status.and_then(|it| it.discoverable) != Some(answers)) {
                 self.change(&name, |machine| {
-                    machine.status.get_or_insert_default().discoverable = answers;
+                    machine.status.get_or_insert_default().discoverable = Some(answers);
                 });
             }
         }
     }
 
-    /// Notes which system is on the disk.
     fn note_installation(&mut self, name: &MachineName, installation: usize) {
         let fact = json!(installation.to_string());
         let is_known = self

@@ -3,21 +3,58 @@
 use nico_api::condition;
 use nico_api::kubernetes_cluster::RolloutOrder;
 use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
+use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_cluster_plan::role::Role;
 
 use super::World;
-use crate::events::{Event, Quality};
+use crate::events::{Distribution, Event, Quality};
 use crate::host::Commit;
 use crate::invariants;
 
+/// Seconds without any action after which no timeout is left to expire.
+const STUCK: i64 = 1000;
+
 impl World {
-    /// Has all faults stop, and everybody go on until nothing changes any more.
-    pub(crate) fn settle(&mut self) -> Result<(), String> {
+    /// Lets every controller work once, and then time pass.
+    pub(crate) fn round(&mut self, seconds: i64) -> Result<(), String> {
+        let events = [
+            Event::OperateAll,
+            Event::ApplyAll,
+            Event::OperateAll,
+            Event::Pass(seconds),
+            Event::Probe,
+        ];
+        events.iter().try_for_each(|event| self.happen(event))
+    }
+
+    /// Ends the faults of hosts and servers, and what people have suspended.
+    pub(super) fn recover(&mut self) {
         self.git_answers = true;
         for host in self.hosts.values_mut() {
             host.power(true, self.now);
             host.answers_ssh = true;
+            host.has_api_server_fault = false;
+        }
+        let machines = self.machines.iter();
+        let in_maintenance = machines.filter(|(_, machine)| machine.spec.maintenance);
+        let in_maintenance: Vec<_> = in_maintenance.map(|(name, _)| name.clone()).collect();
+        for name in in_maintenance {
+            self.change(&name, |machine| machine.spec.maintenance = false);
+        }
+        for cluster in &mut self.clusters {
+            cluster.object.spec.paused = false;
+            cluster.etcd.alarm = None;
+            for node in cluster.nodes.values_mut() {
+                node.is_held_by_budget = false;
+            }
+        }
+    }
+
+    /// Ends all faults, pushes a good commit, and runs until every cluster matches its spec.
+    pub(crate) fn settle(&mut self) -> Result<(), String> {
+        self.recover();
+        for host in self.hosts.values_mut() {
             host.was_removed = false;
         }
         for number in 0..self.hosts.len() {
@@ -37,30 +74,34 @@ impl World {
             let head = self.commits.len() - 1;
             let known = self.clusters[number].joined();
             let known = known
-                .filter_map(|(machine, _)| self.hosts[&machine].token)
+                .filter_map(|(machine, _)| Some(self.hosts[&machine].system.as_ref()?.token))
                 .max();
             let cluster = &mut self.clusters[number];
             cluster.token.put_back(known);
             cluster.head = head;
-            cluster.object.spec.paused = false;
-            for node in cluster.nodes.values_mut() {
-                node.is_held_by_budget = false;
-            }
         }
+        self.tell("the faults stop");
+        self.converge()
+    }
+
+    /// Runs until every cluster matches its spec.
+    pub(crate) fn converge(&mut self) -> Result<(), String> {
         let machines = self.hosts.len();
         // Each machine may have to be replaced, and each replacement rolls through the cluster.
+        let mut changed_at = self.now;
         for _ in 0..40 + 40 * machines {
-            for event in [
-                Event::OperateAll,
-                Event::ApplyAll,
-                Event::Pass(30),
-                Event::Heartbeat,
-            ] {
-                self.happen(&event)?;
-            }
+            let told = self.told;
+            self.round(30)?;
             self.follow_refusals();
+            self.remove_forgotten_members();
+            self.reinstall_removed_members();
             if invariants::of_the_end(self).is_ok() {
                 return Ok(());
+            }
+            if self.told != told {
+                changed_at = self.now;
+            } else if self.now - changed_at > STUCK {
+                break;
             }
         }
         invariants::of_the_end(self)
@@ -71,8 +112,53 @@ impl World {
         self.clusters[number]
             .joined()
             .filter(|(_, role)| *role == Role::ControlPlane)
-            .filter_map(|(machine, _)| Some(self.hosts[&machine].runs.as_ref()?.1.minor))
+            .filter_map(|(machine, _)| Some(self.hosts[&machine].system.as_ref()?.commit.minor))
             .collect()
+    }
+
+    /// A person removes the members of Machines that they deleted, once the status says that these
+    /// belong to no machine. NICO never removes such a member.
+    fn remove_forgotten_members(&mut self) {
+        for cluster in &mut self.clusters {
+            let status = cluster.object.status.iter().flat_map(|status| &status.etcd);
+            let listed = status.flat_map(|etcd| &etcd.members);
+            let unowned = listed.filter(|member| member.machine.is_none());
+            let unowned: Vec<&String> = unowned.map(|member| &member.id).collect();
+            let is_visible = cluster.shape.distribution != Distribution::Unknown;
+            let members = cluster.etcd.members.iter();
+            let forgotten: Vec<MachineName> = members
+                .filter(|(_, member)| member.lost_its_machine)
+                .filter(|(machine, member)| match is_visible {
+                    true => unowned.contains(&&format!("{:x}", member.id)),
+                    false => {
+                        cluster.configuration_of(machine).is_none() && !cluster.selects(machine)
+                    }
+                })
+                .map(|(machine, _)| machine.clone())
+                .collect();
+            for machine in forgotten {
+                cluster.etcd.members.remove(&machine);
+                cluster.nodes.remove(&machine);
+            }
+        }
+    }
+
+    /// kubeadm does not join again with the data of a removed member. A person who takes such a
+    /// machine back into the control plane has to reinstall it.
+    fn reinstall_removed_members(&mut self) {
+        for (machine, host) in &mut self.hosts {
+            let Some(data) = host.data.filter(|data| data.member.is_some()) else {
+                continue;
+            };
+            let cluster = &self.clusters[data.cluster];
+            if cluster.shape.distribution == Distribution::Kubeadm
+                && cluster.selects(machine)
+                && !cluster.etcd.members.contains_key(machine)
+                && !cluster.is_deleted()
+            {
+                host.reinstall();
+            }
+        }
     }
 
     /// A person who is told that a change of version is refused, and why, sets the order by hand.

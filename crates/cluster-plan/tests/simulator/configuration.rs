@@ -1,0 +1,62 @@
+//! Reads a NixosConfiguration, and writes its status as the machine layer does.
+
+use kube::ResourceExt;
+use nico_api::condition::{self, Truth};
+use nico_api::names::MachineName;
+use nico_api::nixos_configuration::conditions::{READY, STALLED};
+use nico_api::reason::ConfigurationReason as Reason;
+use nico_api::{NixosConfiguration, labels};
+use nico_cluster_plan::role::Role;
+
+use crate::world::at;
+
+pub(crate) fn machine_of(configuration: &NixosConfiguration) -> MachineName {
+    configuration.spec.machine_ref.name.parse().unwrap()
+}
+
+pub(crate) fn role_of(configuration: &NixosConfiguration) -> Role {
+    Role::from_label(&configuration.labels()[labels::ROLE]).unwrap()
+}
+
+/// Whether the machine layer makes no more attempts before the configuration changes.
+pub(crate) fn is_stalled(configuration: &NixosConfiguration) -> bool {
+    let status = configuration.status.as_ref();
+    reason_of(configuration).is_some()
+        && status.is_some_and(|status| condition::is_true(&status.conditions, STALLED))
+}
+
+/// The reason of the condition `Ready`, if the status is about the current spec.
+pub(crate) fn reason_of(configuration: &NixosConfiguration) -> Option<&str> {
+    let status = configuration.status.as_ref()?;
+    let ready = condition::find(&status.conditions, READY)?;
+    (status.observed_generation == configuration.metadata.generation).then_some(&ready.reason)
+}
+
+pub(crate) fn has_reason(configuration: &NixosConfiguration, reason: Reason) -> bool {
+    reason_of(configuration) == Some(reason.as_str())
+}
+
+pub(crate) fn report(
+    configuration: &mut NixosConfiguration,
+    reason: Reason,
+    is_stalled: bool,
+    now: i64,
+) {
+    let generation = configuration.metadata.generation;
+    let status = configuration.status.get_or_insert_default();
+    status.observed_generation = generation;
+    let mut set = |kind: &str, truth: bool, reason: &str| {
+        let truth = Truth::from(truth);
+        condition::set(
+            &mut status.conditions,
+            kind,
+            truth,
+            reason,
+            reason,
+            generation,
+            at(now),
+        );
+    };
+    set(READY, reason == Reason::Applied, reason.as_str());
+    set(STALLED, is_stalled, "WaitingForChange");
+}

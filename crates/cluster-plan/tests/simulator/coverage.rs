@@ -1,0 +1,56 @@
+//! Counts the situations that runs reach. An invariant proves nothing about one that never occurs.
+
+use std::collections::BTreeMap;
+
+/// A situation that the random runs must reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Situation {
+    ControlPlaneUpdated,
+    WorkerUpdated,
+    BadRevisionOnControlPlane,
+    BadRevisionOnWorker,
+    JoinFailedAfterPromotion,
+    ControlPlaneRebooted,
+    WorkerRebooted,
+    MemberRemoved,
+    MemberWithoutNodeRemoved,
+}
+
+impl Situation {
+    const ALL: [Self; 9] = [
+        Self::ControlPlaneUpdated,
+        Self::WorkerUpdated,
+        Self::BadRevisionOnControlPlane,
+        Self::BadRevisionOnWorker,
+        Self::JoinFailedAfterPromotion,
+        Self::ControlPlaneRebooted,
+        Self::WorkerRebooted,
+        Self::MemberRemoved,
+        Self::MemberWithoutNodeRemoved,
+    ];
+}
+
+/// The number of times that each situation occurred.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Coverage(BTreeMap<Situation, u64>);
+
+impl Coverage {
+    pub(crate) fn note(&mut self, situation: Situation) {
+        *self.0.entry(situation).or_default() += 1;
+    }
+
+    pub(crate) fn add(&mut self, other: &Self) {
+        for (situation, count) in &other.0 {
+            *self.0.entry(*situation).or_default() += count;
+        }
+    }
+
+    pub(crate) fn has(&self, situation: Situation) -> bool {
+        self.0.contains_key(&situation)
+    }
+
+    pub(crate) fn missing(&self) -> Vec<Situation> {
+        let all = Situation::ALL.into_iter();
+        all.filter(|situation| !self.has(*situation)).collect()
+    }
+}

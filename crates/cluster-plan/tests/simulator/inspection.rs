@@ -1,0 +1,71 @@
+//! What an operator finds on a control plane's host over SSH.
+
+use nico_api::names::MachineName;
+use nico_distribution::{ApiServer, Inspection, LocalEtcd};
+use nico_etcd::{Alarm, Member, MemberId, Report};
+
+use crate::events::Distribution;
+use crate::world::World;
+
+impl World {
+    pub(crate) fn inspect(&self, machine: &MachineName) -> Result<Inspection, String> {
+        let host = &self.hosts[machine];
+        if !host.can_be_reached(self.now) {
+            return Err("no route to host".to_owned());
+        }
+        let without_kubernetes = Inspection {
+            etcd: LocalEtcd::NoData,
+            ..Inspection::default()
+        };
+        let Some(system) = &host.system else {
+            return Ok(without_kubernetes);
+        };
+        let distribution = match system.distribution {
+            Distribution::K3s => nico_distribution::Distribution::K3s,
+            Distribution::Kubeadm => nico_distribution::Distribution::Kubeadm,
+            Distribution::Unknown => return Ok(Inspection::default()),
+        };
+        let number = system.cluster;
+        let has_data = host.data.is_some_and(|data| data.member.is_some());
+        Ok(Inspection {
+            distribution: Some(distribution),
+            api_server: match self.api_server_works(number, machine) {
+                true => ApiServer::Ready,
+                false => ApiServer::NotReady("connection refused".to_owned()),
+            },
+            etcd: match (has_data, self.member_works(number, machine)) {
+                (false, _) => LocalEtcd::NoData,
+                (true, false) => LocalEtcd::Down("connection refused".to_owned()),
+                (true, true) => LocalEtcd::Running(self.report(number, machine)),
+            },
+        })
+    }
+
+    fn report(&self, number: usize, machine: &MachineName) -> Report {
+        let cluster = &self.clusters[number];
+        let etcd = &cluster.etcd;
+        let id_of = |machine: &MachineName| Some(MemberId(etcd.members.get(machine)?.id));
+        let members = etcd.members.iter().map(|(machine, member)| Member {
+            id: MemberId(member.id),
+            name: match cluster.shape.distribution {
+                _ if member.is_learner && !self.member_works(number, machine) => String::new(),
+                Distribution::K3s => format!("{machine}-{:08x}", member.id),
+                _ => machine.to_string(),
+            },
+            peer_urls: vec![format!("https://{machine}.lan:2380")],
+            is_learner: member.is_learner,
+        });
+        let alarm = etcd.alarmed().and_then(id_of).map(|member| Alarm {
+            member,
+            name: "NOSPACE".to_owned(),
+        });
+        Report {
+            id: id_of(machine).unwrap(),
+            leader: etcd.leader.as_ref().and_then(id_of),
+            term: 1,
+            applied_index: 1,
+            members: members.filter(|_| etcd.is_voter(machine)).collect(),
+            alarms: alarm.into_iter().collect(),
+        }
+    }
+}

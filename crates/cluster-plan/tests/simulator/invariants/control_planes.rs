@@ -1,0 +1,134 @@
+//! Invariants of plans that take down a control plane that works.
+
+use nico_api::names::MachineName;
+use nico_api::reason::ConfigurationReason;
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::observed::{Observed, Workload};
+use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::role::Role;
+
+use super::{has_joined, members, runs_already};
+use crate::configuration::{has_reason, machine_of, role_of};
+use crate::events::Distribution;
+use crate::world::World;
+
+pub(super) fn of_plan(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), String> {
+    if !matches!(observed.workload, Workload::Answers(_)) {
+        return Ok(());
+    }
+    let cluster = &world.clusters[number];
+    for action in &plan.actions {
+        let machine = match action {
+            Action::UpdateConfiguration(desired) => machine_of(desired),
+            Action::DrainNode { machine, .. } | Action::ApproveOperation { machine, .. } => {
+                machine.clone()
+            }
+            _ => continue,
+        };
+        let Some((node, existing)) = cluster
+            .nodes
+            .get(&machine)
+            .zip(cluster.configuration_of(&machine))
+        else {
+            continue;
+        };
+        let is_serving = role_of(existing) == Role::ControlPlane
+            && has_joined(world, number, existing)
+            && Marks::of(existing).changing_since.is_none()
+            && node.says_ready
+            && world.api_server_works(number, &machine)
+            && world.hosts[&machine].works(world.now);
+        let is_update = existing.spec.hold && cluster.selects(&machine);
+        match action {
+            _ if !is_serving => {}
+            Action::ApproveOperation { .. } => etcd_is_healthy(world, number, &machine)?,
+            Action::DrainNode { .. } if is_update => {
+                leader_is_last(world, number, observed, plan, &machine)?;
+            }
+            Action::UpdateConfiguration(desired)
+                if is_update && !runs_already(existing, desired) =>
+            {
+                etcd_is_healthy(world, number, &machine)?;
+                is_drained(world, number, &machine)?;
+                if node.drain.is_none() {
+                    leader_is_last(world, number, observed, plan, &machine)?;
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Whether the operator can inspect every etcd member.
+fn is_observable(world: &World, number: usize) -> bool {
+    let cluster = &world.clusters[number];
+    let is_inspected = |machine: &MachineName| {
+        world.hosts[machine].can_be_reached(world.now)
+            && world.machines.contains_key(machine)
+            && !world.made_again.contains(machine)
+    };
+    cluster.shape.distribution != Distribution::Unknown
+        && cluster.etcd.members.keys().all(is_inspected)
+}
+
+/// No other member is a learner or has an alarm.
+fn etcd_is_healthy(world: &World, number: usize, machine: &MachineName) -> Result<(), String> {
+    let etcd = &world.clusters[number].etcd;
+    let mut unhealthy = etcd.learner().into_iter().chain(etcd.alarmed());
+    match unhealthy.find(|other| *other != machine && is_observable(world, number)) {
+        Some(other) => Err(format!(
+            "{machine} is taken down while {other} is a learner or has an alarm"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// A control plane with Pods is drained if another Node can take them, whatever its taints.
+fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    let mut others = cluster.nodes.iter().filter(|(name, _)| *name != machine);
+    let has_room =
+        others.any(|(_, node)| node.says_ready && !node.unschedulable && !node.is_tainted);
+    let is_restarted = !world.runs_staged_system(number, machine);
+    match cluster.shape.drains && is_restarted && has_room && cluster.nodes[machine].has_pod {
+        true => Err(format!("{machine} is updated before it is drained")),
+        false => Ok(()),
+    }
+}
+
+/// The update of a healthy leader starts after that of every other control plane that is staged.
+fn leader_is_last(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+    machine: &MachineName,
+) -> Result<(), String> {
+    let etcd = &world.clusters[number].etcd;
+    let is_healthy_leader =
+        etcd.leader.as_ref() == Some(machine) && etcd.alarmed() != Some(machine);
+    if !is_healthy_leader || !is_observable(world, number) {
+        return Ok(());
+    }
+    let waiting = members(observed, plan).into_iter().find(|other| {
+        let name = machine_of(other);
+        let object = &world.machines[&name];
+        name != *machine
+            && etcd.is_voter(&name)
+            && has_joined(world, number, other)
+            && has_reason(other, ConfigurationReason::Staged)
+            && object.is_discoverable()
+            && !object.spec.maintenance
+    });
+    match waiting.map(machine_of) {
+        Some(other) => Err(format!("the leader {machine} is updated before {other}")),
+        None => Ok(()),
+    }
+}

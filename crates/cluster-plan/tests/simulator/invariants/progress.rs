@@ -1,0 +1,97 @@
+//! Invariants of the condition `RollingOut`.
+
+use nico_api::NixosConfiguration;
+use nico_api::condition;
+use nico_api::kubernetes_cluster::conditions::ROLLING_OUT;
+use nico_api::reason::{ClusterReason, ConfigurationReason};
+use nico_cluster_plan::observed::{Observed, Workload};
+use nico_cluster_plan::plan::Plan;
+
+use super::{has_joined, members};
+use crate::configuration::{has_reason, machine_of, reason_of};
+use crate::world::World;
+
+pub(super) fn of_plan(
+    world: &World,
+    number: usize,
+    observed: &Observed,
+    plan: &Plan,
+) -> Result<(), String> {
+    let Some(rolling_out) = condition::find(&plan.status.conditions, ROLLING_OUT) else {
+        return Ok(());
+    };
+    if world.clusters[number].is_deleted() {
+        return Ok(());
+    }
+    let mut nodes = members(observed, plan);
+    nodes.retain(|configuration| has_joined(world, number, configuration));
+    let answers = matches!(observed.workload, Workload::Answers(_));
+    let outcome = if rolling_out.reason == ClusterReason::Finished.as_str() {
+        every_node_is_current(world, number, &nodes)
+    } else if rolling_out.reason == ClusterReason::Staging.as_str()
+        && answers
+        && plan.actions.is_empty()
+    {
+        staging_waits_for_a_live_machine(world, number, &nodes)
+    } else {
+        Ok(())
+    };
+    outcome.map_err(|why| format!("{why} ({})", rolling_out.message))
+}
+
+/// A rollout is `Finished` only when every node runs the desired commit, and it broke none.
+fn every_node_is_current(
+    world: &World,
+    number: usize,
+    nodes: &[&NixosConfiguration],
+) -> Result<(), String> {
+    let head = format!("{:040x}", world.clusters[number].head);
+    for configuration in nodes {
+        let machine = machine_of(configuration);
+        let host = &world.hosts[&machine];
+        // A host that lost its disk is no node until it has joined again.
+        let Some(system) = host.system_of(number) else {
+            continue;
+        };
+        if configuration.spec.hold || (world.git_answers && system.spec.reference != head) {
+            return Err(format!("RollingOut is Finished, and {machine} is outdated"));
+        }
+        if host.is_victim {
+            return Err(format!("RollingOut is Finished, and it broke {machine}"));
+        }
+    }
+    Ok(())
+}
+
+/// A machine that is down, and known to be, never blocks staging.
+fn staging_waits_for_a_live_machine(
+    world: &World,
+    number: usize,
+    nodes: &[&NixosConfiguration],
+) -> Result<(), String> {
+    let is_down = |configuration: &NixosConfiguration| {
+        let machine = machine_of(configuration);
+        let node = world.clusters[number].nodes.get(&machine);
+        !world.hosts[&machine].has_power
+            && node.is_none_or(|node| !node.says_ready)
+            && !world.machines[&machine].is_discoverable()
+            && reason_of(configuration).is_some()
+    };
+    let is_staged = |configuration: &NixosConfiguration| {
+        let machine = &world.machines[&machine_of(configuration)];
+        has_reason(configuration, ConfigurationReason::Staged)
+            && machine.is_discoverable()
+            && !machine.spec.maintenance
+    };
+    let unstaged = || nodes.iter().filter(|it| !is_staged(it));
+    match unstaged()
+        .next()
+        .filter(|_| unstaged().all(|it| is_down(it)))
+    {
+        Some(first) => Err(format!(
+            "{} is down and blocks staging",
+            first.spec.machine_ref.name
+        )),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,216 @@
+//! Invariants about the true effect of what NICO does, whatever it believed.
+
+use std::collections::BTreeSet;
+
+use nico_api::names::MachineName;
+use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::role::Role;
+
+use crate::configuration::machine_of;
+use crate::events::Distribution;
+use crate::host::Cause;
+use crate::world::World;
+
+/// Something that NICO does to a machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Disruption {
+    /// An update, its rollback, a reboot, or a restart of Kubernetes.
+    Restart,
+    /// The removal of its configuration.
+    Empty,
+    RemoveMember,
+}
+
+/// What could be known when a plan was made. A fault that comes between a decision and its effect
+/// is not NICO's doing.
+#[derive(Debug, Default)]
+pub(crate) struct Decision {
+    /// The machines that worked, and whose Nodes said so.
+    pub(crate) working: BTreeSet<MachineName>,
+    /// The machines whose Nodes were Ready.
+    pub(crate) ready: BTreeSet<MachineName>,
+    /// The machines whose Nodes were not Ready.
+    not_ready: BTreeSet<MachineName>,
+    /// The machines that had not been returned to service since their last update.
+    in_progress: BTreeSet<MachineName>,
+    /// The control planes that were to stay.
+    staying: Vec<String>,
+    had_quorum: bool,
+    /// Whether any API server answered.
+    answered: bool,
+    /// The IDs of the etcd members.
+    members: BTreeSet<u64>,
+    /// The etcd members whose failure was observable.
+    failed_members: BTreeSet<MachineName>,
+}
+
+impl Decision {
+    pub(crate) fn of(world: &World, number: usize, plan: &Plan) -> Self {
+        let cluster = &world.clusters[number];
+        let says_ready =
+            |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.says_ready);
+        // Where etcd cannot be observed, a Node is the only evidence of its member.
+        let is_hidden = |name: &MachineName| {
+            cluster.shape.distribution == Distribution::Unknown
+                && says_ready(name)
+                && !cluster.operator.unnoticed.contains(name)
+        };
+        let working = cluster.nodes.keys();
+        let working = working.filter(|it| says_ready(it) && world.hosts[*it].works(world.now));
+        let failed = cluster.etcd.members.keys();
+        let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));
+        let configurations = cluster.configurations.values();
+        let in_progress = configurations.filter(|it| Marks::of(it).changing_since.is_some());
+        Self {
+            in_progress: in_progress.map(machine_of).collect(),
+            staying: plan.status.selected_control_plane_machines.clone(),
+            had_quorum: world.has_quorum(number),
+            ready: cluster
+                .nodes
+                .keys()
+                .filter(|it| says_ready(it))
+                .cloned()
+                .collect(),
+            answered: world.answers(number),
+            working: working.cloned().collect(),
+            not_ready: cluster
+                .nodes
+                .keys()
+                .filter(|it| !says_ready(it))
+                .cloned()
+                .collect(),
+            members: cluster.etcd.members.values().map(|it| it.id).collect(),
+            failed_members: failed.cloned().collect(),
+        }
+    }
+}
+
+/// A cluster that has answered never loses its quorum by NICO's doing. Checked after a disruption
+/// before which it had one.
+///
+/// The documented exception is a restart in an etcd of one or two voters.
+pub(crate) fn of_quorum(
+    world: &World,
+    number: usize,
+    machine: &MachineName,
+    disruption: Disruption,
+    decision: &Decision,
+) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    let voters = cluster.etcd.voters().count();
+    let is_exception = disruption == Disruption::Restart && voters <= 2;
+    // Where etcd cannot be observed, a member that works is invisible without its Node and the API.
+    let looked_down = cluster.shape.distribution == Distribution::Unknown
+        && (!decision.answered || decision.not_ready.contains(machine));
+    let is_protected = cluster.has_answered() && !cluster.is_deleted() && decision.had_quorum;
+    if !is_protected || is_exception || looked_down {
+        return Ok(());
+    }
+    let failed_unobserved = |voter: &MachineName| {
+        world.hosts[voter].cause == Cause::Environment && !decision.failed_members.contains(voter)
+    };
+    let counts =
+        |voter: &MachineName| world.member_works(number, voter) || failed_unobserved(voter);
+    if cluster.etcd.is_majority(counts) {
+        return Ok(());
+    }
+    let working = cluster.etcd.voters();
+    let working = working.filter(|it| world.member_works(number, it)).count();
+    Err(format!(
+        "the quorum is lost by {disruption:?} of {machine}: {working} of {voters} voters work"
+    ))
+}
+
+/// A control plane that stays, and has its data, keeps its etcd member.
+pub(crate) fn of_member_removal(
+    world: &World,
+    number: usize,
+    machine: &MachineName,
+    decision: &Decision,
+) -> Result<(), String> {
+    let member = world.clusters[number].etcd.members.get(machine);
+    let is_needed = member.is_some_and(|member| decision.members.contains(&member.id))
+        && decision.staying.iter().any(|it| it == machine.as_str())
+        && world.has_member_data(number, machine);
+    match is_needed {
+        true => Err(format!("{machine} stays, and its etcd member is removed")),
+        false => Ok(()),
+    }
+}
+
+/// A control plane is not stopped or emptied before its etcd member has left.
+pub(crate) fn of_emptying(
+    world: &World,
+    number: usize,
+    machine: &MachineName,
+    decision: &Decision,
+) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    let member = cluster.etcd.members.get(machine);
+    let is_member = member.is_some_and(|member| decision.members.contains(&member.id))
+        && world.has_member_data(number, machine);
+    match is_member && cluster.has_answered() && !cluster.is_deleted() {
+        true => Err(format!("{machine} is emptied before its member has left")),
+        false => Ok(()),
+    }
+}
+
+/// Updates and reboots leave no more workers down than the budget. Checked after the restart of
+/// `machine`. Those that failed by themselves count if their Nodes said so.
+pub(crate) fn of_budget(
+    world: &World,
+    number: usize,
+    machine: &MachineName,
+    decision: &Decision,
+) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    let is_taken_down =
+        |name: &MachineName| world.hosts[name].cause == Cause::Nico { was_serving: true };
+    let has_its_place = decision.in_progress.contains(machine);
+    if world.hosts[machine].is_control_plane() || !is_taken_down(machine) || has_its_place {
+        return Ok(());
+    }
+    let workers = cluster.joined().filter(|(_, role)| *role == Role::Worker);
+    let down: Vec<String> = workers
+        .map(|(name, _)| name)
+        .filter(|name| cluster.selects(name) && !world.kubelet_works(number, name))
+        .filter(|name| is_taken_down(name) || decision.not_ready.contains(name))
+        .map(|name| name.to_string())
+        .collect();
+    match down.len() > cluster.shape.budget {
+        true => Err(format!(
+            "{machine} is restarted, and the workers {down:?} are down"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// A bad revision never reaches a second working control plane, or more working workers than the
+/// budget. Checked when one has reached `machine`.
+pub(crate) fn of_bad_revision(
+    world: &World,
+    number: usize,
+    machine: &MachineName,
+) -> Result<(), String> {
+    let cluster = &world.clusters[number];
+    let is_control_plane = world.hosts[machine].is_control_plane();
+    let victims: Vec<&str> = world
+        .hosts
+        .iter()
+        .filter(|(_, host)| host.is_victim && host.system_of(number).is_some())
+        .filter(|(name, host)| host.is_control_plane() == is_control_plane && cluster.selects(name))
+        .map(|(name, _)| name.as_str())
+        .collect();
+    let (what, limit) = match is_control_plane {
+        true => ("control planes", 1),
+        false => ("workers", cluster.shape.budget),
+    };
+    match victims.len() > limit {
+        true => Err(format!(
+            "a bad revision reached the working {what} {}; the limit is {limit}",
+            victims.join(", ")
+        )),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,88 @@
+//! One run: a setup and its events, played to the end and shrunk if it fails.
+
+use std::time::{Duration, Instant};
+
+use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+
+use crate::events::{self, Event, Quality, Setup};
+use crate::world::World;
+
+/// The most events in a random run.
+const EVENTS: usize = 400;
+
+/// The time limit for shrinking one failure.
+const SHRINKING: Duration = Duration::from_secs(10);
+
+/// Everything that decides a run.
+#[derive(Clone, Debug)]
+pub(crate) struct Script {
+    pub(crate) setup: Setup,
+    pub(crate) events: Vec<Event>,
+}
+
+impl Script {
+    pub(crate) fn random(seed: u64) -> Self {
+        let mut runner = TestRunner::new(Config {
+            rng_seed: RngSeed::Fixed(seed),
+            ..Config::default()
+        });
+        // Few clusters are still forming when a later commit arrives.
+        let bad_join = (0..3_usize).prop_map(|it| Event::Push(0, Quality::FailsAfterJoining(it)));
+        let first = prop::option::weighted(0.25, bad_join);
+        let events = prop::collection::vec(events::any_event(), 0..EVENTS);
+        let tree = (events::any_setup(), first, events).new_tree(&mut runner);
+        let (setup, first, events) = tree.unwrap().current();
+        let events = first.into_iter().chain(events).collect();
+        Self { setup, events }
+    }
+
+    /// Plays the events, then ends the faults and lets the clusters converge. An error has the
+    /// violated invariant in its first line, and then what happened last.
+    pub(crate) fn play(&self) -> (World, Result<(), String>) {
+        let mut world = World::new(&self.setup);
+        let mut play = || {
+            if self.setup.starts_ready {
+                world.converge()?;
+            }
+            for event in &self.events {
+                world.played += 1;
+                world.happen(event)?;
+            }
+            world.settle()
+        };
+        let outcome = play().map_err(|violation| format!("{violation}\n{}", world.story()));
+        (world, outcome)
+    }
+
+    /// Drops the events that a failing script does not need to violate the same invariant.
+    pub(crate) fn shrunk(mut self) -> Self {
+        let started = Instant::now();
+        let kind_of = |script: &Self| script.play().1.map_err(|violation| kind(&violation));
+        let (world, outcome) = self.play();
+        let original = outcome.map_err(|violation| kind(&violation));
+        self.events.truncate(world.played);
+        let mut size = self.events.len();
+        while size > 0 {
+            let mut end = self.events.len();
+            while end > 0 && started.elapsed() < SHRINKING {
+                let start = end.saturating_sub(size);
+                let mut shorter = self.clone();
+                shorter.events.drain(start..end);
+                if kind_of(&shorter) == original {
+                    self = shorter;
+                }
+                end = start;
+            }
+            size /= 2;
+        }
+        self
+    }
+}
+
+/// The beginning of a violation without its numbers, which is the same for every machine.
+pub(crate) fn kind(violation: &str) -> String {
+    let sentence = violation.split(['\n', ':', '(', '[']).next().unwrap();
+    sentence.replace(|it: char| it.is_ascii_digit(), "")
+}

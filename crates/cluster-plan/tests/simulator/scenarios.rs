@@ -1,0 +1,100 @@
+//! Scripted runs: incidents that were seen on real clusters, under the same invariants.
+
+use crate::coverage::Situation;
+use crate::events::Distribution::{K3s, Kubeadm, Unknown};
+use crate::events::{Component, Event, Quality, Setup};
+use crate::run::Script;
+
+/// Ten minutes in which the controllers react quickly.
+const WORK: Event = Event::Run {
+    rounds: 200,
+    seconds: 3,
+};
+
+/// Plays a script, and checks that it led to the situation that it is about.
+fn play(setup: &Setup, events: &[Event], situation: Situation) {
+    let script = Script {
+        setup: setup.clone(),
+        events: events.to_vec(),
+    };
+    let (world, outcome) = script.play();
+    outcome.unwrap_or_else(|violation| panic!("{violation}\n{script:?}"));
+    assert!(world.coverage.has(situation), "{}", world.story());
+}
+
+fn push_that_breaks(component: Component, after: i64) -> Event {
+    let quality = Quality::Breaks {
+        component,
+        machine: None,
+        after,
+    };
+    Event::Push(0, quality)
+}
+
+#[test]
+fn clusters_of_every_size_upgrade_without_faults() {
+    let small = [(1, 0), (1, 1), (2, 0), (3, 0)];
+    let small = [K3s, Kubeadm, Unknown].map(|it| small.map(|size| (it, size)));
+    let large = [(Kubeadm, (3, 50)), (K3s, (5, 200))];
+    for (distribution, (control_planes, workers)) in small.into_iter().flatten().chain(large) {
+        let setup = Setup::one_cluster(distribution, control_planes, workers);
+        let events = [Event::Push(0, Quality::Upgrade)];
+        play(&setup, &events, Situation::ControlPlaneUpdated);
+    }
+}
+
+#[test]
+fn a_bad_api_server_flag_stops_at_the_first_control_plane() {
+    for after in [0, 10] {
+        let events = [push_that_breaks(Component::ApiServer, after), WORK];
+        let setup = Setup::one_cluster(Kubeadm, 3, 1);
+        play(&setup, &events, Situation::BadRevisionOnControlPlane);
+    }
+}
+
+#[test]
+fn a_broken_kubelet_stops_at_the_first_worker() {
+    for (distribution, after) in [(K3s, 0), (Kubeadm, 10), (Unknown, 10)] {
+        let events = [push_that_breaks(Component::Kubelet, after), WORK];
+        let setup = Setup::one_cluster(distribution, 1, 3);
+        play(&setup, &events, Situation::BadRevisionOnWorker);
+    }
+}
+
+#[test]
+fn a_failed_join_of_the_second_control_plane_keeps_the_quorum() {
+    for distribution in [K3s, Kubeadm] {
+        let mut setup = Setup::one_cluster(distribution, 3, 0);
+        setup.starts_ready = false;
+        let events = [Event::Push(0, Quality::FailsAfterJoining(1)), WORK];
+        play(&setup, &events, Situation::JoinFailedAfterPromotion);
+    }
+}
+
+#[test]
+fn a_machine_that_returns_during_an_update_does_not_finish_the_rollout() {
+    let events = [
+        Event::PowerOff(4),
+        Event::Pass(60),
+        Event::Push(0, Quality::Upgrade),
+        Event::OperateAll,
+        Event::ApplyAll,
+        Event::OperateAll,
+        Event::PowerOn(4),
+        Event::Pass(40),
+        WORK,
+    ];
+    let setup = Setup::one_cluster(K3s, 3, 2);
+    play(&setup, &events, Situation::WorkerUpdated);
+}
+
+#[test]
+fn a_dead_machine_in_maintenance_does_not_block_staging() {
+    let events = [
+        Event::ShutDownForMaintenance(4),
+        Event::Push(0, Quality::Upgrade),
+        WORK,
+    ];
+    let setup = Setup::one_cluster(K3s, 3, 2);
+    play(&setup, &events, Situation::ControlPlaneUpdated);
+}

@@ -1,0 +1,185 @@
+//! The activation of a system on a host: its effect on Kubernetes and etcd, and the host's guard.
+
+use kube::ResourceExt;
+use nico_api::NixosConfiguration;
+use nico_api::names::MachineName;
+use nico_api::reason::ConfigurationReason as Reason;
+use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::{founding, readiness};
+use nico_cluster_plan::role::Role;
+
+use super::World;
+use crate::configuration::machine_of;
+use crate::coverage::Situation;
+use crate::events::{Distribution, Quality};
+use crate::host::{Cause, Data, System};
+use crate::invariants::{self, Decision, Disruption};
+
+impl World {
+    /// Activates a system that the host does not run yet. Returns the reason to report.
+    pub(super) fn activate(
+        &mut self,
+        configuration: &NixosConfiguration,
+        system: System,
+    ) -> Result<Reason, String> {
+        let (number, machine) = (system.cluster, machine_of(configuration));
+        let host = &self.hosts[&machine];
+        let is_first = !self.clusters[number]
+            .worked
+            .contains_key(&configuration.name_any());
+        let is_in_progress = Marks::of(configuration).changing_since.is_some();
+        // A machine that lost its configuration and looks down is repaired like a new one.
+        let looked_down = !self.clusters[number].decisions[&machine]
+            .ready
+            .contains(&machine);
+        let is_repair = looked_down && !readiness::has_run(configuration);
+        if !is_first && !is_in_progress && !is_repair && host.system.is_some() {
+            return Err(format!("{machine} was changed, and it was not its turn"));
+        }
+        let commit = system.spec.reference.trim_start_matches('0').to_owned();
+        let same_role = |it: &System| it.role == system.role;
+        let reason = match host.system_of(number).is_some_and(same_role) {
+            true => self.update(configuration, system)?,
+            false => self.join(&machine, system)?,
+        };
+        self.tell(&format!("{machine} activates commit {commit}: {reason:?}"));
+        Ok(reason)
+    }
+
+    /// Replaces a system of the same cluster. A failed activation is undone, which also restarts
+    /// the units.
+    fn update(
+        &mut self,
+        configuration: &NixosConfiguration,
+        system: System,
+    ) -> Result<Reason, String> {
+        let (number, now, machine) = (system.cluster, self.now, &machine_of(configuration));
+        let host = &self.hosts[machine];
+        let fails = [Quality::DoesNotActivate, Quality::FailsAfterJoining]
+            .iter()
+            .any(|bad| system.commit.quality == bad(host.number));
+        let decision = self.clusters[number].decisions[machine].clone();
+        let worked = host.works(now) && decision.working.contains(machine);
+        self.disrupt(number, machine, Disruption::Restart, &decision, |world| {
+            let host = world.hosts.get_mut(machine).unwrap();
+            host.restart(now);
+            host.cause = Cause::Nico {
+                was_serving: worked,
+            };
+            if !fails {
+                host.system = Some(system);
+                host.is_victim = host.has_bad_revision() && (worked || host.is_victim);
+            }
+        })?;
+        // A rollback uses the place in the budget that its update has taken.
+        if Marks::of(configuration).failure.is_none() {
+            invariants::of_budget(self, number, machine, &decision)?;
+        }
+        if fails {
+            return Ok(Reason::RolledBack);
+        }
+        let host = &self.hosts[machine];
+        self.coverage
+            .note(match (host.is_victim, host.is_control_plane()) {
+                (true, true) => Situation::BadRevisionOnControlPlane,
+                (true, false) => Situation::BadRevisionOnWorker,
+                (false, true) => Situation::ControlPlaneUpdated,
+                (false, false) => Situation::WorkerUpdated,
+            });
+        if worked && self.hosts[machine].is_victim {
+            invariants::of_bad_revision(self, number, machine)?;
+        }
+        Ok(Reason::Applied)
+    }
+
+    /// The first activation of a system of the cluster.
+    fn join(&mut self, machine: &MachineName, system: System) -> Result<Reason, String> {
+        let (number, now, distribution) = (system.cluster, self.now, system.distribution);
+        let is_control_plane = system.role == Role::ControlPlane;
+        let is_init_node = founding::told_by(&system.spec) == Some(machine.as_str());
+        let host = &self.hosts[machine];
+        let fails_late = system.commit.quality == Quality::FailsAfterJoining(host.number);
+        // The guard cannot protect etcd data whose location it does not know.
+        let may_fail_late = is_control_plane && distribution != Distribution::Unknown;
+        let fails_early = system.commit.quality == Quality::DoesNotActivate(host.number)
+            || (fails_late && !may_fail_late);
+        let node = self.clusters[number].nodes.get(machine);
+        let has_old_node = node.is_some_and(|node| node.installation != host.installation);
+        let is_refused = is_control_plane
+            && !is_init_node
+            && (has_old_node || !self.accepts_member(number, machine));
+        if fails_early || is_refused {
+            return Ok(Reason::RolledBack);
+        }
+        let host = self.hosts.get_mut(machine).unwrap();
+        host.empty();
+        host.restart(now);
+        host.cause = Cause::Environment;
+        host.system = Some(system);
+        host.data = Some(Data {
+            cluster: number,
+            member: None,
+        });
+        if !is_control_plane {
+            return Ok(Reason::Applied);
+        }
+        if is_init_node {
+            self.initialize(number, machine)?;
+        } else if distribution != Distribution::Unknown {
+            self.add_learner(number, machine);
+            // k3s is promoted before it starts its kubelet.
+            let dies = distribution == Distribution::K3s && self.hosts[machine].has_bad_revision();
+            if fails_late || dies {
+                self.clusters[number].etcd.promote(machine, now);
+            }
+        }
+        if !fails_late {
+            return Ok(Reason::Applied);
+        }
+        self.coverage.note(Situation::JoinFailedAfterPromotion);
+        self.hosts.get_mut(machine).unwrap().finish_start(now);
+        self.tick(number);
+        // The guard keeps a system whose host has etcd data.
+        Ok(Reason::ActivationFailed)
+    }
+
+    /// Starts a new cluster on a machine. One that never answered may be replaced.
+    fn initialize(&mut self, number: usize, machine: &MachineName) -> Result<(), String> {
+        let cluster = &mut self.clusters[number];
+        if cluster.has_answered() && cluster.etcd.voters().any(|voter| voter != machine) {
+            let name = cluster.object.name_any();
+            return Err(format!("{machine} initializes a second {name}"));
+        }
+        cluster.nodes.clear();
+        let id = cluster.etcd.initialize(machine, self.now);
+        self.hosts.get_mut(machine).unwrap().data = Some(Data {
+            cluster: number,
+            member: Some(id),
+        });
+        Ok(())
+    }
+
+    /// Does something to a machine on NICO's behalf, and checks the effect on etcd.
+    pub(crate) fn disrupt(
+        &mut self,
+        number: usize,
+        machine: &MachineName,
+        disruption: Disruption,
+        decision: &Decision,
+        effect: impl FnOnce(&mut Self),
+    ) -> Result<(), String> {
+        match disruption {
+            Disruption::Restart => {}
+            Disruption::Empty => invariants::of_emptying(self, number, machine, decision)?,
+            Disruption::RemoveMember => {
+                invariants::of_member_removal(self, number, machine, decision)?;
+            }
+        }
+        let had_quorum = self.has_quorum(number);
+        effect(self);
+        match had_quorum {
+            true => invariants::of_quorum(self, number, machine, disruption, decision),
+            false => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Kubernetes and etcd as time passes: Leases, Node status, promotions and elections.
+
+use nico_api::names::MachineName;
+use nico_cluster_plan::observed::claimant_uid;
+
+use super::World;
+use crate::cluster::NodeObject;
+use crate::events::Distribution;
+use crate::host::Data;
+
+/// Seconds between two renewals of a Node's Lease.
+const LEASE_INTERVAL: i64 = 10;
+
+/// Seconds for which a Node stays Ready without a renewal (`node-monitor-grace-period`).
+const GRACE_PERIOD: i64 = 50;
+
+/// Seconds after a promotion in which etcd refuses another member.
+const SETTLING: i64 = 5;
+
+/// The longest time between two updates of the world, in seconds.
+const TICK: i64 = 5;
+
+/// Seconds after which only Leases change, unless somebody acts.
+const TRANSIENT: i64 = 120;
+
+impl World {
+    /// Whether a machine is in the member list, has that member's data, and runs etcd.
+    pub(crate) fn member_works(&self, number: usize, machine: &MachineName) -> bool {
+        self.has_member_data(number, machine) && self.hosts[machine].etcd_runs(self.now)
+    }
+
+    /// Whether a machine is in the member list and has that member's data.
+    pub(crate) fn has_member_data(&self, number: usize, machine: &MachineName) -> bool {
+        let member = self.clusters[number].etcd.members.get(machine);
+        member.is_some_and(|member| {
+            let data = Data {
+                cluster: number,
+                member: Some(member.id),
+            };
+            self.hosts[machine].data == Some(data)
+        })
+    }
+
+    pub(crate) fn has_quorum(&self, number: usize) -> bool {
+        let etcd = &self.clusters[number].etcd;
+        etcd.is_majority(|voter| self.member_works(number, voter))
+    }
+
+    /// Whether the API server of a machine is ready at its own address.
+    pub(crate) fn api_server_works(&self, number: usize, machine: &MachineName) -> bool {
+        self.hosts[machine].api_server_runs(self.now)
+            && self.clusters[number].etcd.is_voter(machine)
+            && self.has_member_data(number, machine)
+            && self.has_quorum(number)
+    }
+
+    /// Whether the endpoint of a cluster answers: any API server is enough.
+    pub(crate) fn answers(&self, number: usize) -> bool {
+        let mut voters = self.clusters[number].etcd.voters();
+        voters.any(|voter| self.api_server_works(number, voter))
+    }
+
+    pub(crate) fn kubelet_works(&self, number: usize, machine: &MachineName) -> bool {
+        let host = &self.hosts[machine];
+        host.system_of(number).is_some() && host.kubelet_works(self.now)
+    }
+
+    /// Whether etcd accepts a member for a machine now.
+    pub(crate) fn accepts_member(&self, number: usize, machine: &MachineName) -> bool {
+        let cluster = &self.clusters[number];
+        let etcd = &cluster.etcd;
+        // Only k3s fails its activation: the others try again until they are accepted.
+        let is_settling = cluster.shape.distribution == Distribution::K3s
+            && etcd.voters().count() > 1
+            && etcd.promoted_at.is_some_and(|at| self.now - at < SETTLING);
+        self.answers(number)
+            && etcd.voters().all(|voter| self.member_works(number, voter))
+            && etcd.learner().is_none()
+            && !etcd.members.contains_key(machine)
+            && !is_settling
+    }
+
+    /// Adds a learner for a machine, whose data become that member's.
+    pub(crate) fn add_learner(&mut self, number: usize, machine: &MachineName) {
+        let id = self.clusters[number].etcd.add_learner(machine);
+        self.hosts.get_mut(machine).unwrap().data = Some(Data {
+            cluster: number,
+            member: Some(id),
+        });
+    }
+
+    pub(super) fn pass(&mut self, seconds: i64) {
+        let (start, end) = (self.now, self.now + seconds);
+        while self.now < end {
+            self.now = match self.now - start < TRANSIENT {
+                true => end.min(self.now + TICK),
+                false => end,
+            };
+            for number in 0..self.clusters.len() {
+                self.tick(number);
+            }
+        }
+    }
+
+    /// Lets the processes of a cluster do what is due.
+    pub(super) fn tick(&mut self, number: usize) {
+        self.note_availability(number);
+        if !self.answers(number) {
+            return;
+        }
+        if let Some(learner) = self.clusters[number].etcd.learner().cloned()
+            && self.member_works(number, &learner)
+        {
+            self.clusters[number].etcd.promote(&learner, self.now);
+        }
+        let hosts = self.hosts.iter();
+        let new: Vec<MachineName> = hosts
+            .filter(|(_, host)| host.system_of(number).is_some() && !host.was_removed)
+            .filter(|(machine, host)| {
+                let cluster = &self.clusters[number];
+                !cluster.nodes.contains_key(*machine)
+                    || (host.is_control_plane() && !cluster.etcd.members.contains_key(*machine))
+            })
+            .map(|(machine, _)| machine.clone())
+            .collect();
+        for machine in new {
+            self.register(number, &machine);
+        }
+        self.update_nodes(number);
+    }
+
+    /// Creates the Node and the etcd member of a machine, where they are missing.
+    fn register(&mut self, number: usize, machine: &MachineName) {
+        let cluster = &self.clusters[number];
+        // A Node that appears when nobody manages its machine any more is for a person to remove.
+        let claimed = self.machines.get(machine);
+        let is_managed = claimed.is_some_and(|it| claimant_uid(it).is_some())
+            && cluster
+                .configuration_of(machine)
+                .is_some_and(|it| it.metadata.deletion_timestamp.is_none());
+        if !is_managed || !self.kubelet_works(number, machine) {
+            return;
+        }
+        let distribution = cluster.shape.distribution;
+        let host = &self.hosts[machine];
+        let installation = host.installation;
+        let is_control_plane = host.is_control_plane();
+        // kubeadm joins once. The others join again when they find that they were removed.
+        let joins = is_control_plane && distribution != Distribution::Kubeadm;
+        if joins && !cluster.etcd.members.contains_key(machine) {
+            if !self.accepts_member(number, machine) {
+                return;
+            }
+            self.add_learner(number, machine);
+            if distribution == Distribution::Unknown {
+                // Nothing but its Node shows this member, so the two appear together.
+                self.clusters[number].etcd.promote(machine, self.now);
+            }
+        }
+        let cluster = &mut self.clusters[number];
+        let node = NodeObject {
+            has_pod: true,
+            is_tainted: is_control_plane && cluster.shape.taints_control_planes,
+            installation,
+            ..NodeObject::default()
+        };
+        cluster.nodes.entry(machine.clone()).or_insert(node);
+    }
+
+    /// Kubelets renew their Leases, and the node controller marks the Nodes of the others.
+    fn update_nodes(&mut self, number: usize) {
+        let now = self.now;
+        let cluster = &mut self.clusters[number];
+        let answers_since = cluster.answers_since.unwrap_or(now);
+        for (machine, node) in &mut cluster.nodes {
+            let host = &self.hosts[machine];
+            let system = host.system_of(number).filter(|_| host.kubelet_works(now));
+            // The password or certificate of a Node belongs to one installation.
+            match system.filter(|_| node.installation == host.installation) {
+                Some(system) => {
+                    if now - node.renewed_at >= LEASE_INTERVAL {
+                        node.renewed_at = now;
+                    }
+                    node.says_ready = true;
+                    node.minor = Some(system.commit.minor);
+                    node.has_pod |= !node.unschedulable;
+                }
+                None => node.says_ready &= now - node.renewed_at.max(answers_since) < GRACE_PERIOD,
+            }
+        }
+    }
+
+    /// Elects a leader if there is none, and tracks the outages of the API.
+    pub(super) fn note_availability(&mut self, number: usize) {
+        let leader = self.clusters[number].etcd.leader.as_ref();
+        if !self.has_quorum(number) || leader.is_none_or(|it| !self.member_works(number, it)) {
+            self.elect(number, self.commits.len());
+        }
+        let answers = self.answers(number);
+        let now = self.now;
+        let cluster = &mut self.clusters[number];
+        let is_lost = |name: &MachineName, node: &NodeObject| {
+            node.says_ready && !self.hosts[name].kubelet_works(now)
+        };
+        if answers {
+            cluster.answers_since.get_or_insert(now);
+            let nodes = &cluster.nodes;
+            let is_still_lost =
+                |name: &MachineName| nodes.get(name).is_some_and(|node| is_lost(name, node));
+            cluster.unnoticed.retain(is_still_lost);
+            cluster.operator.unnoticed.retain(is_still_lost);
+        } else {
+            cluster.answers_since = None;
+            // The operator's next observation decides whether it knows of this outage.
+            cluster.operator.unnoticed.clear();
+            let lost = cluster.nodes.iter();
+            let lost = lost.filter(|(name, node)| is_lost(name, node));
+            cluster.unnoticed.extend(lost.map(|(name, _)| name.clone()));
+        }
+    }
+
+    /// Makes one of the working voters the leader, if they have a quorum.
+    pub(super) fn elect(&mut self, number: usize, choice: usize) {
+        let voters = self.clusters[number].etcd.voters();
+        let candidates: Vec<&MachineName> =
+            voters.filter(|it| self.member_works(number, it)).collect();
+        let leader = self
+            .has_quorum(number)
+            .then(|| candidates[choice % candidates.len()].clone());
+        self.clusters[number].etcd.leader = leader;
+    }
+}

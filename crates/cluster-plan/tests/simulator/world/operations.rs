@@ -1,0 +1,231 @@
+//! MachineOperations: users request them, and the machine layer runs them one step at a time.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
+use nico_api::machine_operation::{MachineOperationSpec, OperationPhase, OperationType};
+use nico_api::names::MachineName;
+use nico_api::references::LocalReference;
+use nico_api::{MachineOperation, labels};
+use nico_etcd::MemberId;
+
+use super::{World, at};
+use crate::coverage::Situation;
+use crate::host::Cause;
+use crate::invariants::{self, Disruption};
+
+/// Seconds after which an operation fails that cannot reach its host.
+const REACH_TIMEOUT: i64 = 60;
+
+/// Seconds after which a reboot or a restart fails once it has started.
+const TIMEOUT: i64 = 900;
+
+impl World {
+    /// A user asks for a reboot or a restart.
+    pub(super) fn request(&mut self, machine: &MachineName, type_: OperationType) {
+        let spec = MachineOperationSpec {
+            machine_ref: LocalReference {
+                name: machine.to_string(),
+            },
+            type_,
+            etcd_member: None,
+        };
+        self.create_operation(MachineOperation::new(&format!("op-{}", self.steps), spec));
+    }
+
+    /// Stores an operation, unless one with its name exists.
+    pub(crate) fn create_operation(&mut self, mut operation: MachineOperation) {
+        if self.operation(&operation.name_any()).is_none() {
+            operation.metadata.uid = Some(format!("uid-{}", self.steps));
+            operation.metadata.creation_timestamp = Some(Time(at(self.now)));
+            self.operations.push(operation);
+        }
+    }
+
+    pub(crate) fn operation(&mut self, name: &str) -> Option<&mut MachineOperation> {
+        let mut operations = self.operations.iter_mut();
+        operations.find(|it| it.metadata.name.as_deref() == Some(name))
+    }
+
+    /// Reconciles one operation.
+    pub(super) fn run_operation(&mut self, index: usize) -> Result<(), String> {
+        if self.operations[index].is_finished() {
+            return Ok(());
+        }
+        self.steps += 1;
+        let operation = self.operations[index].clone();
+        let machine: MachineName = operation.spec.machine_ref.name.parse().unwrap();
+        let next = match operation.phase() {
+            OperationPhase::Running => self.advance(&operation, &machine)?,
+            _ => self.start(&operation, &machine),
+        };
+        if let Some(phase) = next {
+            self.set_phase(index, phase);
+            self.tell(&format!("{} on {machine}: {phase:?}", operation.name_any()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_phase(&mut self, index: usize, phase: OperationPhase) {
+        let operation = &mut self.operations[index];
+        let machine: MachineName = operation.spec.machine_ref.name.parse().unwrap();
+        let status = operation.status.get_or_insert_default();
+        status.phase = Some(phase);
+        if phase == OperationPhase::Running {
+            status.started_at = Some(Time(at(self.now)));
+            status.boot_id = Some(self.hosts[&machine].boots.to_string());
+        } else {
+            status.finished_at = Some(Time(at(self.now)));
+        }
+    }
+
+    /// The next phase of a pending operation; `None` while it waits.
+    fn start(&self, operation: &MachineOperation, machine: &MachineName) -> Option<OperationPhase> {
+        let gives_up = self.has_elapsed(
+            operation.metadata.creation_timestamp.as_ref(),
+            REACH_TIMEOUT,
+        );
+        let failure = gives_up.then_some(OperationPhase::Failed);
+        let Some(object) = self.machines.get(machine) else {
+            return failure;
+        };
+        let is_disruptive = operation.spec.type_.is_disruptive();
+        let lacks_approval = object.label(labels::CLUSTER).is_some() && !operation.is_approved();
+        let is_busy = self.operations.iter().any(|other| {
+            other.spec.machine_ref == operation.spec.machine_ref
+                && other.phase() == OperationPhase::Running
+        });
+        if object.spec.maintenance || (is_disruptive && (lacks_approval || is_busy)) {
+            return None;
+        }
+        match self.hosts[machine].can_be_reached(self.now) {
+            true => Some(OperationPhase::Running),
+            false => failure,
+        }
+    }
+
+    /// Runs the command of an operation that has started. Returns its result, once it has one.
+    fn advance(
+        &mut self,
+        operation: &MachineOperation,
+        machine: &MachineName,
+    ) -> Result<Option<OperationPhase>, String> {
+        let status = operation.status.as_ref().unwrap();
+        let (type_, host) = (operation.spec.type_, &self.hosts[machine]);
+        let object = self.machines.get(machine);
+        let is_reachable = object.is_some() && host.can_be_reached(self.now);
+        let has_rebooted = status.boot_id != Some(host.boots.to_string());
+        if is_reachable && has_rebooted && type_.is_disruptive() {
+            return Ok(Some(OperationPhase::Succeeded));
+        }
+        if !is_reachable || object.is_some_and(|it| it.spec.maintenance) {
+            let limit = if type_.is_disruptive() {
+                TIMEOUT
+            } else {
+                REACH_TIMEOUT
+            };
+            let is_over = self.has_elapsed(status.started_at.as_ref(), limit);
+            return Ok(is_over.then_some(OperationPhase::Failed));
+        }
+        let fails = std::mem::take(&mut self.fails_next_operation);
+        let succeeds = match type_ {
+            OperationType::Reboot if !fails => {
+                self.restart(operation, machine)?;
+                return Ok(None);
+            }
+            OperationType::Reboot => false,
+            // A unit that fails to start was stopped before.
+            OperationType::RestartKubernetes => {
+                self.restart(operation, machine)?;
+                !fails
+            }
+            OperationType::RemoveEtcdMember => !fails && self.remove_member(operation, machine)?,
+        };
+        Ok(Some(match succeeds {
+            true => OperationPhase::Succeeded,
+            false => OperationPhase::Failed,
+        }))
+    }
+
+    fn has_elapsed(&self, since: Option<&Time>, seconds: i64) -> bool {
+        since.is_some_and(|since| self.now - since.0.as_second() >= seconds)
+    }
+
+    fn restart(
+        &mut self,
+        operation: &MachineOperation,
+        machine: &MachineName,
+    ) -> Result<(), String> {
+        let now = self.now;
+        let effect = |world: &mut Self, cause| {
+            let host = world.hosts.get_mut(machine).unwrap();
+            host.cause = cause;
+            match operation.spec.type_ {
+                OperationType::Reboot => host.boot(now),
+                _ => host.restart(now),
+            }
+        };
+        let system = self.hosts[machine].system.as_ref();
+        let approval = self.approvals.get(&operation.name_any()).cloned();
+        // A machine without a claim needs no approval, even if it still serves a cluster.
+        let Some((number, decision)) = system.map(|it| it.cluster).zip(approval) else {
+            effect(self, Cause::Environment);
+            return Ok(());
+        };
+        let was_serving = self.hosts[machine].works(now) && decision.working.contains(machine);
+        self.disrupt(number, machine, Disruption::Restart, &decision, |world| {
+            effect(world, Cause::Nico { was_serving });
+        })?;
+        self.coverage
+            .note(match self.hosts[machine].is_control_plane() {
+                true => Situation::ControlPlaneRebooted,
+                false => Situation::WorkerRebooted,
+            });
+        invariants::of_budget(self, number, machine, &decision)
+    }
+
+    /// Removes a member through the etcd member of `host`. Returns whether it is gone.
+    fn remove_member(
+        &mut self,
+        operation: &MachineOperation,
+        host: &MachineName,
+    ) -> Result<bool, String> {
+        let Some(number) = self.hosts[host].system.as_ref().map(|it| it.cluster) else {
+            return Ok(false);
+        };
+        if !self.member_works(number, host) || !self.has_quorum(number) {
+            return Ok(false);
+        }
+        let MemberId(id) = operation
+            .spec
+            .etcd_member
+            .as_ref()
+            .unwrap()
+            .parse()
+            .unwrap();
+        let mut members = self.clusters[number].etcd.members.iter();
+        let Some(machine) = members
+            .find(|(_, it)| it.id == id)
+            .map(|(name, _)| name.clone())
+        else {
+            return Ok(true);
+        };
+        self.coverage
+            .note(match self.clusters[number].nodes.contains_key(&machine) {
+                true => Situation::MemberRemoved,
+                false => Situation::MemberWithoutNodeRemoved,
+            });
+        let decision = self.approvals[&operation.name_any()].clone();
+        self.disrupt(
+            number,
+            &machine,
+            Disruption::RemoveMember,
+            &decision,
+            |world| {
+                world.clusters[number].etcd.members.remove(&machine);
+                let host = world.hosts.get_mut(&machine).unwrap();
+                host.was_removed = host.system.is_some();
+            },
+        )?;
+        Ok(true)
+    }
+}
