@@ -72,10 +72,9 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 
 /// The machines to ask for the first kubeconfig, in this order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
-    let control_plane = selection::select(&Inventory::of(observed))
-        .control_plane
-        .members;
-    readiness::kubeconfig_sources(observed, &control_plane)
+    let inventory = Inventory::of(observed);
+    let control_plane = selection::select(&inventory).control_plane.members;
+    readiness::kubeconfig_sources(&inventory, &control_plane)
 }
 
 /// The question for a kubeconfig to put in the place of the published one.

@@ -371,7 +371,10 @@ fn empty_disk(
 
 /// The control planes that may have a kubeconfig, in the order in which to ask them: all that have
 /// ever run, whatever their part in a rollout.
-pub fn kubeconfig_sources(observed: &Observed, control_plane: &[MachineName]) -> Vec<MachineName> {
+pub fn kubeconfig_sources(
+    inventory: &Inventory<'_>,
+    control_plane: &[MachineName],
+) -> Vec<MachineName> {
     let has_kubeconfig = |existing: &NixosConfiguration| {
         existing.metadata.deletion_timestamp.is_none()
             && (has_run(existing) || is_applied(existing))
@@ -379,8 +382,9 @@ pub fn kubeconfig_sources(observed: &Observed, control_plane: &[MachineName]) ->
     control_plane
         .iter()
         .filter(|machine| {
-            observed
-                .configuration_of(machine)
+            inventory
+                .get(machine)
+                .configuration
                 .is_some_and(has_kubeconfig)
         })
         .cloned()

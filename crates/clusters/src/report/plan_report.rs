@@ -253,7 +253,7 @@ fn kubeconfig_step(
     now: Timestamp,
 ) -> Option<StepReport> {
     let members = &assessment.selection.control_plane.members;
-    let sources = readiness::kubeconfig_sources(observed, members);
+    let sources = readiness::kubeconfig_sources(&Inventory::of(observed), members);
     let (sources, why) = match &observed.kubeconfig {
         KubeconfigState::Missing(None) => {
             let why = format!(

@@ -173,7 +173,7 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
 /// An unhealthy control plane may still have an etcd member that counts, or may have to join again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    if machine.host.has_just_failed && machine.runs_pods() {
+    if machine.host.has_just_failed && machine.runs_pods() && machine.seen.is_some() {
         // One slow answer must not put a working control plane under the weaker rules of a repair.
         let cause = format!("the API server of {} has only just failed", machine.machine);
         return Some(Blocker::StateUnknown(cause));

@@ -183,9 +183,15 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
         .find(|node| is_about_to_join(node.machine))
         .or_else(|| others.find(|node| is_joining(input, node.machine)))
         .map(|node| Blocker::AnotherChangeFirst(Change::Join, vec![node.machine.machine.clone()]));
+    let is_activating = |node: &&RolloutNode<'_>| matches!(node.stage, Stage::Changing { .. });
+    let update = cluster.of_role(Role::ControlPlane).find(is_activating);
+    let update = update.map(|node| {
+        Blocker::AnotherChangeFirst(Change::Update, vec![node.machine.machine.clone()])
+    });
     input
         .api_not_ready()
         .or(first)
+        .or(update)
         .or_else(|| admission(cluster, view, machine))
 }
 

@@ -131,3 +131,14 @@ fn a_join_waits_until_the_last_control_plane_runs_the_desired_commit() {
         assert_eq!(moves.contains(&"create w-01".to_owned()), joins, "{second}");
     }
 }
+
+#[test]
+fn no_control_plane_joins_while_another_one_activates_an_update() {
+    let lines = [
+        "cp-01 current ready",
+        "cp-02 changing ready",
+        "cp-03 held down",
+    ];
+    let case = Case::of(&lines).etcd(&[("cp-01", Healthy), ("cp-02", Healthy)]);
+    assert_eq!(case.moves(), NOTHING);
+}
