@@ -87,7 +87,7 @@ async fn a_machine_runs_commands_shows_its_journal_and_reboots() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let laptop = Laptop::with_hosts(&[("m", 11)])?;
+    let laptop = Laptop::with_hosts(&[("m", 11), ("n", 12)])?;
     let _server = laptop.serve().await?;
     add_machines(&laptop)?;
     for (script, answer) in [
@@ -121,9 +121,20 @@ async fn a_machine_runs_commands_shows_its_journal_and_reboots() -> Result<()> {
     })
     .await?;
     laptop.expect("machines reboot m", 1, "say --yes")?;
+    let operations = || output(&mut laptop.shell("kubectl get machop -o name")?);
+    let maintenance = |is_on: bool| {
+        let patch = json!({"spec": {"maintenance": is_on}});
+        output(&mut laptop.shell(&format!("kubectl patch mach m --type=merge -p '{patch}'"))?)
+    };
+    maintenance(true)?;
     laptop.expect("machines reboot m --yes", 1, "say --force")?;
-    let operations = output(&mut laptop.shell("kubectl get machop -o name")?)?;
-    ensure!(operations.is_empty(), "not withdrawn: {operations}");
-    laptop.nico("machines reboot m --yes --force")?;
+    laptop.nico("machines reboot n --yes --force")?;
+    laptop.until("machines exec n -- true", 1, "").await?;
+    ensure!(operations()?.is_empty(), "an operation was left behind");
+
+    // A cluster can spare a machine that has no Node yet.
+    maintenance(false)?;
+    laptop.nico("machines reboot m --yes")?;
+    ensure!(operations()?.contains("/reboot-m-"));
     laptop.until("machines exec m -- true", 1, "").await
 }
