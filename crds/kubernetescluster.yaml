@@ -349,7 +349,7 @@ spec:
                       timeout:
                         default: 300s
                         description: How long a drain may take.
-                        pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
                   maxUnavailableWorkers:
@@ -357,10 +357,17 @@ spec:
                     description: "How many workers may be down at once: a number of at least 1, or a percentage."
                     nullable: true
                     x-kubernetes-int-or-string: true
+                  minHealthyTime:
+                    default: 30s
+                    description: |-
+                      How long a node must stay healthy after its change before it counts as updated. The time
+                      starts when its kubelet has renewed its Lease, and may end after `nodeReadyTimeout`.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
                   nodeReadyTimeout:
                     default: 600s
                     description: How long a node may take to be Ready after its change.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   onFailure:
                     default: RollBackNode
@@ -406,15 +413,65 @@ spec:
             description: What is known of a cluster.
             nullable: true
             properties:
+              apiServers:
+                description: The control planes' own API servers, as far as NICO can check them.
+                items:
+                  description: The API server of one control plane.
+                  properties:
+                    machine:
+                      description: The control plane.
+                      type: string
+                    message:
+                      description: The cause, if it is not ready.
+                      nullable: true
+                      type: string
+                    ready:
+                      description: Whether `/readyz` succeeds at the machine's own address.
+                      type: boolean
+                  required:
+                  - machine
+                  - ready
+                  type: object
+                type: array
               appliedMachines:
                 additionalProperties:
                   type: string
                 description: NixosConfiguration of each machine, by machine name.
                 type: object
+              blockers:
+                description: The reasons for which updates, reboots, removals and joins are waiting.
+                items:
+                  description: One reason for which a change is waiting.
+                  properties:
+                    change:
+                      description: The change that is waiting.
+                      enum:
+                      - Update
+                      - Reboot
+                      - Remove
+                      - Join
+                      type: string
+                    machine:
+                      description: The machine whose change is waiting. Absent if the whole rollout is.
+                      nullable: true
+                      type: string
+                    message:
+                      description: The reason as a sentence.
+                      type: string
+                    reason:
+                      description: The reason in one word, such as `EtcdQuorumAtRisk`.
+                      type: string
+                  required:
+                  - change
+                  - message
+                  - reason
+                  type: object
+                type: array
               conditions:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
-                  `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `RollingOut`, `Paused`.
+                  `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
+                  `Paused`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -524,6 +581,63 @@ spec:
                 description: "`ready/total` of the workers, for people."
                 nullable: true
                 type: string
+              distribution:
+                description: |-
+                  The Kubernetes distribution that was detected on the control planes: `k3s`, `rke2`, `k0s`,
+                  `kubeadm`, or `unknown` for any other.
+                nullable: true
+                type: string
+              etcd:
+                description: >-
+                  The etcd cluster, as its members last reported it. Absent if NICO cannot
+                  observe it.
+                nullable: true
+                properties:
+                  alarms:
+                    description: The types of the active alarms, such as `NOSPACE`.
+                    items:
+                      type: string
+                    type: array
+                  leader:
+                    description: Name of the member that leads. Absent without a quorum.
+                    nullable: true
+                    type: string
+                  members:
+                    description: The member list.
+                    items:
+                      description: A member of etcd.
+                      properties:
+                        healthy:
+                          description: Whether the member answers, follows a leader, keeps up and has no alarm.
+                          type: boolean
+                        id:
+                          description: The member's ID, in hexadecimal.
+                          type: string
+                        learner:
+                          description: Whether the member is a learner, which does not vote.
+                          type: boolean
+                        machine:
+                          description: >-
+                            The Machine that runs the member. Absent if no control plane of the cluster
+                            does.
+                          nullable: true
+                          type: string
+                        message:
+                          description: The cause, if it is not healthy.
+                          nullable: true
+                          type: string
+                        name:
+                          description: The member's name, or its peer URL if it has never started.
+                          type: string
+                      required:
+                      - healthy
+                      - id
+                      - name
+                      type: object
+                    type: array
+                required:
+                - members
+                type: object
               kubeconfigSecret:
                 description: Secret with the kubeconfig; set once it exists and works.
                 nullable: true

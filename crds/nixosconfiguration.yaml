@@ -69,7 +69,7 @@ spec:
                     description: >-
                       How long the host waits for a confirmation over a new connection before it goes
                       back.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   reboot:
                     description: Whether the machine may be rebooted.

@@ -365,7 +365,7 @@ spec:
                       timeout:
                         default: 300s
                         description: How long a drain may take.
-                        pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                        pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
                   maxUnavailableWorkers:
@@ -373,10 +373,17 @@ spec:
                     description: "How many workers may be down at once: a number of at least 1, or a percentage."
                     nullable: true
                     x-kubernetes-int-or-string: true
+                  minHealthyTime:
+                    default: 30s
+                    description: |-
+                      How long a node must stay healthy after its change before it counts as updated. The time
+                      starts when its kubelet has renewed its Lease, and may end after `nodeReadyTimeout`.
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
+                    type: string
                   nodeReadyTimeout:
                     default: 600s
                     description: How long a node may take to be Ready after its change.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   onFailure:
                     default: RollBackNode
@@ -422,15 +429,65 @@ spec:
             description: What is known of a cluster.
             nullable: true
             properties:
+              apiServers:
+                description: The control planes' own API servers, as far as NICO can check them.
+                items:
+                  description: The API server of one control plane.
+                  properties:
+                    machine:
+                      description: The control plane.
+                      type: string
+                    message:
+                      description: The cause, if it is not ready.
+                      nullable: true
+                      type: string
+                    ready:
+                      description: Whether `/readyz` succeeds at the machine's own address.
+                      type: boolean
+                  required:
+                  - machine
+                  - ready
+                  type: object
+                type: array
               appliedMachines:
                 additionalProperties:
                   type: string
                 description: NixosConfiguration of each machine, by machine name.
                 type: object
+              blockers:
+                description: The reasons for which updates, reboots, removals and joins are waiting.
+                items:
+                  description: One reason for which a change is waiting.
+                  properties:
+                    change:
+                      description: The change that is waiting.
+                      enum:
+                      - Update
+                      - Reboot
+                      - Remove
+                      - Join
+                      type: string
+                    machine:
+                      description: The machine whose change is waiting. Absent if the whole rollout is.
+                      nullable: true
+                      type: string
+                    message:
+                      description: The reason as a sentence.
+                      type: string
+                    reason:
+                      description: The reason in one word, such as `EtcdQuorumAtRisk`.
+                      type: string
+                  required:
+                  - change
+                  - message
+                  - reason
+                  type: object
+                type: array
               conditions:
                 description: |-
                   Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
-                  `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `RollingOut`, `Paused`.
+                  `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
+                  `Paused`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -540,6 +597,63 @@ spec:
                 description: "`ready/total` of the workers, for people."
                 nullable: true
                 type: string
+              distribution:
+                description: |-
+                  The Kubernetes distribution that was detected on the control planes: `k3s`, `rke2`, `k0s`,
+                  `kubeadm`, or `unknown` for any other.
+                nullable: true
+                type: string
+              etcd:
+                description: >-
+                  The etcd cluster, as its members last reported it. Absent if NICO cannot
+                  observe it.
+                nullable: true
+                properties:
+                  alarms:
+                    description: The types of the active alarms, such as `NOSPACE`.
+                    items:
+                      type: string
+                    type: array
+                  leader:
+                    description: Name of the member that leads. Absent without a quorum.
+                    nullable: true
+                    type: string
+                  members:
+                    description: The member list.
+                    items:
+                      description: A member of etcd.
+                      properties:
+                        healthy:
+                          description: Whether the member answers, follows a leader, keeps up and has no alarm.
+                          type: boolean
+                        id:
+                          description: The member's ID, in hexadecimal.
+                          type: string
+                        learner:
+                          description: Whether the member is a learner, which does not vote.
+                          type: boolean
+                        machine:
+                          description: >-
+                            The Machine that runs the member. Absent if no control plane of the cluster
+                            does.
+                          nullable: true
+                          type: string
+                        message:
+                          description: The cause, if it is not healthy.
+                          nullable: true
+                          type: string
+                        name:
+                          description: The member's name, or its peer URL if it has never started.
+                          type: string
+                      required:
+                      - healthy
+                      - id
+                      - name
+                      type: object
+                    type: array
+                required:
+                - members
+                type: object
               kubeconfigSecret:
                 description: Secret with the kubeconfig; set once it exists and works.
                 nullable: true
@@ -997,6 +1111,137 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     helm.sh/resource-policy: keep
+  name: machineoperations.nio.homystack.com
+spec:
+  group: nio.homystack.com
+  names:
+    categories:
+    - nico
+    kind: MachineOperation
+    plural: machineoperations
+    shortNames:
+    - machop
+    singular: machineoperation
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - description: The machine on which the operation runs
+      jsonPath: .spec.machineRef.name
+      name: Machine
+      type: string
+    - description: The type of the operation
+      jsonPath: .spec.type
+      name: Type
+      type: string
+    - description: The progress of the operation
+      jsonPath: .status.phase
+      name: Phase
+      type: string
+    - description: The result, or the reason for waiting
+      jsonPath: .status.message
+      name: Message
+      type: string
+    - description: Time since creation
+      jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "Work that runs once on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
+        properties:
+          spec:
+            description: Work that runs once on a host.
+            properties:
+              etcdMember:
+                description: |-
+                  For `RemoveEtcdMember`: the hexadecimal ID of the member, as in the cluster's `status.etcd`.
+                  `machineRef` names a control plane that stays.
+                maxLength: 16
+                nullable: true
+                pattern: ^[0-9a-f]+$
+                type: string
+              machineRef:
+                description: The machine on which the operation runs, in the same namespace.
+                properties:
+                  name:
+                    description: Name of the object, in the namespace of the object that refers to it.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              type:
+                description: |-
+                  The work to do. On a machine of a cluster, `Reboot` and `RestartKubernetes` wait until the
+                  cluster can spare the node.
+                enum:
+                - Reboot
+                - RestartKubernetes
+                - RemoveEtcdMember
+                type: string
+            required:
+            - machineRef
+            - type
+            type: object
+            x-kubernetes-validations:
+            - message: the spec cannot be changed; create another MachineOperation
+              rule: self == oldSelf
+            - message: >-
+                etcdMember is required for the type RemoveEtcdMember, and not allowed for other
+                types
+              rule: (self.type == 'RemoveEtcdMember') == has(self.etcdMember)
+          status:
+            description: The progress and the result of an operation.
+            nullable: true
+            properties:
+              bootId:
+                description: |-
+                  The host's boot ID when the operation started. It tells a restarted operator whether a
+                  reboot has happened.
+                nullable: true
+                type: string
+              finishedAt:
+                description: Time at which the operation succeeded or failed.
+                format: date-time
+                nullable: true
+                type: string
+              message:
+                description: The result, or the reason for waiting.
+                nullable: true
+                type: string
+              phase:
+                description: The progress of an operation.
+                enum:
+                - Pending
+                - Running
+                - Succeeded
+                - Failed
+                nullable: true
+                type: string
+              startedAt:
+                description: Time at which the operation started.
+                format: date-time
+                nullable: true
+                type: string
+            type: object
+        required:
+        - spec
+        title: MachineOperation
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+# Source: nico/templates/crds.yaml
+# Generated by `nico crds`. Do not edit.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
   name: nixosconfigurations.nio.homystack.com
 spec:
   group: nio.homystack.com
@@ -1064,7 +1309,7 @@ spec:
                     description: >-
                       How long the host waits for a confirmation over a new connection before it goes
                       back.
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                    pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   reboot:
                     description: Whether the machine may be rebooted.
@@ -1482,13 +1727,13 @@ rules:
     verbs: [get, list, watch, patch]
   # A patch that makes the object needs both rights.
   - apiGroups: [nio.homystack.com]
-    resources: [nixosconfigurations]
+    resources: [nixosconfigurations, machineoperations]
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters]
     verbs: [get, list, watch, patch]
   - apiGroups: [nio.homystack.com]
-    resources: [machines/status, nixosconfigurations/status]
+    resources: [machines/status, nixosconfigurations/status, machineoperations/status]
     verbs: [patch]
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/status]
