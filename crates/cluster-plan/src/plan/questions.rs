@@ -64,7 +64,9 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
         |(name, machine): &(&MachineName, &Arc<Machine>)| match observed.claim(machine) {
             Claim::Ours(Role::ControlPlane) => true,
             Claim::Ours(Role::Worker) => with_member.contains(&name.as_str()),
-            Claim::None | Claim::Other { .. } => false,
+            // A restore, or a recreated Machine, loses the claim while the host keeps running.
+            Claim::None => observed.configuration_of(name).is_some_and(is_running),
+            Claim::Other { .. } => false,
         };
     let machines = observed.machines.iter().filter(is_inspected);
     machines.map(|(name, _)| name.clone()).collect()

@@ -133,3 +133,11 @@ fn members_are_observed_after_a_restore_has_lost_the_configurations() {
     world.observed.cluster.status = None;
     assert_eq!(world.plan().status.etcd.unwrap().members.len(), 3);
 }
+
+#[test]
+fn a_running_control_plane_is_inspected_without_its_claim() {
+    let mut world = healthy(&[1, 2, 3]);
+    world.change("cp-03", |machine| machine.metadata.labels = None);
+    let hosts = crate::plan::questions::hosts_to_inspect(&world.observed);
+    assert_eq!(hosts, THREE.map(name));
+}

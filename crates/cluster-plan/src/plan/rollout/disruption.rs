@@ -11,7 +11,7 @@ use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{Effect, Quorum};
 
 use crate::observed::Workload;
-use crate::plan::etcd::Peer;
+use crate::plan::etcd::{Membership, Peer};
 use crate::plan::readiness::{ConfigurationState, MachineState, NodeState};
 use crate::role::Role;
 
@@ -217,7 +217,10 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
             (quorum, is_up && machine.role == Role::ControlPlane)
         }
     };
-    (counts && quorum.holds() && quorum.stopping(true) == Effect::Lost)
+    // A leader proves a quorum, even if too few of its members can be checked.
+    let has_leader = |etcd: &Membership| etcd.peers.iter().any(|peer| peer.is_leader);
+    let holds = quorum.holds() || input.etcd.is_some_and(has_leader);
+    (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }
 

@@ -148,3 +148,17 @@ fn a_node_that_is_down_counts_although_its_configuration_was_lost() {
         assert_eq!(case.reasons(), [reason], "{lost}");
     }
 }
+
+#[test]
+fn a_repair_waits_while_a_leader_proves_a_quorum_of_members_that_cannot_be_checked() {
+    let lines = [
+        "cp-01 staged down",
+        "cp-02 current ready",
+        "cp-03 current ready",
+    ];
+    let members = [THREE[0], ("cp-02", Unhealthy), ("cp-03", Unhealthy)];
+    let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
+    assert_eq!(case.reasons(), [BlockerReason::EtcdQuorumAtRisk]);
+    case.peers()[0].is_leader = false;
+    assert_eq!(case.moves(), ["activate cp-01"]);
+}
