@@ -319,8 +319,8 @@ fn marks_before_a_change(existing: Option<&NixosConfiguration>, marks: Marks) ->
     let Some(existing) = existing else {
         return Marks::default();
     };
-    let is_kept = marks.changing_since.is_some() || existing.spec.hold;
-    if is_kept && marks.previous().is_some() {
+    // A held spec was never activated, so it says nothing about what the machine runs.
+    if existing.spec.hold || (marks.changing_since.is_some() && marks.previous().is_some()) {
         return marks;
     }
     marks.with_previous(&without_fields_of_the_user(&existing.spec))
@@ -403,5 +403,20 @@ pub(super) fn has_unseen_nodes(observed: &Observed) -> bool {
         Workload::Answers(_) => false,
         Workload::NotAsked => observed.configurations.values().any(runs_a_control_plane),
         Workload::Unreachable { .. } => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_spec_that_was_activated_becomes_the_previous_one() {
+        for (hold, is_previous) in [(false, true), (true, false)] {
+            let mut existing = NixosConfiguration::default();
+            existing.spec.hold = hold;
+            let marks = marks_before_a_change(Some(&existing), Marks::default());
+            assert_eq!(marks.previous().is_some(), is_previous, "hold: {hold}");
+        }
     }
 }
