@@ -64,7 +64,10 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
         return;
     };
     let was_restaged = machine.is_held && machine.marks.changing_since.is_some();
-    let was_rolled_back = node.stage == Stage::Joining && (was_restaged || has_failed(machine));
+    // A host that does not answer may have kept its failed system, and its etcd member.
+    let was_rolled_back = node.stage == Stage::Joining
+        && (was_restaged || has_failed(machine))
+        && machine.host.error.is_none();
     if (machine.disk.is_new || was_rolled_back) && !machine.node_is_ready() {
         departure::delete_node(planner, machine);
     }
@@ -104,8 +107,12 @@ pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
         .partition(|node| node.machine.is_alive() || node.machine.node == NodeState::Ready);
     // A control plane that is down delays nobody, unless all are down.
     let present = if alive.is_empty() { down } else { alive };
-    let older = present.into_iter().find(|it| may_be_older(it.machine))?;
-    Some(Blocker::VersionSkew(older.machine.machine.clone()))
+    let excluded = cluster.input.excluded.iter();
+    let excluded =
+        excluded.filter(|it| it.role == Role::ControlPlane && it.node == NodeState::Ready);
+    let mut present = present.into_iter().map(|it| it.machine).chain(excluded);
+    let older = present.find(|machine| may_be_older(machine))?;
+    Some(Blocker::VersionSkew(older.machine.clone()))
 }
 
 /// Whether the machine may run an older minor version than the desired one.

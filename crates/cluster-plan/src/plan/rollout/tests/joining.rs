@@ -142,3 +142,20 @@ fn no_control_plane_joins_while_another_one_activates_an_update() {
     let case = Case::of(&lines).etcd(&[("cp-01", Healthy), ("cp-02", Healthy)]);
     assert_eq!(case.moves(), NOTHING);
 }
+
+#[test]
+fn a_failed_join_keeps_its_node_while_the_host_cannot_be_inspected() {
+    for (error, deletes) in [(None, true), (Some("no route to host"), false)] {
+        let mut case = Case::of(&["cp-01 current ready", "cp-02 refused down"]);
+        case.members[1].host.error = error.map(str::to_owned);
+        let has_deletion = case.moves().contains(&"delete node of cp-02".to_owned());
+        assert_eq!(has_deletion, deletes, "{error:?}");
+    }
+}
+
+#[test]
+fn a_join_waits_for_a_running_control_plane_that_has_no_configuration_yet() {
+    let mut case = Case::of(&["cp-01 current ready", "w-01 none down"]);
+    case.excluded.push(member("cp-02 none ready"));
+    assert_eq!(case.reasons(), [BlockerReason::VersionSkew]);
+}
