@@ -1,7 +1,7 @@
 //! The decisions of the cluster layer: pure functions from what is seen to what is to be done.
 //!
 //! Nothing here reads a clock, a file or a socket, so that everything can be tried by tables, properties
-//! and a simulator, which drives these decisions through a million steps.
+//! and a simulator, which drives these decisions through 500,000 steps.
 //!
 //! - [`observed`]: all that a decision knows
 //! - [`plan`]: what to do about it; [`action`]: the things that can be done

@@ -24,9 +24,10 @@ use nico_cluster_plan::observed::{Node, Observed, Source, Workload};
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::configuration::asks_for_the_same;
 use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
 
-use crate::configuration::role_of as role;
+use crate::configuration::{machine_of, role_of as role};
 use crate::world::World;
 
 pub(crate) use ending::of_the_end;
@@ -252,7 +253,12 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
         let existing = world.clusters[number]
             .configurations
             .get(&created.name_any());
-        if created.spec.hold || existing.is_some_and(|it| has_joined(world, number, it)) {
+        // The guard keeps a failed first activation whose member has joined.
+        let is_member = world.has_member_data(number, &machine_of(created));
+        if created.spec.hold
+            || is_member
+            || existing.is_some_and(|it| has_joined(world, number, it))
+        {
             continue;
         }
         let minor = world.commit_of(created).minor;
@@ -370,7 +376,9 @@ fn runs_already(existing: &NixosConfiguration, wanted: &NixosConfiguration) -> b
 /// Whether a configuration ever worked on its machine, whatever its status says.
 fn has_joined(world: &World, number: usize, configuration: &NixosConfiguration) -> bool {
     let worked = &world.clusters[number].worked;
-    worked.contains_key(&configuration.name_any())
+    // A machine that lost both its disk and its configuration is a new one.
+    let has_system = world.hosts[&machine_of(configuration)].system.is_some();
+    worked.contains_key(&configuration.name_any()) && (has_system || has_run(configuration))
 }
 
 /// How many machines a rollout has in hand.

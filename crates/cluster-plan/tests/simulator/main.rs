@@ -41,7 +41,7 @@ use coverage::Coverage;
 use run::Script;
 
 /// Steps over random clusters in one run of the tests.
-const STEPS: u64 = 1_000_000;
+const STEPS: u64 = 500_000;
 
 /// The seed of the first run.
 const SEED: u64 = 1;

@@ -73,7 +73,8 @@ impl World {
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
         if !plan.actions.is_empty() {
-            self.clusters[number].operator.decision = Rc::new(Decision::of(self, number, &plan));
+            self.clusters[number].operator.decision =
+                Rc::new(Decision::of(self, number, &observed, &plan));
         }
         let operator = &mut self.clusters[number].operator;
         operator.actions = plan.actions.into();
@@ -196,7 +197,7 @@ impl World {
             }
             Action::DeleteNode { machine, .. } => {
                 let cluster = &mut self.clusters[number];
-                cluster.nodes.remove(machine);
+                let node = cluster.nodes.remove(machine);
                 if cluster.shape.distribution != Distribution::Kubeadm {
                     self.disrupt(
                         number,
@@ -209,7 +210,7 @@ impl World {
                     )?;
                 }
                 if let Some(host) = self.hosts.get_mut(machine) {
-                    host.was_removed = true;
+                    host.was_removed |= node.is_some_and(|it| it.installation == host.installation);
                 }
             }
             Action::DrainNode {

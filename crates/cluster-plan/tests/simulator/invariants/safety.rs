@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use nico_api::names::MachineName;
+use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::role::Role;
@@ -46,17 +47,22 @@ pub(crate) struct Decision {
 }
 
 impl Decision {
-    pub(crate) fn of(world: &World, number: usize, plan: &Plan) -> Self {
+    pub(crate) fn of(world: &World, number: usize, observed: &Observed, plan: &Plan) -> Self {
         let cluster = &world.clusters[number];
         let says_ready =
             |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.says_ready);
-        // Where etcd cannot be observed, a Node is the only evidence of its member.
+        // On a host that cannot be inspected, a Node is the only evidence of its member.
         let is_hidden = |name: &MachineName| {
-            cluster.shape.distribution == Distribution::Unknown
-                && says_ready(name)
-                && !cluster.operator.unnoticed.contains(name)
+            let is_blind = cluster.shape.distribution == Distribution::Unknown
+                || !world.machines.contains_key(name);
+            let looks_ready = says_ready(name) && !cluster.operator.unnoticed.contains(name);
+            // Another cluster may claim a machine that has lost its claim and its configuration.
+            let is_forgotten = observed.configuration_of(name).is_none()
+                && !observed.inspections.contains_key(name);
+            (is_blind && looks_ready) || is_forgotten
         };
-        let working = cluster.nodes.keys();
+        // Nobody uses a cluster before its kubeconfig exists.
+        let working = cluster.nodes.keys().filter(|_| observed.has_answered());
         let working = working.filter(|it| says_ready(it) && world.hosts[*it].works(world.now));
         let failed = cluster.etcd.members.keys();
         let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));

@@ -15,6 +15,9 @@ use crate::invariants;
 /// Seconds without any action after which no timeout is left to expire.
 const STUCK: i64 = 1000;
 
+/// Seconds after which the Node of a machine that has failed is no longer Ready.
+const NOTICING: i64 = 90;
+
 impl World {
     /// Lets every controller work once, and then time pass.
     pub(crate) fn round(&mut self, seconds: i64) -> Result<(), String> {
@@ -63,6 +66,9 @@ impl World {
                 self.create_machine(&name);
             }
         }
+        // The last faults become visible before the rollout starts.
+        self.pass(NOTICING);
+        self.probe_machines();
         for number in 0..self.clusters.len() {
             let minors = self.control_plane_minors(number);
             let highest = minors.iter().max();
@@ -146,6 +152,7 @@ impl World {
     /// kubeadm does not join again with the data of a removed member. A person who takes such a
     /// machine back into the control plane has to reinstall it.
     fn reinstall_removed_members(&mut self) {
+        let mut repaired = None;
         for (machine, host) in &mut self.hosts {
             let Some(data) = host.data.filter(|data| data.member.is_some()) else {
                 continue;
@@ -157,7 +164,17 @@ impl World {
                 && !cluster.is_deleted()
             {
                 host.reinstall();
+                repaired = Some(data.cluster);
+                break;
             }
+        }
+        if let Some(number) = repaired {
+            self.pass(NOTICING);
+            self.probe_machines();
+            // The rollout may have failed on that machine already.
+            self.commits.push(self.commits[self.clusters[number].head]);
+            self.clusters[number].head = self.commits.len() - 1;
+            self.tell("a person reinstalls a control plane");
         }
     }
 
