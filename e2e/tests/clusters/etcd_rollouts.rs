@@ -306,6 +306,12 @@ async fn a_budget_that_holds_up_a_drain_is_named(lab: &Lab, user: &Client) -> Re
     .await?;
 
     let commit = push_version(lab, "1.33.2+k3s1").await?;
+    for count in 1..=CONTROL_PLANES.len() {
+        eventually("the next control plane runs the new commit", async || {
+            Ok((applied(lab, &commit).await?.len() >= count).then_some(()))
+        })
+        .await?;
+    }
     let blocked = rolling(lab, "DrainBlocked").await?;
     ensure!(blocked.contains("precious"), "{blocked}");
     is_told_once(lab, "DrainBlocked", "precious").await?;

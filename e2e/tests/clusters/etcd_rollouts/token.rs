@@ -41,15 +41,18 @@ pub(crate) async fn is_rotated(lab: &Lab, user: &Client) -> Result<()> {
     lab.kubectl(&["patch", "secret", SECRET, "--patch", &patch])
         .await?;
     let mut order = Vec::new();
-    eventually("every machine has it", async || {
-        for ((name, now), (_, then)) in starts(lab)?.into_iter().zip(&before) {
-            if now != *then && !order.contains(&name) {
-                order.push(name);
+    // The deadline is for each machine, since five take minutes on a busy machine.
+    for count in 1..=before.len() {
+        eventually("the next machine has it", async || {
+            for ((name, now), (_, then)) in starts(lab)?.into_iter().zip(&before) {
+                if now != *then && !order.contains(&name) {
+                    order.push(name);
+                }
             }
-        }
-        Ok((order.len() == before.len()).then_some(()))
-    })
-    .await?;
+            Ok((order.len() >= count).then_some(()))
+        })
+        .await?;
+    }
     ensure!(
         order[..3].iter().all(|it| CONTROL_PLANES.contains(&&**it)),
         "{order:?}"
