@@ -169,8 +169,7 @@ async fn a_rollout_stops_where_going_on_would_do_harm_and_says_why() -> Result<(
         let world = World::create(lab).await?;
         a_lost_member_holds_up_the_control_planes(lab, &world.user).await?;
         a_bad_commit_stops_at_the_first_node(lab).await?;
-        unhealthy::an_agent_that_never_connects_stops_the_rollout(lab).await?;
-        unhealthy::a_failing_api_server_stops_the_rollout(lab).await?;
+        unhealthy::stop_the_rollout(lab).await?;
         a_budget_that_holds_up_a_drain_is_named(lab, &world.user).await?;
         a_skip_of_two_minor_versions_is_refused(lab).await?;
         a_deletion_in_the_middle_frees_everything(lab).await

@@ -10,8 +10,19 @@ use super::{follow, on_host, rolling};
 /// Enough for a restart of the simulated k3s; the default would make the test wait for minutes.
 const NODE_READY_TIMEOUT: &str = "15s";
 
+pub(super) async fn stop_the_rollout(lab: &Lab) -> Result<()> {
+    set_node_ready_timeout(lab, Some(NODE_READY_TIMEOUT)).await?;
+    an_agent_that_never_connects_stops_the_rollout(lab).await?;
+    a_failing_api_server_stops_the_rollout(lab).await?;
+    lab.stack.sandbox().repository().restore("k3s-flags.nix")?;
+    let commit = lab.push("home", "Remove the flag").await?;
+    // Only after the push, because a change of the spec retries a failed commit.
+    set_node_ready_timeout(lab, None).await?;
+    follow(lab, &commit).await.map(drop)
+}
+
 /// The old Ready condition of a Node is no evidence that its new agent has connected.
-pub(super) async fn an_agent_that_never_connects_stops_the_rollout(lab: &Lab) -> Result<()> {
+async fn an_agent_that_never_connects_stops_the_rollout(lab: &Lab) -> Result<()> {
     let flag = "--server=https://127.0.0.1:1";
     let failed = stops_at_the_first(lab, "agent", flag).await?;
     ensure!(failed.starts_with("w-"), "{failed}");
@@ -19,22 +30,26 @@ pub(super) async fn an_agent_that_never_connects_stops_the_rollout(lab: &Lab) ->
 }
 
 /// The other API servers answer at the endpoint, and the kubelet renews its Lease through them.
-pub(super) async fn a_failing_api_server_stops_the_rollout(lab: &Lab) -> Result<()> {
+async fn a_failing_api_server_stops_the_rollout(lab: &Lab) -> Result<()> {
     let flag = "--kube-apiserver-arg=audit-log-maxagee=30";
     let failed = stops_at_the_first(lab, "server", flag).await?;
     ensure!(failed.starts_with("cp-"), "{failed}");
     Ok(())
 }
 
-/// Pushes a flag for all nodes of a role, and checks that only one gets it and is rolled back. Then
-/// reverts the commit, and returns the name of that node.
+/// Pushes a flag for all nodes of a role, and checks that only one gets it and is rolled back.
+/// Returns the name of that node.
 async fn stops_at_the_first(lab: &Lab, role: &str, flag: &str) -> Result<String> {
     let before = starts(lab)?;
-    set_node_ready_timeout(lab, Some(NODE_READY_TIMEOUT)).await?;
     let repository = lab.stack.sandbox().repository();
     let flags = format!(r#"{{ role, node }}: if role == "{role}" then [ "{flag}" ] else [ ]"#);
     repository.write("k3s-flags.nix", &flags)?;
-    lab.push("home", "Add a flag").await?;
+    let commit = lab.push("home", "Set a flag").await?;
+    eventually("the rollout of the commit starts", async || {
+        let status = lab.clusters().get("home").await?.status.unwrap_or_default();
+        Ok(status.rollout.filter(|it| it.target_commit == commit))
+    })
+    .await?;
     let message = rolling(lab, "NodeFailed").await?;
     eventually("no host runs k3s with the flag", async || {
         for host in lab.stack.sandbox().hosts() {
@@ -50,10 +65,6 @@ async fn stops_at_the_first(lab: &Lab, role: &str, flag: &str) -> Result<String>
         anyhow::bail!("restarted: {restarted:?}; {message}");
     };
     ensure!(message.contains(failed), "{failed}: {message}");
-
-    set_node_ready_timeout(lab, None).await?;
-    repository.restore("k3s-flags.nix")?;
-    follow(lab, &lab.push("home", "Remove the flag").await?).await?;
     Ok(failed.clone())
 }
 
