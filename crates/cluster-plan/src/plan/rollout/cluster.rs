@@ -17,6 +17,7 @@ use crate::plan::readiness::{ConfigurationState, MachineState, NodeState, Obstac
 use crate::role::Role;
 
 use super::blocker::Blocker;
+use super::joining;
 use super::stage::{self, Stage};
 
 /// Everything that decides the next steps of a rollout.
@@ -196,7 +197,14 @@ pub(super) struct ClusterState<'a> {
 impl<'a> ClusterState<'a> {
     pub(super) fn new(input: &'a RolloutInput<'a>) -> Self {
         let node = |machine: &'a MachineState| {
-            let stage = stage::of(machine, input.attempt);
+            let votes = input
+                .peer_of(machine)
+                .is_some_and(|it| it.is_up && !it.is_learner);
+            let stage = match machine.configuration {
+                // A new configuration would restart the member without the disruption check.
+                ConfigurationState::Absent if votes => Stage::Outdated,
+                _ => stage::of(machine, input.attempt),
+            };
             // A node that is down after its reboot has to be repairable.
             let is_rebooting = machine.operations.iter().any(|operation| {
                 input.is_unfinished(operation)
@@ -242,8 +250,10 @@ impl<'a> ClusterState<'a> {
     /// configuration was lost, as in a restore of the management cluster.
     pub(super) fn forgotten(&self, role: Role) -> impl Iterator<Item = &MachineState> {
         let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
-        // Any other joining machine may be waiting for the very updates that it would block.
-        let counted = joining.filter(|it| !it.machine.host.is_available || !it.has_yet_to_join());
+        // A machine that may not join yet waits for the very updates that it would block.
+        let may_join = joining::version_skew(self).is_none();
+        let counted = joining
+            .filter(move |it| may_join || !it.machine.host.is_available || !it.has_yet_to_join());
         (counted.map(|it| it.machine).chain(self.input.excluded))
             .filter(move |it| it.role == role && matches!(it.node, NodeState::NotReady(_)))
     }

@@ -162,3 +162,23 @@ fn a_repair_waits_while_a_leader_proves_a_quorum_of_members_that_cannot_be_check
     case.peers()[0].is_leader = false;
     assert_eq!(case.moves(), ["activate cp-01"]);
 }
+
+#[test]
+fn a_voter_that_lost_its_configuration_is_readopted_without_a_restart() {
+    for (third, step) in [(Healthy, "take up cp-03"), (Unhealthy, "create cp-03")] {
+        let lines = [
+            "cp-01 current ready",
+            "cp-02 current ready",
+            "cp-03 none down",
+        ];
+        let members = [THREE[0], THREE[1], ("cp-03", third)];
+        let case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
+        assert_eq!(case.moves(), [step]);
+    }
+}
+
+#[test]
+fn a_worker_whose_node_is_down_uses_the_budget_while_its_configuration_is_recreated() {
+    let case = Case::of(&["cp-01 current ready", "w-01 staged ready", "w-02 none down"]);
+    assert_eq!(case.moves(), ["create w-02"]);
+}
