@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use nico_api::MachineOperation;
 use nico_api::names::MachineName;
+use nico_etcd::MemberId;
 
 /// The member list, the leader and the alarms.
 #[derive(Clone, Debug, Default)]
@@ -71,6 +73,13 @@ impl Etcd {
             .iter()
             .find(|(_, it)| Some(it.id) == self.alarm);
         alarmed.map(|(machine, _)| machine)
+    }
+
+    /// The machine whose member an operation removes, while the member exists.
+    pub(crate) fn removed_by(&self, operation: &MachineOperation) -> Option<&MachineName> {
+        let MemberId(id) = operation.spec.etcd_member.as_ref()?.parse().unwrap();
+        let member = self.members.iter().find(|(_, it)| it.id == id);
+        member.map(|(machine, _)| machine)
     }
 
     pub(crate) fn is_voter(&self, machine: &MachineName) -> bool {

@@ -10,7 +10,7 @@ use crate::world::World;
 
 use super::role;
 
-/// A machine that works leaves drained, and no control plane that the quorum needs.
+/// A machine that works leaves drained, and control planes leave one at a time.
 pub(super) fn of_plan(
     world: &World,
     number: usize,
@@ -25,30 +25,39 @@ pub(super) fn of_plan(
     }
     let mut control_planes = 0;
     for action in &plan.actions {
-        let (Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. }) =
-            action
-        else {
+        let cluster = &world.clusters[number];
+        let machine = match action {
+            Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
+                Some(machine)
+            }
+            Action::RemoveEtcdMember { operation, .. } => cluster
+                .etcd
+                .removed_by(operation)
+                .filter(|machine| world.has_member_data(number, machine)),
+            _ => None,
+        };
+        let Some(machine) = machine else {
             continue;
         };
         let node = view.nodes.iter().find(|node| node.name == machine.as_str());
         let Some((node, configuration)) = node.zip(observed.configuration_of(machine)) else {
             continue;
         };
-        let is_on_its_way = configuration.metadata.deletion_timestamp.is_some();
+        let is_worker = role(configuration) == Role::Worker;
+        let has_left_etcd = !is_worker && !cluster.etcd.members.contains_key(machine);
+        let is_on_its_way = configuration.metadata.deletion_timestamp.is_some() || has_left_etcd;
         if node.ready && !is_on_its_way && observed.machines.contains_key(machine) {
             others_are_ready(observed, plan, view, machine)?;
         }
         let pods = view.draining.get(&node.name);
         let is_drained = node.drain.is_some() && pods.is_some_and(Vec::is_empty);
-        let drains = world.clusters[number].shape.drains;
-        let is_worker = role(configuration) == Role::Worker;
+        let drains = cluster.shape.drains;
         if node.ready && drains && is_worker && !is_drained && !is_on_its_way {
             return Err(format!("{machine} leaves before it is drained"));
         }
-        if is_worker || !matches!(action, Action::DeleteNode { .. }) {
+        if is_worker || has_left_etcd || matches!(action, Action::DeleteConfiguration { .. }) {
             continue;
         }
-        let cluster = &world.clusters[number];
         if node.ready && cluster.etcd.is_voter(machine) {
             not_yet_replaced(world, number, plan, machine)?;
         }

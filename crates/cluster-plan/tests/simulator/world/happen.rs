@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
+use kube::core::{Selector, SelectorExt};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 
@@ -165,6 +166,14 @@ impl World {
     fn restore(&mut self, with_owners: bool) {
         let is_known = |cluster: &Cluster| {
             let are_claimed = cluster.nodes.values().all(|node| !node.lost_its_machine);
+            // Nothing would remember the control planes that are being replaced.
+            let selector = cluster.object.spec.control_plane.machine_selector.clone();
+            let selector: Selector = selector.unwrap().try_into().unwrap();
+            let stays = |name: &MachineName| {
+                let machine = self.machines.get(name);
+                machine.is_some_and(|machine| selector.matches(machine.labels()))
+            };
+            let are_claimed = are_claimed && cluster.etcd.is_majority(stays);
             cluster.has_formed() && (cluster.has_answered() && are_claimed || !with_owners)
         };
         let mut clusters = self.clusters.iter().filter(|cluster| !cluster.is_gone);

@@ -6,7 +6,6 @@ use nico_api::machine_operation::{MachineOperationSpec, OperationPhase, Operatio
 use nico_api::names::MachineName;
 use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, labels};
-use nico_etcd::MemberId;
 
 use super::{World, at};
 use crate::coverage::Situation;
@@ -195,18 +194,7 @@ impl World {
         if !self.member_works(number, host) || !self.has_quorum(number) {
             return Ok(false);
         }
-        let MemberId(id) = operation
-            .spec
-            .etcd_member
-            .as_ref()
-            .unwrap()
-            .parse()
-            .unwrap();
-        let mut members = self.clusters[number].etcd.members.iter();
-        let Some(machine) = members
-            .find(|(_, it)| it.id == id)
-            .map(|(name, _)| name.clone())
-        else {
+        let Some(machine) = self.clusters[number].etcd.removed_by(operation).cloned() else {
             return Ok(true);
         };
         self.coverage
