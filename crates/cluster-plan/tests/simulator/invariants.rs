@@ -335,6 +335,8 @@ fn workers(
         let machine = &configuration.spec.machine_ref.name;
         has_joined(world, number, configuration)
             && role(configuration) == Role::Worker
+            // Without a Node and without its record, it cannot be told from a new machine.
+            && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
             && Marks::of(configuration).changing_since.is_none()
             && !nodes.iter().any(|node| node.name == *machine && node.ready)
     };

@@ -116,8 +116,14 @@ pub(crate) fn of_quorum(
     let failed_unobserved = |voter: &MachineName| {
         world.hosts[voter].cause == Cause::Environment && !decision.failed_members.contains(voter)
     };
-    let counts =
-        |voter: &MachineName| world.member_works(number, voter) || failed_unobserved(voter);
+    // A k3s server that nobody emptied joins again by itself, also between a decision and its effect.
+    let joined_unobserved = |voter: &MachineName| {
+        disruption == Disruption::Restart
+            && !decision.members.contains(&cluster.etcd.members[voter].id)
+    };
+    let counts = |voter: &MachineName| {
+        world.member_works(number, voter) || failed_unobserved(voter) || joined_unobserved(voter)
+    };
     if cluster.etcd.is_majority(counts) {
         return Ok(());
     }
