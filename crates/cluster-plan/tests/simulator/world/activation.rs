@@ -63,9 +63,9 @@ impl World {
         self.disrupt(number, machine, Disruption::Restart, &decision, |world| {
             let host = world.hosts.get_mut(machine).unwrap();
             host.restart(now);
-            host.cause = Cause::Nico {
-                was_serving: worked,
-            };
+            // After a restore, NICO treats a machine that was down as new until its activation succeeds.
+            let was_serving = worked && readiness::has_run(configuration);
+            host.cause = Cause::Nico { was_serving };
             if !fails {
                 host.system = Some(system);
                 host.is_victim = host.has_bad_revision() && (worked || host.is_victim);
