@@ -15,7 +15,7 @@ const MEMBER_LIST: &str = "cd /etc/kubernetes/pki/etcd && \
     /opt/kubernetes/bin/etcdctl --cacert ca.crt --cert peer.crt --key peer.key member list";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes about ten minutes; run it with ./scripts/test --long"]
+#[ignore = "takes about twelve minutes; run it with ./scripts/test --long"]
 async fn a_cluster_survives_a_broken_kubelet_an_upgrade_and_the_replacement_of_a_control_plane()
 -> Result<()> {
     let Some(kubeadm) = kubeadm_or_skip() else {
