@@ -119,7 +119,7 @@ retry() {
   deadline=$(($(date +%s) + ${NICO_ETCD_TIMEOUT:-$1})) failure=$2
   shift 2
   until "$@"; do
-    [ "$code" != local ] && [ "$(date +%s)" -lt "$deadline" ] || fail "$failure: $error"
+    if [ "$code" = local ] || [ "$(date +%s)" -ge "$deadline" ]; then fail "$failure: $error"; fi
     sleep 0.5
   done
 }
