@@ -32,12 +32,16 @@ const IDLE_SERVICE: &str = r#"_: {
 const FAILING_KUBELET: &str =
     r#"{ role, node }: if node.name == "cp-03" then [ "--kubelet-arg=no-such-flag=1" ] else [ ]"#;
 
-/// Creates the cluster, and returns when the last fix is pushed.
+/// Creates the cluster, and returns when all three control planes have joined.
 pub(super) async fn create_and_fix(lab: &Lab) -> Result<()> {
     install_previous_system(lab, "cp-02").await?;
     the_init_node_stays_the_init_node_until_an_api_has_answered(lab).await?;
-    a_failed_unit_does_not_undo_a_join(lab).await?;
-    a_member_without_a_node_is_removed_once_its_data_is_gone(lab).await
+    let joined = a_failed_unit_does_not_undo_a_join(lab).await?;
+    a_member_without_a_node_is_removed_once_its_data_is_gone(lab).await?;
+    // The fix of cp-02 may have had to wait until cp-03 was healthy.
+    reason(&lab.configurations(), "home-cp-02", "Ready", "Applied").await?;
+    ensure!(voter(lab, "cp-02").await?.id == joined.id, "joined twice");
+    Ok(())
 }
 
 /// Gives a host a system to roll back to: `minimal`, whose activation deletes the data of k3s.
@@ -76,11 +80,11 @@ async fn the_init_node_stays_the_init_node_until_an_api_has_answered(lab: &Lab) 
 }
 
 /// A rollback would empty one of two etcd members, and the quorum would be lost for good.
-async fn a_failed_unit_does_not_undo_a_join(lab: &Lab) -> Result<()> {
+async fn a_failed_unit_does_not_undo_a_join(lab: &Lab) -> Result<EtcdMemberStatus> {
     let failed = reason(
         &lab.configurations(),
         "home-cp-02",
-        "Ready",
+        "Activated",
         "ActivationFailed",
     )
     .await?;
@@ -90,9 +94,7 @@ async fn a_failed_unit_does_not_undo_a_join(lab: &Lab) -> Result<()> {
 
     lab.stack.sandbox().repository().restore("k3s.nix")?;
     lab.push("home", "Remove the exporter").await?;
-    reason(&lab.configurations(), "home-cp-02", "Ready", "Applied").await?;
-    ensure!(voter(lab, "cp-02").await?.id == joined.id, "joined twice");
-    Ok(())
+    Ok(joined)
 }
 
 /// k3s removes a member only with its Node, and rejects the emptied host as a duplicate until then.
@@ -100,7 +102,7 @@ async fn a_member_without_a_node_is_removed_once_its_data_is_gone(lab: &Lab) -> 
     reason(
         &lab.configurations(),
         "home-cp-03",
-        "Ready",
+        "Activated",
         "ActivationFailed",
     )
     .await?;
@@ -110,7 +112,7 @@ async fn a_member_without_a_node_is_removed_once_its_data_is_gone(lab: &Lab) -> 
     on(
         lab,
         "cp-03",
-        "systemctl stop k3s; rm -r /var/lib/rancher /etc/rancher/k3s/k3s.yaml",
+        "systemctl stop k3s; mv /var/lib/rancher /var/lib/lost; rm /etc/rancher/k3s/k3s.yaml",
     )?;
 
     lab.stack.sandbox().repository().restore("k3s-flags.nix")?;
