@@ -158,7 +158,9 @@ async fn configurations(lab: &Lab) -> Configurations {
         .items
         .into_iter()
         .map(|mut configuration| {
-            let notes = configuration.annotations().clone();
+            // The join target stays, and the spec has it too.
+            let mut notes = configuration.annotations().clone();
+            notes.remove(nico_api::labels::JOIN_TARGET);
             for file in &mut configuration.spec.additional_files {
                 if let Some(reference) = &mut file.secret_ref {
                     reference.name = without_content(&reference.name);
