@@ -11,10 +11,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
-use crate::plan::questions;
-
-/// How long a result is reused. A cluster is reconciled many times a second during a rollout.
-const MAX_AGE: Duration = Duration::from_secs(3);
+use crate::plan::{questions, readiness};
 
 /// How long an error is reused: each attempt on a host that is off waits for a timeout.
 const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
@@ -32,21 +29,22 @@ struct Entry {
     outcome: Outcome,
     /// The time of the inspection; `None` once it has been expired.
     taken: Option<Instant>,
+    /// Whether the machine's configuration was applied in the last snapshot.
+    was_applied: bool,
     /// The first of the inspections in a row in which the API server was not ready.
     failing_since: Option<Instant>,
 }
 
 impl Entry {
-    fn is_recent(&self) -> bool {
-        let limit = if self.outcome.is_ok() {
-            MAX_AGE
-        } else {
-            MAX_ERROR_AGE
+    fn is_recent(&self, max_age: Duration) -> bool {
+        let limit = match self.outcome {
+            Ok(_) => max_age,
+            Err(_) => MAX_ERROR_AGE,
         };
         self.taken.is_some_and(|taken| taken.elapsed() < limit)
     }
 
-    fn new(outcome: Outcome, previous: Option<&Self>) -> Self {
+    fn new(outcome: Outcome, was_applied: bool, previous: Option<&Self>) -> Self {
         let now = Instant::now();
         let is_failing = outcome
             .as_ref()
@@ -55,6 +53,7 @@ impl Entry {
         Self {
             outcome,
             taken: Some(now),
+            was_applied,
             failing_since: is_failing.then(|| since.unwrap_or(now)),
         }
     }
@@ -65,15 +64,36 @@ impl Entry {
 pub struct Inspections(Mutex<HashMap<String, Cache>>);
 
 impl Inspections {
-    /// Adds the inspections to a snapshot. Hosts without a recent one are inspected concurrently.
+    /// Adds the inspections to a snapshot. The hosts are inspected together, so that their etcd
+    /// indexes can be compared: when the results are old, or a machine has finished an activation.
     pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
         let cached = &self.lock().remove(observed.uid()).unwrap_or_default();
-        let machines = &observed.machines;
+        let (machines, snapshot) = (&observed.machines, &*observed);
+        let is_applied = |name: &MachineName| {
+            snapshot
+                .configuration_of(name)
+                .is_some_and(readiness::is_applied)
+        };
+        let has_activated = cached
+            .iter()
+            .any(|(name, entry)| !entry.was_applied && is_applied(name));
+        let max_age = match has_activated {
+            true => Duration::ZERO,
+            false => questions::inspection_interval(observed),
+        };
         let names = questions::hosts_to_inspect(observed);
         let entries = names.into_iter().map(|name| async move {
+            let was_applied = is_applied(&name);
             let entry = match cached.get(&name) {
-                Some(entry) if entry.is_recent() => entry.clone(),
-                previous => Entry::new(inspect(hosts, &machines[&name]).await, previous),
+                Some(entry) if entry.is_recent(max_age) => Entry {
+                    was_applied,
+                    ..entry.clone()
+                },
+                previous => Entry::new(
+                    inspect(hosts, &machines[&name]).await,
+                    was_applied,
+                    previous,
+                ),
             };
             (name, entry)
         });

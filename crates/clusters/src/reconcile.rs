@@ -69,11 +69,6 @@ impl Reconciler {
             return Ok(None);
         };
         let executed = self.execute(&observed, &plan).await;
-        if plan.changes_control_plane(&observed) {
-            self.observer
-                .inspections
-                .expire(observed.uid(), Instant::now());
-        }
         if executed.is_ok() && plan.actions.contains(&Action::RemoveFinalizer) {
             self.observer.workloads.forget(observed.uid());
             self.observer.inspections.forget(observed.uid());

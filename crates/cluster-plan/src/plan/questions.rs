@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::kubernetes_cluster::BlockerStatus;
 use nico_api::names::MachineName;
+use nico_api::reason::BlockerReason;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
 
 use crate::kubeconfig::Contents;
@@ -70,6 +72,31 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
         };
     let machines = observed.machines.iter().filter(is_inspected);
     machines.map(|(name, _)| name.clone()).collect()
+}
+
+/// How long an inspection is reused. It costs an SSH session on each control plane, so it is repeated
+/// quickly only while a change waits for its result, or a control plane is unhealthy.
+pub fn inspection_interval(observed: &Observed) -> Duration {
+    const AWAITED: [BlockerReason; 6] = [
+        BlockerReason::ControlPlaneUnhealthy,
+        BlockerReason::EtcdMemberRemains,
+        BlockerReason::EtcdMemberUnhealthy,
+        BlockerReason::EtcdQuorumAtRisk,
+        BlockerReason::HealthCheck,
+        BlockerReason::NodeUnhealthy,
+    ];
+    let is_awaited = observed.cluster.status.as_ref().is_some_and(|status| {
+        let is_worker = |blocker: &BlockerStatus| {
+            let mut workers = status.selected_data_plane_machines.iter();
+            workers.any(|name| Some(name) == blocker.machine.as_ref())
+        };
+        let mut blockers = status.blockers.iter().filter(|it| !is_worker(it));
+        let mut members = status.etcd.iter().flat_map(|etcd| &etcd.members);
+        blockers.any(|it| AWAITED.iter().any(|reason| reason.as_str() == it.reason))
+            || status.api_servers.iter().any(|server| !server.ready)
+            || members.any(|member| member.learner || !member.healthy)
+    });
+    Duration::from_secs(if is_awaited { 3 } else { 20 })
 }
 
 /// The machines to ask for the first kubeconfig, in this order.
