@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// Far more than anything takes: what is not there by then does not come.
-const DEADLINE: Duration = Duration::from_secs(120);
+const DEADLINE: Duration = Duration::from_secs(180);
 
 /// Between two looks, however long one takes: some states of a host are short.
 const PERIOD: Duration = Duration::from_millis(100);

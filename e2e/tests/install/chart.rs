@@ -47,7 +47,7 @@ async fn the_chart_is_installed_upgraded_and_removed_and_the_crds_stay() -> Resu
             .await?
             .lines()
             .count()
-            == 3
+            == nico_api::crds::all().len()
     );
 
     let applied = kubectl

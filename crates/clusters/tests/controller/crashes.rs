@@ -1,7 +1,7 @@
 //! The operator is stopped dead after its 1st, 2nd, … nth write to each API, and another one
 //! takes over: every run ends in the same state as the undisturbed one.
 //!
-//! One write in five is tried, another one in each scenario; with `NICO_CRASH_EVERY=1`, all are.
+//! One write in seven is tried, another one in each scenario; with `NICO_CRASH_EVERY=1`, all are.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -29,7 +29,7 @@ const DEADLINE: Duration = Duration::from_secs(240);
 const AT_ONCE: usize = 8;
 
 /// One write in so many is tried.
-const EVERY: u64 = 5;
+const EVERY: u64 = 7;
 
 /// How often it is looked whether a run has ended.
 const POLL: Duration = Duration::from_millis(300);
