@@ -86,7 +86,8 @@ impl Plan {
             | Action::RollBackConfiguration { configuration, .. } => {
                 is_inspected(&configuration.spec.machine_ref.name)
             }
-            Action::DeleteNode { machine, .. }
+            Action::DrainNode { machine, .. }
+            | Action::DeleteNode { machine, .. }
             | Action::DeleteConfiguration { machine, .. }
             | Action::ApproveOperation { machine, .. }
             | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
