@@ -442,6 +442,7 @@ async fn commits_that_nobody_asks_for_any_more_leave_a_mirror_that_is_in_use() {
         ..settings(fixture.directory.path())
     });
     let mirror = fixture.mirror();
+    let first_use = std::time::Instant::now();
     let mut all = vec![mirror.resolve("main", Freshness::Now).await.unwrap()];
     drop(mirror.export(&all[0]).await.unwrap());
     for content in ["two", "three"] {
@@ -451,7 +452,7 @@ async fn commits_that_nobody_asks_for_any_more_leave_a_mirror_that_is_in_use() {
     }
     let last_use = std::time::Instant::now();
     fixture.mirrors.compact().await.unwrap();
-    if last_use.elapsed() < KEPT / 2 {
+    if first_use.elapsed() < KEPT {
         assert_eq!(commits(&fixture).len(), 3, "they were asked for just now");
     }
     while last_use.elapsed() < KEPT {
