@@ -7,7 +7,7 @@ use serde_json::json;
 const DATA: &str = "/var/lib/rancher/k3s/server/db/etcd/member";
 
 /// Has etcd data once it is active, and no etcd that could remove a member.
-const SERVER: &str = "ExecStartPre=/bin/mkdir -p /var/lib/rancher/k3s/server/db/etcd/member\n\
+const SERVER: &str = "ExecStartPre=/bin/mkdir -p /var/lib/rancher/k3s/server/db/etcd/member/wal\n\
                       ExecStart=/bin/sleep infinity";
 
 /// Fails before it has etcd data.
