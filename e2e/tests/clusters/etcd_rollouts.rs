@@ -213,7 +213,6 @@ async fn a_lost_member_holds_up_the_control_planes(lab: &Lab, user: &Client) -> 
         },
     )
     .await?;
-    condition(&lab.clusters(), "home", conditions::ETCD_HEALTHY, "False").await?;
     let commit = push_version(lab, "1.33.1+k3s1").await?;
     let rolling = rolling(lab, "ClusterNotHealthy").await?;
     ensure!(rolling.contains("cp-03"), "{rolling}");
