@@ -68,6 +68,9 @@ fn is_delivered(path: &Path) -> bool {
     {
         return ["token", "node-token", "agent-token"].contains(&&*name);
     }
+    if path.ends_with("rancher/k3s/server/cred/passwd") {
+        return true;
+    }
     // A store path is a hash and a name.
     name == "join-token" || name == "machine-ssh-key" || name.ends_with("-join-token")
 }
