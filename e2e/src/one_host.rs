@@ -28,15 +28,15 @@ const ENVIRONMENT: &[(&str, &str)] = &[
 const SYSTEM: &[(&str, &str)] = &[
     (
         "activate.sh",
-        include_str!("../../crates/sandbox/src/flake/activate.sh"),
+        include_str!("../../crates/dev/sandbox/src/flake/activate.sh"),
     ),
     (
         "switch-to-configuration.sh",
-        include_str!("../../crates/sandbox/src/flake/switch-to-configuration.sh"),
+        include_str!("../../crates/dev/sandbox/src/flake/switch-to-configuration.sh"),
     ),
     (
         "system.nix",
-        include_str!("../../crates/sandbox/src/flake/system.nix"),
+        include_str!("../../crates/dev/sandbox/src/flake/system.nix"),
     ),
 ];
 

@@ -305,9 +305,9 @@ async fn a_host_that_was_changed_by_hand_has_drifted_and_is_put_back() -> Result
 
 /// The script of the machine layer, run on the host without an operator.
 const GUARD: &str = concat!(
-    include_str!("../../../crates/machines/src/nix/record.sh"),
-    include_str!("../../../crates/machines/src/nix/units.sh"),
-    include_str!("../../../crates/machines/src/nix/guard.sh"),
+    include_str!("../../../crates/operator/machines/src/nix/record.sh"),
+    include_str!("../../../crates/operator/machines/src/nix/units.sh"),
+    include_str!("../../../crates/operator/machines/src/nix/guard.sh"),
 );
 
 #[tokio::test(flavor = "multi_thread")]

@@ -19,7 +19,7 @@ const HOSTILE: &str = "<script>alert(\"1\")</script>'\u{202e}box";
 /// Gives a Machine the status of one that was probed.
 async fn probe(machines: &Api<Machine>, name: &str, processor: &str) -> Result<()> {
     let mut facts: Value = serde_json::from_str(include_str!(
-        "../../../crates/machines/src/facts/fixtures/nixos.json"
+        "../../../crates/operator/machines/src/facts/fixtures/nixos.json"
     ))?;
     facts["cpu"]["model"] = json!(processor);
     let ready = json!({

@@ -13,7 +13,7 @@ use std::process::Command;
 use anyhow::Context;
 use serde_json::{Value, json};
 
-const TARGET: &str = "../../crates/gitops/src/schema";
+const TARGET: &str = "../../crates/gitops/gitops/src/schema";
 
 const FLUX: [&str; 3] = [
     "helm.toolkit.fluxcd.io",

@@ -7,7 +7,8 @@ use clap::Args;
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key};
 
 /// What a host says when it is asked for its facts.
-const FACTS: &str = include_str!("../../../../crates/machines/src/facts/fixtures/nixos.txt");
+const FACTS: &str =
+    include_str!("../../../../crates/operator/machines/src/facts/fixtures/nixos.txt");
 
 /// Seeds of the keys of hosts and user.
 const HOST_KEY: u8 = 1;

@@ -1,0 +1,215 @@
+//! The import graph of the workspace: the operator does not depend on the side tools, and no cycle runs
+//! through a directory of a crate.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The modules of a crate root, each with those that it imports from.
+type Graph = BTreeMap<String, BTreeSet<String>>;
+
+/// Files and folders that hold tests alone.
+const TESTS: &[&str] = &["conformance", "fixtures.rs", "properties.rs", "tests"];
+
+/// Recursive types: a node of a schema holds its compiled CEL rules, which are evaluated on nodes.
+const RECURSIVE: &[&str] = &["apiserver-schema/rules"];
+
+/// The groups of crates that the operator must not depend on.
+const SIDE_TOOLS: &[&str] = &["gitops", "talos", "tools"];
+
+/// The directory of each crate, by its package name without `nico-`.
+pub(crate) fn crates() -> BTreeMap<String, PathBuf> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let mut crates = BTreeMap::new();
+    for group in folders(&root) {
+        let directory = root.join(&group);
+        if directory.join("Cargo.toml").exists() {
+            crates.insert(group, directory);
+            continue;
+        }
+        for name in folders(&directory) {
+            crates.insert(name.clone(), directory.join(name));
+        }
+    }
+    crates
+}
+
+#[test]
+fn the_operator_does_not_depend_on_the_side_tools() {
+    let crates = crates();
+    let is_in = |name: &str, group: &str| crates[name].ends_with(Path::new(group).join(name));
+    let graph: Graph = (crates.iter())
+        .map(|(name, directory)| (name.clone(), dependencies(directory).into_iter().collect()))
+        .collect();
+    let side_tools_of = |name: &str| -> Vec<String> {
+        let is_side_tool = |name: &String| SIDE_TOOLS.iter().any(|group| is_in(name, group));
+        let dependencies = reachable(&graph, name).into_iter();
+        dependencies.filter(is_side_tool).collect()
+    };
+    assert!(side_tools_of("cli").contains(&"gitops".to_owned()));
+    assert!(is_in("clusters", "operator"));
+    for name in crates.keys().filter(|name| is_in(name, "operator")) {
+        let side_tools = side_tools_of(name);
+        assert!(side_tools.is_empty(), "{name} depends on {side_tools:?}");
+    }
+}
+
+/// Also writes `target/tmp/imports.dot`, for the picture in docs/develop/architecture.md.
+#[test]
+fn no_import_cycle_runs_through_a_folder() {
+    let mut cycles = Vec::new();
+    let (mut of_crates, mut of_folders) = (String::new(), String::new());
+    for (name, directory) in crates() {
+        let root = directory.join("src");
+        let (graph, folders) = (graph(&root), folders(&root));
+        let mut edges = String::new();
+        for folder in &folders {
+            for reached in reachable(&graph, folder).intersection(&folders) {
+                match reached == folder {
+                    true => cycles.push(format!("{name}/{folder}")),
+                    false => edges += &format!("{folder:?} -> {reached:?}\n"),
+                }
+            }
+        }
+        if !edges.is_empty() {
+            of_folders += &digraph(&name, &edges);
+        }
+        for dependency in dependencies(&directory) {
+            of_crates += &format!("{name:?} -> {dependency:?}\n");
+        }
+    }
+    let picture = Path::new(env!("CARGO_TARGET_TMPDIR")).join("imports.dot");
+    fs::write(picture, digraph("crates", &of_crates) + &of_folders).expect("it can be written");
+    assert_eq!(
+        cycles, RECURSIVE,
+        "these import from themselves by way of other modules"
+    );
+}
+
+fn digraph(title: &str, edges: &str) -> String {
+    let style = "fontname=sans; ranksep=0.25; node [shape=box, fontname=sans, height=0.3]";
+    format!(
+        "digraph {{ {style}\nsubgraph \"cluster {title}\" {{ label={title:?}; color=gray\n{edges}}} }}\n"
+    )
+}
+
+/// The crates of the workspace that a crate needs outside its tests.
+fn dependencies(package: &Path) -> Vec<String> {
+    let manifest = fs::read_to_string(package.join("Cargo.toml")).expect("a crate has one");
+    let lines = manifest
+        .lines()
+        .skip_while(|line| *line != "[dependencies]")
+        .skip(1);
+    lines
+        .take_while(|line| !line.starts_with('['))
+        .filter_map(|line| line.strip_prefix("nico-")?.split(['.', ' ']).next())
+        .map(str::to_owned)
+        .collect()
+}
+
+fn folders(parent: &Path) -> BTreeSet<String> {
+    let entries = fs::read_dir(parent)
+        .expect("the folder is readable")
+        .flatten();
+    let folders = entries.filter(|entry| entry.path().is_dir());
+    folders
+        .map(|entry| entry.file_name().to_string_lossy().into_owned())
+        .collect()
+}
+
+fn graph(root: &Path) -> Graph {
+    let mut graph = Graph::new();
+    for file in source_files(root) {
+        let text = fs::read_to_string(&file).expect("the file is readable");
+        let (own, imported) = imports(
+            file.strip_prefix(root).expect("it is below the root"),
+            &text,
+        );
+        graph.entry(own).or_default().extend(imported);
+    }
+    graph
+}
+
+fn reachable(graph: &Graph, from: &str) -> BTreeSet<String> {
+    let (mut reached, mut next) = (BTreeSet::new(), vec![from]);
+    while let Some(module) = next.pop() {
+        for imported in graph.get(module).into_iter().flatten() {
+            if reached.insert(imported.clone()) {
+                next.push(imported);
+            }
+        }
+    }
+    reached
+}
+
+/// The source files below a folder, without `lib.rs` and files of tests.
+pub(crate) fn source_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder is readable") {
+        let path = entry.expect("the folder is readable").path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if TESTS.contains(&&*name) {
+            continue;
+        }
+        if path.is_dir() {
+            files.extend(source_files(&path));
+        } else if name.ends_with(".rs") && name != "lib.rs" && !name.ends_with("tests.rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+/// The module of the crate root that a file belongs to, and the others that it imports from. `path` begins
+/// at `src`.
+pub(crate) fn imports(path: &Path, text: &str) -> (String, BTreeSet<String>) {
+    let modules = path.with_extension("");
+    let mut modules: Vec<_> = modules.iter().map(|part| part.to_string_lossy()).collect();
+    modules.pop_if(|last| last == "mod");
+    let own = &*modules[0];
+    let code = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap_or_default();
+    let code = code
+        .lines()
+        .filter(|line| !line.trim_start().starts_with("//"));
+    let code = code.collect::<Vec<_>>().join("\n");
+    // As many `super::` as the module is deep lead to the crate root.
+    let prefixes = ["crate::".to_owned(), "super::".repeat(modules.len())];
+    let paths = prefixes
+        .iter()
+        .flat_map(|prefix| code.split(prefix).skip(1));
+    let imported = paths.flat_map(first_segments);
+    let others = imported.filter(|module| *module != own);
+    (own.to_owned(), others.map(str::to_owned).collect())
+}
+
+/// The first segment of a path, or of each path in a group such as `{yaml::{self, Node}, rules}`.
+fn first_segments(path: &str) -> Vec<&str> {
+    let Some(group) = path.strip_prefix('{') else {
+        return vec![identifier(path)];
+    };
+    let mut segments = Vec::new();
+    let mut depth = 0;
+    for part in group.split_inclusive(['{', '}', ',']) {
+        if depth == 0 {
+            segments.push(identifier(part.trim_start()));
+        }
+        match part.chars().last() {
+            Some('{') => depth += 1,
+            Some('}') if depth == 0 => break,
+            Some('}') => depth -= 1,
+            _ => {}
+        }
+    }
+    segments.retain(|segment| !segment.is_empty());
+    segments
+}
+
+/// The identifier that a text begins with.
+fn identifier(text: &str) -> &str {
+    let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let end = text.find(|letter| !is_part(letter));
+    &text[..end.unwrap_or(text.len())]
+}

@@ -1,0 +1,123 @@
+//! Module layers of crates: no module imports from its own layer or from one above it. Tests may.
+
+use std::fs;
+use std::path::Path;
+
+use crate::imports::{crates, imports, source_files};
+
+/// Modules of a crate root, lowest layer first.
+type Layers = [&'static [&'static str]];
+
+const GITOPS: &Layers = &[
+    &[
+        "api_groups",
+        "catalogue",
+        "duration",
+        "git",
+        "markdown",
+        "pattern",
+        "source",
+        "words",
+    ],
+    &["finding", "yaml"],
+    &["load", "secrecy"],
+    &["kustomize"],
+    &["disk", "graph"],
+    &["settings"],
+    &["schema"],
+    &["rules"],
+    &["config", "render"],
+    &["baseline", "diff", "presets"],
+    &["report"],
+    &["check", "fuzzing"],
+];
+
+const APISERVER: &Layers = &[
+    &["clock", "identity", "json_path", "types"],
+    &["status"],
+    &["registry"],
+    &["objects", "request"],
+    &["access", "codec", "forms", "managed_fields"],
+    &["feeds", "table"],
+    &["response"],
+    &["discovery", "metrics", "openapi"],
+    &["state"],
+    &["verbs"],
+    &["bootstrap", "controllers", "router"],
+    &["faults", "workloads"],
+    &["transport"],
+    &["server"],
+    &["fuzzing"],
+];
+
+#[test]
+fn modules_import_from_lower_layers_alone() {
+    let mut wrong = Vec::new();
+    for (name, layers) in [("apiserver", APISERVER), ("gitops", GITOPS)] {
+        let root = crates()[name].join("src");
+        let files = source_files(&root);
+        assert!(!files.is_empty(), "there are no files in {root:?}");
+        for file in files {
+            let text = fs::read_to_string(&file).expect("the file is readable");
+            let path = file.strip_prefix(&root).expect("it is below the root");
+            wrong.extend(upward_imports(layers, path, &text));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn an_import_from_above_is_found_however_it_is_written() {
+    for (path, text, expected) in [
+        ("load/mod.rs", "use crate::rules::Rule;", Some("rules")),
+        ("load/mod.rs", "use super::rules::Rule;", Some("rules")),
+        ("load/scalar.rs", "use super::super::rules;", Some("rules")),
+        (
+            "load/scalar.rs",
+            "fn a() { crate::rules::all() }",
+            Some("rules"),
+        ),
+        (
+            "load/mod.rs",
+            "use crate::{\n    yaml::{self, Node},\n    rules,\n};",
+            Some("rules"),
+        ),
+        ("graph/mod.rs", "use crate::disk;", Some("disk")),
+        ("load/mod.rs", "use crate::Repository;", Some("Repository")),
+        ("load/scalar.rs", "use super::document;", None),
+        ("load/scalar.rs", "use crate::yaml::Node;", None),
+        ("load/mod.rs", "// See crate::rules.", None),
+        (
+            "load/mod.rs",
+            "#[cfg(test)]\nmod tests {\n    use crate::rules;\n}",
+            None,
+        ),
+    ] {
+        let found = upward_imports(GITOPS, Path::new(path), text);
+        assert_eq!(
+            found.len(),
+            usize::from(expected.is_some()),
+            "{text}: {found:?}"
+        );
+        let names_it = |module| found[0].contains(&format!("`{module}`"));
+        assert!(expected.is_none_or(names_it), "{text}: {found:?}");
+    }
+}
+
+/// The imports of a file from its own layer or above, each as a sentence. `path` begins at `src`.
+fn upward_imports(layers: &Layers, path: &Path, text: &str) -> Vec<String> {
+    let (own, imported) = imports(path, text);
+    assert!(layer(layers, &own) < layers.len(), "`{own}` has no layer");
+    let upward = imported
+        .iter()
+        .filter(|module| layer(layers, module) >= layer(layers, &own));
+    upward
+        .map(|module| format!("{} imports from `{module}`", path.display()))
+        .collect()
+}
+
+/// The number of a module's layer. Names that are re-exported at the crate root have none, and are above all.
+fn layer(layers: &Layers, module: &str) -> usize {
+    let layer = layers.iter().position(|layer| layer.contains(&module));
+    layer.unwrap_or(layers.len())
+}

@@ -1,0 +1,128 @@
+//! The files of a new repository that do not depend on hardware. Pure.
+
+use std::collections::BTreeMap;
+
+use kube::ResourceExt;
+use nico_api::{KubernetesCluster, Machine};
+use nico_cluster_plan::plan::topology::quote;
+use serde_json::json;
+
+use super::Options;
+use crate::error::Error;
+use crate::manifests;
+
+/// The input `nixpkgs` of `examples/flake`.
+pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
+
+/// The input `disko` of `examples/flake`.
+pub const DISKO: &str = "github:nix-community/disko";
+
+macro_rules! example {
+    ($($path:literal),+) => {
+        &[$(($path, include_str!(concat!("../../../../../examples/flake/", $path)))),+]
+    };
+}
+
+const EXAMPLE: &[(&str, &str)] = example!(
+    "README.md",
+    "cluster.nix",
+    "flake.nix",
+    "modules/base.nix",
+    "modules/disk.nix",
+    "modules/empty.nix",
+    "modules/from-scratch.nix",
+    "modules/k3s.nix",
+    "modules/leave-cluster.sh"
+);
+
+/// Contents by path.
+pub(super) type Files = BTreeMap<String, String>;
+
+/// The example flake, and the manifests of the cluster and its machines.
+pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, Error> {
+    let with_inputs = |text: &str| {
+        let text = text.replace(&quote(NIXPKGS), &quote(&options.nixpkgs));
+        text.replace(&quote(DISKO), &quote(&options.disko))
+    };
+    let mut files: Files = EXAMPLE
+        .iter()
+        .map(|(path, text)| ((*path).to_owned(), with_inputs(text)))
+        .collect();
+    let control_plane = control_plane(&options.control_plane, machines)?;
+    let names = machines.iter().map(ResourceExt::name_any);
+    let workers: Vec<String> = names.filter(|name| !control_plane.contains(name)).collect();
+    let mut cluster = json!(KubernetesCluster::default());
+    cluster["metadata"] = json!({"name": options.cluster, "namespace": machines[0].namespace()});
+    cluster["spec"] = json!({"gitRepo": options.repository, "ref": "main", "controlPlane": {"machines": control_plane}});
+    if !workers.is_empty() {
+        cluster["spec"]["dataPlane"] = json!({"machines": workers});
+    }
+    let delivery = "  # Flake puts join token and SSH key into Nix stores; Host puts both on each machine instead.\n  \
+                    secretDelivery: Flake\n";
+    files.insert(
+        "manifests/cluster.yaml".to_owned(),
+        manifests::yaml(&cluster) + delivery,
+    );
+    let machines: Vec<String> = machines.iter().map(manifests::yaml).collect();
+    files.insert("manifests/machines.yaml".to_owned(), machines.join("---\n"));
+    Ok(files)
+}
+
+/// Those that were named, else those with the label `role=control-plane`, else the first three, or the first
+/// one: two members of etcd survive no more than one does.
+fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, Error> {
+    let with = |is_role: fn(Option<&str>) -> bool| -> Vec<String> {
+        machines
+            .iter()
+            .filter(|it| is_role(it.label("role")))
+            .map(ResourceExt::name_any)
+            .collect()
+    };
+    if let Some(unknown) = named.iter().find(|name| !with(|_| true).contains(name)) {
+        return Err(Error::Refused(format!(
+            "{unknown} is no accepted, free Machine; `nico machines` lists them"
+        )));
+    }
+    let mut first = with(|role| role != Some("worker"));
+    first.truncate(if first.len() < 3 { 1 } else { 3 });
+    let choices = [
+        named.to_vec(),
+        with(|role| role == Some("control-plane")),
+        first,
+    ];
+    let chosen = choices.into_iter().find(|names| !names.is_empty());
+    chosen.ok_or_else(|| {
+        Error::Refused(
+            "all machines have the label role=worker; name one with --control-plane".to_owned(),
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_control_plane_is_named_or_labelled_or_the_first_machines() {
+        for (named, roles, expected) in [
+            (None, &["", ""][..], Some("0")),
+            (None, &["worker", "", "", "", ""], Some("123")),
+            (None, &["", "control-plane", ""], Some("1")),
+            (Some("2"), &["", "control-plane", ""], Some("2")),
+            (Some("7"), &[""], None),
+            (None, &["worker"], None),
+        ] {
+            let machine = |(name, role): (usize, _)| {
+                let metadata = json!({"name": name.to_string(), "labels": {"role": role}});
+                serde_json::from_value(json!({"metadata": metadata, "spec": {}})).unwrap()
+            };
+            let machines: Vec<Machine> = roles.iter().enumerate().map(machine).collect();
+            let chosen = control_plane(named.map(str::to_owned).as_slice(), &machines);
+            assert_eq!(
+                chosen.ok().map(|it| it.concat()).as_deref(),
+                expected,
+                "{roles:?}"
+            );
+        }
+    }
+}
