@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Draws docs/cluster-forms.svg: what `nico status` prints while a cluster forms.
+"""Draws docs/images/cluster-forms.svg: what `nico status` prints while a cluster forms.
 
 Run `nico sandbox up` first, and set KUBECONFIG as it says. Then, in its folder with cluster.yaml:
 
-    cluster-picture.py path/to/nico > docs/cluster-forms.svg
+    cluster-picture.py path/to/nico > docs/images/cluster-forms.svg
 """
 
 import html

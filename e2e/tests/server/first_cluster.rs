@@ -1,4 +1,4 @@
-//! The steps of docs/guide/first-cluster.md, and what goes wrong on the way.
+//! The steps of docs/getting-started/first-cluster.md, and what goes wrong on the way.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

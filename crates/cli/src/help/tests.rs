@@ -57,6 +57,11 @@ fn a_wrong_command_line_in_a_page_is_found() {
     }
 }
 
+fn is_for_users(page: &str) -> bool {
+    let sections = ["getting-started", "gitops", "guide", "mesh", "talos"];
+    (sections.iter()).any(|section| page.starts_with(&format!("docs/{section}/")))
+}
+
 #[test]
 fn every_variable_of_the_guide_is_read() {
     let commands = commands();
@@ -64,10 +69,7 @@ fn every_variable_of_the_guide_is_read() {
         .iter()
         .flat_map(|(_, command)| command.get_arguments());
     let known = Vec::from_iter(options.filter_map(|option| option.get_env()?.to_str()));
-    for code in manual::all()
-        .iter()
-        .filter(|code| code.page.starts_with("docs/guide"))
-    {
+    for code in manual::all().iter().filter(|code| is_for_users(&code.page)) {
         for word in code
             .text
             .split(|it: char| !it.is_alphanumeric() && it != '_')

@@ -8,7 +8,7 @@ use std::fs;
 use nico_sandbox::tools;
 use nico_testbed::manual::{self, ROOT};
 
-const PAGE: &str = "docs/guide/from-cluster-template.md";
+const PAGE: &str = "docs/talos/from-cluster-template.md";
 const PROGRAMS: [&str; 6] = ["task", "flux", "kubectl", "helm", "talosctl", "sops"];
 
 /// A line without its comment, and with one sign for `<name>`, `{name}`, `NAME` and addresses.

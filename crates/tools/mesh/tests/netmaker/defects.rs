@@ -178,7 +178,7 @@ async fn d17_a_list_that_hangs_keeps_no_other_waiting() {
 #[tokio::test]
 async fn d25_the_routes_in_the_documentation_are_there() {
     let server = server().await;
-    let text = include_str!("../../../../../docs/guide/mesh.md");
+    let text = include_str!("../../../../../docs/mesh/README.md");
     let quoted = text.split('`').skip(1).step_by(2);
     let routes: Vec<(&str, &str)> = quoted
         .filter_map(|text| text.split_once(' '))
