@@ -32,9 +32,9 @@ const FLUX: &str = include_str!("flux.json");
 
 /// NICO's own CustomResourceDefinitions.
 const NICO: [&str; 3] = [
-    include_str!("../../../../crds/kubernetescluster.yaml"),
-    include_str!("../../../../crds/machine.yaml"),
-    include_str!("../../../../crds/nixosconfiguration.yaml"),
+    include_str!("../../../../../crds/kubernetescluster.yaml"),
+    include_str!("../../../../../crds/machine.yaml"),
+    include_str!("../../../../../crds/nixosconfiguration.yaml"),
 ];
 
 /// The schemas for one cluster.
