@@ -6,22 +6,25 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use nico_terminal::text::abridge;
 
-/// Messages are cut to this many bytes; the API server refuses more than 32,768.
+/// Messages are truncated to this many bytes. The API server rejects more than 32,768.
 const MAX_MESSAGE_BYTES: usize = 4096;
 
-/// Whether a condition holds.
+/// The `status` of a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Truth {
-    /// It holds.
+pub enum ConditionStatus {
+    /// The condition is met.
     True,
-    /// It does not hold.
+    /// The condition is not met.
     False,
-    /// It cannot be told.
+    /// The controller cannot determine whether the condition is met.
     Unknown,
 }
 
-impl Truth {
-    /// The word that stands in `status`.
+/// Former name of [`ConditionStatus`].
+pub type Truth = ConditionStatus;
+
+impl ConditionStatus {
+    /// Returns the value of the `status` field.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::True => "True",
@@ -31,18 +34,18 @@ impl Truth {
     }
 }
 
-impl From<bool> for Truth {
-    fn from(holds: bool) -> Self {
-        if holds { Self::True } else { Self::False }
+impl From<bool> for ConditionStatus {
+    fn from(is_true: bool) -> Self {
+        if is_true { Self::True } else { Self::False }
     }
 }
 
-/// Sets the condition of type `kind`, keeping its place and, unless `truth` differs from what
-/// was there, its `lastTransitionTime`. A new condition is added at the end.
+/// Sets the condition of type `kind`. An existing condition keeps its position in the list, and
+/// keeps its `lastTransitionTime` unless its status changes. A new condition is appended.
 pub fn set(
     conditions: &mut Vec<Condition>,
     kind: &str,
-    truth: Truth,
+    status: ConditionStatus,
     reason: impl AsRef<str>,
     message: impl Into<String>,
     observed_generation: Option<i64>,
@@ -50,34 +53,37 @@ pub fn set(
 ) {
     let mut condition = Condition {
         type_: kind.to_owned(),
-        status: truth.as_str().to_owned(),
+        status: status.as_str().to_owned(),
         reason: reason.as_ref().to_owned(),
         message: abridge(message.into(), MAX_MESSAGE_BYTES),
         observed_generation,
         last_transition_time: Time(now),
     };
-    match conditions.iter_mut().find(|present| present.type_ == kind) {
-        Some(present) => {
-            if present.status == condition.status {
-                condition.last_transition_time = present.last_transition_time.clone();
+    match conditions
+        .iter_mut()
+        .find(|existing| existing.type_ == kind)
+    {
+        Some(existing) => {
+            if existing.status == condition.status {
+                condition.last_transition_time = existing.last_transition_time.clone();
             }
-            *present = condition;
+            *existing = condition;
         }
         None => conditions.push(condition),
     }
 }
 
-/// Takes the condition of type `kind` away; nothing happens when it is not there.
+/// Removes the condition of type `kind`, if present.
 pub fn remove(conditions: &mut Vec<Condition>, kind: &str) {
     conditions.retain(|condition| condition.type_ != kind);
 }
 
-/// The condition of type `kind`.
+/// Returns the condition of type `kind`.
 pub fn find<'a>(conditions: &'a [Condition], kind: &str) -> Option<&'a Condition> {
     conditions.iter().find(|condition| condition.type_ == kind)
 }
 
-/// Whether the condition of type `kind` is there and holds.
+/// Whether the condition of type `kind` exists and is `True`.
 pub fn is_true(conditions: &[Condition], kind: &str) -> bool {
     find(conditions, kind).is_some_and(|condition| condition.status == "True")
 }
@@ -91,12 +97,12 @@ mod tests {
     }
 
     #[test]
-    fn the_transition_time_stays_while_the_status_stays() {
+    fn the_transition_time_is_kept_while_the_status_is_unchanged() {
         let mut conditions = vec![];
         set(
             &mut conditions,
             "Ready",
-            Truth::False,
+            ConditionStatus::False,
             "Waiting",
             "for one",
             Some(1),
@@ -105,7 +111,7 @@ mod tests {
         set(
             &mut conditions,
             "Ready",
-            Truth::False,
+            ConditionStatus::False,
             "Building",
             "the system",
             Some(2),
@@ -123,7 +129,7 @@ mod tests {
         set(
             &mut conditions,
             "Ready",
-            Truth::False,
+            ConditionStatus::False,
             "Waiting",
             "",
             None,
@@ -132,7 +138,7 @@ mod tests {
         set(
             &mut conditions,
             "Ready",
-            Truth::from(true),
+            ConditionStatus::from(true),
             "Applied",
             "",
             None,
@@ -148,7 +154,7 @@ mod tests {
         set(
             &mut conditions,
             "Built",
-            Truth::True,
+            ConditionStatus::True,
             "Built",
             "",
             None,
@@ -157,7 +163,7 @@ mod tests {
         set(
             &mut conditions,
             "Ready",
-            Truth::Unknown,
+            ConditionStatus::Unknown,
             "Unknown",
             "",
             None,
@@ -169,12 +175,12 @@ mod tests {
     }
 
     #[test]
-    fn a_long_message_is_cut_at_a_character() {
+    fn a_long_message_is_truncated_at_a_character_boundary() {
         let mut conditions = vec![];
         set(
             &mut conditions,
             "Ready",
-            Truth::False,
+            ConditionStatus::False,
             "Failed",
             "ü".repeat(5000),
             None,

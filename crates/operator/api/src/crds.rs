@@ -5,7 +5,7 @@ use kube::CustomResourceExt;
 
 use crate::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration};
 
-/// Every CustomResourceDefinition, with the name of the file that carries it under `crds/`.
+/// Returns every CustomResourceDefinition with its file name under `crds/`.
 pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
     vec![
         ("machine.yaml", Machine::crd()),
@@ -34,7 +34,8 @@ mod tests {
         .unwrap()
     }
 
-    /// Fields of Kubernetes' own types carry their description with the type.
+    /// Collects the paths of all fields without a description. Built-in Kubernetes types supply
+    /// their own descriptions.
     fn undescribed_fields(schema: &Value, path: &str, found: &mut Vec<String>) {
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
             let path = format!("{path}.{name}");

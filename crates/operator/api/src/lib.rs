@@ -1,15 +1,15 @@
-//! The nouns of NICO: the custom resources, their conditions, labels and names.
+//! NICO's API types: the custom resources, and their conditions, labels and names.
 //!
-//! No client, no async, no clock. What a person writes into a manifest or reads in a
-//! status is defined here, and the CRDs under `crds/` are generated from these types.
+//! This crate has no Kubernetes client, no async code and no clock. It defines every field of a
+//! spec or status, and the CRDs under `crds/` are generated from its types.
 //!
-//! - [`machine`]: `Machine`, one computer that is reached over SSH
-//! - [`nixos_configuration`]: `NixosConfiguration`, one NixOS flake output on one machine
-//! - [`machine_operation`]: `MachineOperation`, one piece of work on a host
-//! - [`kubernetes_cluster`]: `KubernetesCluster`, many machines as one cluster
-//! - [`condition`], [`reason`]: Kubernetes conditions and their closed sets of reasons
-//! - [`labels`], [`names`], [`references`]: what ties objects together
-//! - [`operator`]: liveness of the operator, by its Lease
+//! - [`machine`]: `Machine`, a host that NICO reaches over SSH
+//! - [`nixos_configuration`]: `NixosConfiguration`, a NixOS flake output applied to one Machine
+//! - [`machine_operation`]: `MachineOperation`, a one-time operation on a Machine
+//! - [`kubernetes_cluster`]: `KubernetesCluster`, a workload cluster that runs on Machines
+//! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
+//! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
+//! - [`operator`]: the operator's liveness, derived from its Lease
 //! - [`crds`]: all CustomResourceDefinitions
 
 pub mod condition;

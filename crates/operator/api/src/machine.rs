@@ -1,4 +1,4 @@
-//! `Machine`: one computer that is reached over SSH.
+//! `Machine`: a host that NICO reaches over SSH.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use crate::labels;
 use crate::references::{PasswordReference, SecretReference};
 
-/// A computer that NICO reaches over SSH.
+/// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "nio.homystack.com",
@@ -24,7 +24,7 @@ use crate::references::{PasswordReference, SecretReference};
     status = "MachineStatus",
     derive = "Default",
     derive = "PartialEq",
-    doc = "A computer that is reached over SSH and can carry one NixOS configuration.",
+    doc = "Machine is a host that NICO reaches over SSH. At most one NixosConfiguration is applied to it.",
     printcolumn(
         name = "Hostname",
         type_ = "string",
@@ -35,25 +35,25 @@ use crate::references::{PasswordReference, SecretReference};
         name = "IP Address",
         type_ = "string",
         json_path = ".spec.ipAddress",
-        description = "Address that is preferred over the DNS name"
+        description = "IP address, which takes precedence over the DNS name"
     ),
     printcolumn(
         name = "Discoverable",
         type_ = "boolean",
         json_path = ".status.discoverable",
-        description = "Whether the machine answered over SSH lately"
+        description = "Whether the machine was recently reachable over SSH"
     ),
     printcolumn(
         name = "Has Config",
         type_ = "boolean",
         json_path = ".status.hasConfiguration",
-        description = "Whether a NixosConfiguration is on the machine"
+        description = "Whether a NixosConfiguration is applied to the machine"
     ),
     printcolumn(
         name = "Applied Config",
         type_ = "string",
         json_path = ".status.appliedConfiguration",
-        description = "The NixosConfiguration that is on the machine"
+        description = "Name of the applied NixosConfiguration"
     ),
     printcolumn(
         name = "Cluster",
@@ -70,19 +70,19 @@ use crate::references::{PasswordReference, SecretReference};
 )]
 #[x_kube(
     validation = Rule::new("(has(self.hostname) && size(self.hostname) > 0) || (has(self.ipAddress) && size(self.ipAddress) > 0)")
-        .message("set hostname or ipAddress, so that the machine can be reached")
+        .message("either hostname or ipAddress must be set")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MachineSpec {
-    /// DNS name or address of the machine. Used when `ipAddress` is empty.
+    /// DNS name or IP address of the machine. Used if `ipAddress` is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = r"^[A-Za-z0-9]?[A-Za-z0-9.:_-]*$"))]
     pub hostname: Option<String>,
-    /// IPv4 or IPv6 address of the machine; preferred over `hostname`.
+    /// IPv4 or IPv6 address of the machine. Takes precedence over `hostname`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 45), regex(pattern = r"^[0-9A-Fa-f.:]*$"))]
     pub ip_address: Option<String>,
-    /// User to log in as. Another user than root needs `sudo` without a password.
+    /// SSH user. A user other than root needs passwordless `sudo`.
     #[serde(default = "default_ssh_user")]
     #[schemars(
         length(min = 1, max = 32),
@@ -93,99 +93,105 @@ pub struct MachineSpec {
     #[serde(default = "default_ssh_port")]
     #[schemars(range(min = 1, max = 65535))]
     pub ssh_port: i32,
-    /// Secret with the private key, in OpenSSH or PEM form, under the key `ssh-privatekey`.
+    /// Secret that contains the SSH private key, in OpenSSH or PEM format, under the key
+    /// `ssh-privatekey`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ssh_key_secret_ref: Option<SecretReference>,
-    /// Secret with the password, which is tried when no key is accepted.
+    /// Secret that contains the SSH password. The password is tried if no key is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ssh_password_secret_ref: Option<PasswordReference>,
-    /// Public host keys of the machine in OpenSSH form (`ssh-ed25519 AAAA…`). When set, no
-    /// other host key is trusted; when empty, the first key that is seen is pinned.
+    /// Public SSH host keys of the machine in OpenSSH format (`ssh-ed25519 AAAA…`). If set, only
+    /// these keys are trusted. If empty, the key presented on the first connection is pinned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub ssh_host_keys: Vec<String>,
-    /// Jump hosts, for a machine that is reached through others only: the first is the one that the
-    /// operator reaches, the last the one that reaches the machine, as with `ssh -J`.
+    /// Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
+    /// operator connects to the first one, and the last one connects to the machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8))]
     pub proxy_jump: Vec<JumpHost>,
-    /// A machine in maintenance is probed and reported, but neither selected for a cluster nor
-    /// changed.
+    /// Puts the machine in maintenance mode. NICO still probes the machine and reports its status,
+    /// but does not change it or select it for a cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub maintenance: bool,
 }
 
-/// A host that passes connections on to machines behind it. Its SSH server has to allow that
-/// (`AllowTcpForwarding`); nothing is run there.
+/// An SSH jump host. Its SSH server must allow TCP forwarding (`AllowTcpForwarding`). NICO runs no
+/// commands on it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JumpHost {
-    /// DNS name or address of the jump host, IPv6 without brackets, as it is known where the connection
-    /// comes from.
-    // With the namespace it is a key in a Secret, which has 253 characters.
+    /// DNS name or IP address of the jump host, as seen from the previous hop. Write IPv6 addresses
+    /// without brackets.
+    // The host name and the namespace together form a Secret key, which is limited to 253
+    // characters.
     #[schemars(
         length(min = 1, max = 170),
         regex(pattern = r"^[A-Za-z0-9:][A-Za-z0-9.:_-]*$")
     )]
     pub hostname: String,
-    /// User to log in as, who needs no rights.
+    /// SSH user on the jump host. The user needs no privileges.
     #[serde(default = "default_ssh_user")]
     #[schemars(
         length(min = 1, max = 32),
         regex(pattern = r"^[A-Za-z_][A-Za-z0-9._-]*\$?$")
     )]
     pub ssh_user: String,
-    /// TCP port of its SSH server.
+    /// TCP port of the jump host's SSH server.
     #[serde(default = "default_ssh_port")]
     #[schemars(range(min = 1, max = 65535))]
     pub ssh_port: i32,
-    /// Secret with the private key for the jump host, under the key `ssh-privatekey`. Without it and
-    /// `sshPasswordSecretRef`, key and password of the machine are tried.
+    /// Secret that contains the SSH private key for the jump host, under the key `ssh-privatekey`.
+    /// If neither this field nor `sshPasswordSecretRef` is set, the Machine's key and password are
+    /// used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ssh_key_secret_ref: Option<SecretReference>,
-    /// Secret with the password for the jump host, which is tried when no key is accepted.
+    /// Secret that contains the SSH password for the jump host. The password is tried if no key is
+    /// accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ssh_password_secret_ref: Option<PasswordReference>,
-    /// Public host keys of the jump host in OpenSSH form. When set, no other host key is trusted; when
-    /// empty, the first key that is seen is pinned for all machines of the namespace.
+    /// Public SSH host keys of the jump host in OpenSSH format. If set, only these keys are
+    /// trusted. If empty, the key presented on the first connection is pinned for all Machines in
+    /// the namespace.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
     pub ssh_host_keys: Vec<String>,
 }
 
-/// What is known of a machine.
+/// The observed state of a Machine.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MachineStatus {
     /// Generation of the spec that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Whether a session was opened and a command answered, lately.
+    /// Whether NICO was recently able to open an SSH session and run a command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discoverable: Option<bool>,
-    /// Time of the last probe that succeeded.
+    /// Time of the last successful probe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_seen_time: Option<Time>,
-    /// Whether a NixosConfiguration is on the machine, or is being put on it.
+    /// Whether a NixosConfiguration is applied, or is being applied, to the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub has_configuration: Option<bool>,
-    /// Name of the NixosConfiguration that is on the machine.
+    /// Name of the NixosConfiguration that is applied to the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_configuration: Option<String>,
-    /// Git commit of the configuration that is on the machine.
+    /// Git commit of the applied configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applied_commit: Option<String>,
     /// Time at which the configuration was last applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_applied_time: Option<Time>,
-    /// Facts about hardware and operating system; what is not known is absent.
+    /// Facts about the hardware and the operating system. Facts that could not be determined are
+    /// omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "crate::schema::free_form")]
     pub hardware_facts: Option<Map<String, Value>>,
     /// Time at which the facts were last gathered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_hardware_scan_time: Option<Time>,
-    /// Report of `nixos-facter`, when the machine has it.
+    /// Report from `nixos-facter`, if it is installed on the machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "crate::schema::free_form")]
     pub nix_facter_result: Option<Map<String, Value>>,
@@ -200,40 +206,41 @@ pub struct MachineStatus {
 
 /// The condition types of a Machine.
 pub mod conditions {
-    /// The machine answers over SSH.
+    /// The machine is reachable over SSH.
     pub const REACHABLE: &str = "Reachable";
     /// Hardware facts were gathered.
     pub const HARDWARE_INSPECTED: &str = "HardwareInspected";
     /// The machine is reachable, inspected and needs no attention.
     pub const READY: &str = "Ready";
-    /// The host still carries a configuration that was given up by force, or something of a
-    /// cluster that it left.
+    /// The host still runs a configuration that was force-removed, or has leftovers from a cluster
+    /// that it left.
     pub const NEEDS_CLEANUP: &str = "NeedsCleanup";
 }
 
 impl MachineSpec {
-    /// The address to connect to: `ipAddress`, else `hostname`; `None` when both are empty.
+    /// Returns the address to connect to: `ipAddress` if set, otherwise `hostname`. Returns `None`
+    /// if both are empty.
     pub fn address(&self) -> Option<&str> {
         [&self.ip_address, &self.hostname]
             .into_iter()
             .find_map(|field| field.as_deref().filter(|text| !text.is_empty()))
     }
 
-    /// The port to connect to, 1 to 65535; 22 for a value that is no port.
+    /// Returns the SSH port, or 22 if `sshPort` is outside 1 to 65535.
     pub fn port(&self) -> u16 {
         port(self.ssh_port)
     }
 }
 
 impl JumpHost {
-    /// The port to connect to, 1 to 65535; 22 for a value that is no port.
+    /// Returns the SSH port, or 22 if `sshPort` is outside 1 to 65535.
     pub fn port(&self) -> u16 {
         port(self.ssh_port)
     }
 }
 
 impl Machine {
-    /// Whether the machine answered over SSH lately.
+    /// Whether the machine was recently reachable over SSH.
     pub fn is_discoverable(&self) -> bool {
         self.status
             .as_ref()
@@ -241,7 +248,7 @@ impl Machine {
             .unwrap_or(false)
     }
 
-    /// Whether a NixosConfiguration is on the machine, or is being put on it.
+    /// Whether a NixosConfiguration is applied, or is being applied, to the machine.
     pub fn has_configuration(&self) -> bool {
         self.status
             .as_ref()
@@ -249,12 +256,12 @@ impl Machine {
             .unwrap_or(false)
     }
 
-    /// Whether the machine was added and waits for a person to accept it.
+    /// Whether the machine has been enrolled but not yet accepted by a user.
     pub fn is_pending(&self) -> bool {
         self.label(labels::ENROLMENT) == Some(labels::PENDING)
     }
 
-    /// The value of a label, if the machine carries it.
+    /// Returns the value of a label, if the Machine has it.
     pub fn label(&self, name: &str) -> Option<&str> {
         self.metadata
             .labels
@@ -263,7 +270,7 @@ impl Machine {
             .map(String::as_str)
     }
 
-    /// A fact by its dotted name, such as `os.id`.
+    /// Returns a hardware fact by its dotted path, such as `os.id`.
     pub fn fact(&self, dotted: &str) -> Option<&Value> {
         let facts = self.status.as_ref()?.hardware_facts.as_ref()?;
         let mut names = dotted.split('.');

@@ -1,4 +1,4 @@
-//! `MachineOperation`: one piece of work on a host.
+//! `MachineOperation`: a one-time operation on a Machine.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{CustomResource, KubeSchema, ResourceExt};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::labels;
 use crate::references::LocalReference;
 
-/// Work that runs once on a host.
+/// The operation to run, and its target Machine.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "nio.homystack.com",
@@ -21,7 +21,8 @@ use crate::references::LocalReference;
     status = "MachineOperationStatus",
     derive = "Default",
     derive = "PartialEq",
-    doc = "Work that runs once on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member.",
+    doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or \
+     the removal of an etcd member.",
     printcolumn(
         name = "Machine",
         type_ = "string",
@@ -60,20 +61,20 @@ use crate::references::LocalReference;
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MachineOperationSpec {
-    /// The machine on which the operation runs, in the same namespace.
+    /// The Machine on which the operation runs, in the same namespace.
     pub machine_ref: LocalReference,
-    /// The work to do. On a machine of a cluster, `Reboot` and `RestartKubernetes` wait until the
-    /// cluster can spare the node.
+    /// Type of the operation. If the Machine belongs to a cluster, `Reboot` and `RestartKubernetes`
+    /// wait until the node can be disrupted safely.
     #[serde(rename = "type")]
     pub type_: OperationType,
-    /// For `RemoveEtcdMember`: the hexadecimal ID of the member, as in the cluster's `status.etcd`.
-    /// `machineRef` names a control plane that stays.
+    /// For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
+    /// `status.etcd`. `machineRef` must name a control plane node that remains in the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), regex(pattern = r"^[0-9a-f]+$"))]
     pub etcd_member: Option<String>,
 }
 
-/// The work that an operation does.
+/// Type of an operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum OperationType {
     /// Reboots the host and waits until it is back.
@@ -101,8 +102,8 @@ pub struct MachineOperationStatus {
     /// Time at which the operation succeeded or failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
-    /// The host's boot ID when the operation started. It tells a restarted operator whether a
-    /// reboot has happened.
+    /// The host's boot ID when the operation started. After a restart, the operator uses it to
+    /// determine whether the host has already rebooted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot_id: Option<String>,
 }
@@ -132,7 +133,7 @@ impl OperationType {
 }
 
 impl MachineOperation {
-    /// The phase; `Pending` before there is a status.
+    /// Returns the phase, which is `Pending` if there is no status yet.
     pub fn phase(&self) -> OperationPhase {
         let status = self.status.as_ref();
         status.and_then(|status| status.phase).unwrap_or_default()

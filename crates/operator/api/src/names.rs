@@ -1,16 +1,16 @@
-//! Names and identifiers that are checked once, where they come in.
+//! Names and identifiers that are validated once, when they are parsed.
 //!
-//! Each is a newtype around a `String` that can only hold valid text, so that code past the
-//! boundary needs no checks and no quoting surprises.
+//! Each type wraps a `String` that is known to be valid, so the code that uses it needs no further
+//! validation or quoting.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// The pattern of a DNS-1123 subdomain, which names of Kubernetes objects are.
+/// The pattern of a DNS-1123 subdomain, the format of Kubernetes object names.
 pub const DNS_1123_SUBDOMAIN: &str =
     r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
 
-/// Text that is not what it should be.
+/// The error returned when a string fails validation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text:?} is not {expected}")]
 pub struct InvalidName {
@@ -18,14 +18,14 @@ pub struct InvalidName {
     expected: &'static str,
 }
 
-macro_rules! checked_text {
+macro_rules! validated_string {
     ($(#[$documentation:meta])* $name:ident, $expected:literal, $is_valid:path) => {
         $(#[$documentation])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub struct $name(String);
 
         impl $name {
-            /// The text.
+            /// Returns the validated string.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -57,33 +57,33 @@ macro_rules! checked_text {
     };
 }
 
-checked_text! {
+validated_string! {
     /// The name of a Machine: a DNS-1123 subdomain of at most 253 characters.
     MachineName, "the name of a Machine (lower-case letters, digits, '-' and '.')", is_dns_1123_subdomain
 }
 
-checked_text! {
+validated_string! {
     /// A full Git commit: 40 (SHA-1) or 64 (SHA-256) lower-case hexadecimal digits.
     CommitId, "a full Git commit (40 or 64 hexadecimal digits)", is_commit
 }
 
-checked_text! {
+validated_string! {
     /// The name of an output under `nixosConfigurations`.
     FlakeAttribute, "the name of a flake output (letters, digits, '_', '-' and '.')", is_flake_attribute
 }
 
-checked_text! {
-    /// A path in the Nix store, without anything below it: `/nix/store/<hash>-<name>`.
+validated_string! {
+    /// A top-level path in the Nix store: `/nix/store/<hash>-<name>`.
     StorePath, "a path in the Nix store (/nix/store/<hash>-<name>)", is_store_path
 }
 
-checked_text! {
+validated_string! {
     /// A Git URL: `https`, `http`, `ssh`, `file`, or the short form `user@host:path`.
     GitUrl, "a Git URL (https, http, ssh or file, or user@host:path)", is_git_url
 }
 
 impl CommitId {
-    /// The first seven digits, for people.
+    /// Returns the first seven characters, for display.
     pub fn short(&self) -> &str {
         &self.0[..7]
     }
@@ -96,14 +96,14 @@ impl GitUrl {
     }
 }
 
-/// A flake output as a spec names it.
+/// A reference to a flake output, as written in a spec.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum FlakeReference {
-    /// `#name` or `.#name`: an output of the repository of the spec.
+    /// `#name` or `.#name`: an output in the spec's `gitRepo`.
     Own(FlakeAttribute),
-    /// `github:owner/repo/ref#name`: an output of a flake of its own, with its reference.
+    /// `github:owner/repo/ref#name`: an output of a flake given by its full reference.
     Other {
-        /// What stands before `#`.
+        /// The part before `#`.
         flake: String,
         /// The output.
         attribute: FlakeAttribute,
@@ -111,7 +111,7 @@ pub enum FlakeReference {
 }
 
 impl FlakeReference {
-    /// The output, wherever the flake is.
+    /// Returns the name of the output.
     pub fn attribute(&self) -> &FlakeAttribute {
         match self {
             Self::Own(attribute) | Self::Other { attribute, .. } => attribute,
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn flake_references_are_own_or_full() {
+    fn flake_references_are_local_or_full() {
         let own = FlakeReference::Own("cp-01".parse().unwrap());
         assert_eq!("#cp-01".parse(), Ok(own.clone()));
         assert_eq!(".#cp-01".parse(), Ok(own));
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn store_paths_are_whole_entries() {
+    fn store_paths_are_top_level_entries() {
         let hash = "0123456789abcdfghijklmnpqrsvwxyz";
         assert!(accepts::<StorePath>(&format!(
             "/nix/store/{hash}-nixos-system-cp-01-26.05"

@@ -1,4 +1,4 @@
-//! `NixosConfiguration`: one NixOS flake output on one machine.
+//! `NixosConfiguration`: a NixOS flake output applied to one Machine.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::core::Duration;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::references::{LocalReference, SecretKeyReference};
 
-/// A NixOS configuration from a Git flake, to be put on one machine.
+/// The desired NixOS configuration of one Machine.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[kube(
     group = "nio.homystack.com",
@@ -21,12 +21,13 @@ use crate::references::{LocalReference, SecretKeyReference};
     status = "NixosConfigurationStatus",
     derive = "Default",
     derive = "PartialEq",
-    doc = "A NixOS configuration from a Git flake that is kept on one Machine.",
+    doc = "NixosConfiguration applies a NixOS configuration from a flake in Git to one Machine, and \
+     keeps it up to date.",
     printcolumn(
         name = "Machine",
         type_ = "string",
         json_path = ".spec.machineRef.name",
-        description = "The machine that carries the configuration"
+        description = "The Machine to which the configuration is applied"
     ),
     printcolumn(
         name = "Flake",
@@ -38,13 +39,13 @@ use crate::references::{LocalReference, SecretKeyReference};
         name = "Ready",
         type_ = "string",
         json_path = r#".status.conditions[?(@.type=="Ready")].status"#,
-        description = "Whether the machine runs what is wanted"
+        description = "Whether the machine runs the desired configuration"
     ),
     printcolumn(
         name = "Reason",
         type_ = "string",
         json_path = r#".status.conditions[?(@.type=="Ready")].reason"#,
-        description = "Why it is ready or not"
+        description = "Reason of the Ready condition"
     ),
     printcolumn(
         name = "Commit",
@@ -57,7 +58,7 @@ use crate::references::{LocalReference, SecretKeyReference};
         name = "System",
         type_ = "string",
         json_path = ".status.systemPath",
-        description = "The store path that runs",
+        description = "Nix store path of the applied system",
         priority = 1
     ),
     printcolumn(
@@ -69,102 +70,104 @@ use crate::references::{LocalReference, SecretKeyReference};
 )]
 #[x_kube(
     validation = Rule::new("(has(self.gitRepo) && size(self.gitRepo) > 0) || !self.flake.startsWith('#') && !self.flake.startsWith('.#')")
-        .message("gitRepo is needed unless flake is a full reference such as github:owner/repo#name")
+        .message("gitRepo is required unless flake is a full reference such as github:owner/repo#name")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct NixosConfigurationSpec {
-    /// Git repository with the flake: an `https`, `http`, `ssh` or `file` URL, or
-    /// `user@host:path`. `file` only when the operator runs with `NIO_ALLOW_FILE_URLS=true`.
+    /// URL of the Git repository that contains the flake: `https`, `http`, `ssh`, `file`, or
+    /// `user@host:path`. `file` URLs require the operator to run with `NIO_ALLOW_FILE_URLS=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 2048),
         regex(pattern = r"^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$")
     )]
     pub git_repo: Option<String>,
-    /// Branch, tag or full commit.
+    /// Git branch, tag or full commit hash.
     #[serde(rename = "ref", default = "default_ref")]
     #[schemars(
         length(min = 1, max = 255),
         regex(pattern = r"^[^\s~^:?*\[\\-][^\s~^:?*\[\\]*$")
     )]
     pub reference: String,
-    /// Secret with the credentials of the repository: `token`, or `username` and `password`, or
-    /// `ssh-privatekey` and optionally `known_hosts`.
+    /// Secret with the credentials for the Git repository. It must contain either `token`, or
+    /// `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_ref: Option<LocalReference>,
-    /// Flake output: `#name` or `.#name` in `gitRepo`, or a full reference such as
-    /// `github:owner/repo/ref#name`, which replaces `gitRepo` and `ref`.
+    /// Flake output to apply: `#name` or `.#name` for an output in `gitRepo`, or a full flake
+    /// reference such as `github:owner/repo/ref#name`, which overrides `gitRepo` and `ref`.
     #[schemars(
         length(min = 2, max = 1024),
         regex(pattern = r"^[^\s#]*#[A-Za-z0-9_][A-Za-z0-9_.-]*$")
     )]
     pub flake: String,
-    /// Flake output that is applied when this object is deleted, in the forms of `flake`.
+    /// Flake output to apply when this object is deleted, in the same format as `flake`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 1024),
         regex(pattern = r"^([^\s#]*#[A-Za-z0-9_][A-Za-z0-9_.-]*)?$")
     )]
     pub on_remove_flake: Option<String>,
-    /// Directory of `flake.nix` in the repository: relative, without `..`.
+    /// Directory in the repository that contains `flake.nix`. Must be a relative path without `..`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..')", "configurationSubdir must be relative and must not contain '..'"))]
     #[schemars(length(max = 1024))]
     pub configuration_subdir: Option<String>,
-    /// Install the machine from scratch once, with `nixos-anywhere`. Wipes the disk.
+    /// Performs a one-time full install with `nixos-anywhere`. This erases the disk.
     #[serde(default)]
     pub full_install: bool,
-    /// The machine, in the same namespace.
+    /// The Machine to configure, in the same namespace.
     pub machine_ref: LocalReference,
-    /// Files that are added to the flake or to the host.
+    /// Files to add to the flake's source or to write to the host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub additional_files: Vec<AdditionalFile>,
-    /// How the configuration is activated, confirmed and undone.
+    /// Settings for activating, confirming and rolling back the configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub activation: Option<Activation>,
-    /// Evaluate, build and copy, and leave the host as it is: `status.staged` says what would
-    /// be activated. It is activated when this becomes false.
+    /// Stages the configuration without activating it: the system is evaluated, built and copied to
+    /// the host, and reported in `status.staged`. Setting this field to false activates the system.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hold: bool,
 }
 
-/// A file beside the sources of the flake, or on the host.
+/// A file that is added to the flake's source or written to the host.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[x_kube(validation = ("self.valueType != 'Inline' || has(self.inline)", "valueType Inline needs inline"))]
-#[x_kube(validation = ("self.valueType != 'SecretRef' || has(self.secretRef)", "valueType SecretRef needs secretRef"))]
+#[x_kube(validation = ("self.valueType != 'Inline' || has(self.inline)", "inline is required if valueType is Inline"))]
+#[x_kube(validation = ("self.valueType != 'SecretRef' || has(self.secretRef)", "secretRef is required if valueType is SecretRef"))]
 #[serde(rename_all = "camelCase")]
 pub struct AdditionalFile {
-    /// Where the file goes: relative, without `..`. Under `configurationSubdir` when it is
-    /// delivered with the flake, under `/var/lib/nio/files/` when it is delivered to the host.
+    /// Relative path of the file, without `..`. The base directory is `configurationSubdir` for
+    /// `deliver: Flake`, and `/var/lib/nio/files/` for `deliver: Host`.
     #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..' || part == '' || part == '.')", "path must be relative and must not contain '..', '.' or empty parts"))]
     #[schemars(length(min = 1, max = 1024))]
     pub path: String,
-    /// Where the content comes from.
+    /// Source of the file's content: the `inline` field (`Inline`), a Secret (`SecretRef`), or the
+    /// machine's `nixos-facter` report (`NixosFacter`).
     pub value_type: ValueType,
-    /// The content, for `Inline`.
+    /// The file's content, if `valueType` is `Inline`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 524288))]
     pub inline: Option<String>,
-    /// The Secret that holds the content, for `SecretRef`.
+    /// The Secret that contains the file's content, if `valueType` is `SecretRef`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretKeyReference>,
-    /// Where the file is put. `Flake`: beside the sources, so it ends in the world-readable Nix
-    /// store. `Host`: on the host only, never in a store.
+    /// Delivery method. `Flake` adds the file to the flake's source, which puts it in the
+    /// world-readable Nix store. `Host` writes it directly to the host, and never to a Nix store.
     #[serde(default)]
     pub deliver: Delivery,
-    /// Octal permissions of a file that is delivered to the host; `0400` when absent.
+    /// Octal permissions of a file that is delivered to the host. Defaults to `0400`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = r"^0?[0-7]{3}$"))]
     pub mode: Option<String>,
-    /// Owner of a file that is delivered to the host: `user` or `user:group`; `root:root` when
-    /// absent. One that the configuration itself creates gets the file after the activation.
+    /// Owner of a file that is delivered to the host, as `user` or `user:group`. Defaults to
+    /// `root:root`. If the configuration itself creates the owner, ownership is set after the
+    /// activation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = r"^[A-Za-z_][A-Za-z0-9._-]*(:[A-Za-z_][A-Za-z0-9._-]*)?$"))]
     pub owner: Option<String>,
 }
 
-/// Where the content of an additional file comes from.
+/// Source of an additional file's content.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum ValueType {
     /// From the field `inline`.
@@ -176,39 +179,44 @@ pub enum ValueType {
     NixosFacter,
 }
 
-/// Where an additional file is put.
+/// Delivery method of an additional file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Delivery {
-    /// Beside the sources of the flake.
+    /// Added to the flake's source.
     #[default]
     Flake,
-    /// On the host only.
+    /// Written directly to the host.
     Host,
 }
 
-/// How a configuration is activated, confirmed and undone.
+/// Settings for activating, confirming and rolling back a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Activation {
-    /// What `switch-to-configuration` is asked to do.
+    /// Action passed to `switch-to-configuration`. `Switch` activates the system now and makes it
+    /// the boot default. `Boot` only makes it the boot default. `Test` only activates it now.
     #[serde(default, skip_serializing_if = "is_default")]
     pub action: ActivationAction,
-    /// How long the host waits for a confirmation over a new connection before it goes back.
+    /// Time that the host waits for NICO to confirm the activation over a new SSH connection before
+    /// it rolls back.
     #[serde(
         default = "default_confirm_timeout",
         skip_serializing_if = "is_default_timeout"
     )]
     #[schemars(schema_with = "crate::schema::duration")]
     pub confirm_timeout: Duration,
-    /// Whether the host goes back to the previous generation when nobody confirms.
+    /// Whether the host rolls back to the previous generation if the activation is not confirmed.
     #[serde(default = "default_true", skip_serializing_if = "Clone::clone")]
     pub rollback: bool,
-    /// Whether the machine may be rebooted.
+    /// Reboot policy. `Never` only reports the need for a reboot in `status.rebootRequired`.
+    /// `IfNeeded` reboots after `action: Boot`, after a change to the kernel, initrd or kernel
+    /// modules, and if the change cannot be applied to the running system.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: RebootPolicy,
 }
 
-/// Left out where it is the default, so that who applies one field does not own the others.
+/// Default values are not serialized, so that a server-side apply of one field does not take
+/// ownership of the others.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -228,37 +236,37 @@ impl Default for Activation {
     }
 }
 
-/// What `switch-to-configuration` is asked to do.
+/// Action passed to `switch-to-configuration`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ActivationAction {
-    /// Now and at the next boot.
+    /// Activate the system now and make it the boot default.
     #[default]
     Switch,
-    /// At the next boot only.
+    /// Make the system the boot default without activating it.
     Boot,
-    /// Now, but not at the next boot.
+    /// Activate the system now without making it the boot default.
     Test,
 }
 
 /// Whether a machine may be rebooted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RebootPolicy {
-    /// Never; `rebootRequired` says when it would be needed.
+    /// Never reboot. `status.rebootRequired` reports when a reboot is needed.
     #[default]
     Never,
-    /// When kernel, initrd or kernel modules changed, when the running system cannot take the
-    /// change, and after `action: Boot`.
+    /// Reboot after `action: Boot`, after a change to the kernel, initrd or kernel modules, and if
+    /// the change cannot be applied to the running system.
     IfNeeded,
 }
 
-/// What is known of a configuration on its machine.
+/// The observed state of a NixosConfiguration.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NixosConfigurationStatus {
     /// Generation of the spec that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The machine that carries the configuration.
+    /// Name of the Machine to which the configuration is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_machine: Option<String>,
     /// Git commit that is applied.
@@ -267,50 +275,52 @@ pub struct NixosConfigurationStatus {
     /// Time at which the configuration was last applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_applied_time: Option<Time>,
-    /// Hash (`sha256:…`) of all that decides what the machine should run, except the commit.
+    /// Hash (`sha256:…`) of all inputs that determine the desired system, except the commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub configuration_hash: Option<String>,
-    /// Hash (`sha256:…`) of paths and contents of the additional files.
+    /// Hash (`sha256:…`) of the paths and contents of the additional files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub additional_files_hash: Option<String>,
-    /// True after one successful full install; never causes a second one.
+    /// True once a full install has succeeded. The full install is then never repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_disk_install_completed: Option<bool>,
-    /// When the full install began, which may have wiped the disk since. Another one is not
-    /// begun unless the annotation `nio.homystack.com/repeat-full-install` has this very time.
+    /// Time at which the full install started. The disk may have been erased since then. NICO
+    /// starts another full install only if the annotation `nio.homystack.com/repeat-full-install`
+    /// is set to exactly this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_install_started_time: Option<Time>,
     /// Nix store path of the system that is applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system_path: Option<String>,
-    /// Nix store path of the system that runs until the next reboot. Absent when it is that of
+    /// Nix store path of the system that runs until the next reboot. Absent if it equals
     /// `systemPath`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_system_path: Option<String>,
     /// Generation number of the system profile on the host.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<i64>,
-    /// Whether the configuration, or its kernel, initrd or modules, run only after a reboot.
+    /// Whether a reboot is required for the configuration, or its kernel, initrd or kernel modules,
+    /// to take effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reboot_required: Option<bool>,
-    /// Units of the machine that failed before the configuration was activated, and still did
-    /// when it was. The change was kept, for it did not break them.
+    /// systemd units that were failing both before and after the activation. They did not cause a
+    /// rollback, because the new configuration did not break them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_units: Vec<String>,
-    /// What is to be known of an activation that was kept and was not perfect.
+    /// Warning about an activation that had problems but was not rolled back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remark: Option<String>,
-    /// Paths, below `/var/lib/nio/files`, of the files that were delivered to the host.
+    /// Paths of the files that were delivered to the host, relative to `/var/lib/nio/files`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub host_files: Vec<String>,
-    /// Whether Kubernetes is kept from running on the machine: its control plane leaves a
-    /// cluster, and must not come back before the configuration is off the machine.
+    /// Whether NICO has stopped Kubernetes on the machine. A control plane node that is leaving its
+    /// cluster must stay stopped until the configuration has been removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_stopped: Option<bool>,
-    /// What is on the host and waits for its activation, while `spec.hold` is true.
+    /// The system that is staged on the host and awaits activation while `spec.hold` is true.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub staged: Option<StagedSystem>,
-    /// The last time that a change of the host was attempted.
+    /// The most recent attempt to apply the configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_attempt: Option<Attempt>,
     /// Conditions `Ready`, `SourceReady`, `Evaluated`, `Built`, `Copied`, `Activated`, `Stalled`.
@@ -319,7 +329,7 @@ pub struct NixosConfigurationStatus {
     pub conditions: Vec<Condition>,
 }
 
-/// A system that was evaluated, built and copied to the host, and is not active.
+/// A system that has been evaluated, built and copied to the host, but not activated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StagedSystem {
@@ -327,49 +337,49 @@ pub struct StagedSystem {
     pub commit: String,
     /// Nix store path of the system.
     pub system_path: String,
-    /// Version of Kubernetes in the closure, such as `1.31.4`; absent when it cannot be told.
+    /// Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be determined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kubernetes_version: Option<String>,
 }
 
-/// One attempt to change a host.
+/// One attempt to apply a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Attempt {
     /// Git commit that was attempted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
-    /// When the attempt began.
+    /// Time at which the attempt started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
-    /// When the attempt ended; absent while it is under way.
+    /// Time at which the attempt finished. Absent while it is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
     /// The step that was reached.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
-    /// How far a long step is, for people: what is built, how much is copied, the phase of an
-    /// installation.
+    /// Human-readable progress of a long-running step, such as the derivation being built, the
+    /// amount copied, or the phase of a full install.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<String>,
-    /// How it ended; absent while it is under way.
+    /// Outcome of the attempt. Absent while it is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
-    /// The last lines that the tool said, without secrets.
+    /// The last lines of the tool's output, with secrets redacted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// Number of failed attempts in a row for the same wanted state.
+    /// Number of consecutive failed attempts for the same desired state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<i64>,
-    /// How many attempts for the same wanted state were rolled back.
+    /// Number of attempts for the same desired state that were rolled back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollbacks: Option<i64>,
-    /// Hash (`sha256:…`) of the wanted state that was attempted.
+    /// Hash (`sha256:…`) of the desired state that was attempted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input_hash: Option<String>,
 }
 
-/// The steps of an apply, in their order.
+/// The steps of applying a configuration, in order.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -382,34 +392,34 @@ pub enum Step {
     Evaluate,
     /// The derivation is built.
     Build,
-    /// The machine is installed from scratch, instead of copying and activating.
+    /// A full install is performed instead of copying and activating.
     Install,
     /// The closure is copied to the host.
     Copy,
-    /// The system profile is set and the configuration switched to.
+    /// The system profile is set and the configuration is activated.
     Activate,
-    /// The host answers over a new connection.
+    /// The activation is confirmed over a new SSH connection.
     Confirm,
     /// The result is recorded.
     Record,
 }
 
-/// How an attempt ended.
+/// Outcome of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum Outcome {
-    /// The host runs the wanted configuration.
+    /// The host runs the desired configuration.
     Succeeded,
     /// A step failed.
     Failed,
-    /// The host went back to the previous generation.
+    /// The host was rolled back to the previous generation.
     RolledBack,
 }
 
 /// The condition types of a NixosConfiguration.
 pub mod conditions {
-    /// The machine runs what is wanted.
+    /// The machine runs the desired configuration.
     pub const READY: &str = "Ready";
-    /// The commit is known and exported.
+    /// The Git reference is resolved and the commit is exported.
     pub const SOURCE_READY: &str = "SourceReady";
     /// The flake output evaluates.
     pub const EVALUATED: &str = "Evaluated";
@@ -419,12 +429,12 @@ pub mod conditions {
     pub const COPIED: &str = "Copied";
     /// The system is active and confirmed.
     pub const ACTIVATED: &str = "Activated";
-    /// Nothing more is tried until something changes.
+    /// The operator does not retry until an input changes.
     pub const STALLED: &str = "Stalled";
 }
 
 impl NixosConfigurationSpec {
-    /// How the configuration is activated, with the defaults filled in.
+    /// Returns the activation settings, with defaults applied.
     pub fn activation(&self) -> Activation {
         self.activation.clone().unwrap_or_default()
     }

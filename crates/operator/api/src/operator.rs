@@ -1,4 +1,4 @@
-//! Liveness of the operator, as its Lease tells it.
+//! The operator's liveness, derived from its leader election Lease.
 
 use std::fmt;
 
@@ -6,58 +6,64 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 
-use crate::labels::HELD;
+use crate::labels::PAUSED_AFTER_RESTORE;
 
-/// Name of the Lease that the leading operator holds.
+/// Name of the operator's leader election Lease.
 pub const LEASE: &str = "nico-operator";
 
-/// Annotation of that Lease: version and commit of its holder.
+/// Annotation on that Lease with the version and commit of the current leader.
 pub const VERSION: &str = "nico.homystack.com/version";
 
-/// Several times the duration of the Lease: the clock of whoever asks is not that of the operator.
-const SILENCE: SignedDuration = SignedDuration::from_secs(60);
+/// Age at which a Lease counts as stale. This is several times the lease duration, to allow for
+/// clock skew between the caller and the operator.
+const STALE_AFTER: SignedDuration = SignedDuration::from_secs(60);
 
-/// Why no operator works.
+/// The reason why no operator is active.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Absence {
-    /// None ever led.
+    /// No operator has ever acquired the Lease.
     NeverStarted,
-    /// The last one led until then.
+    /// The Lease was last renewed at this time.
     Since(Timestamp),
-    /// The objects were restored from a backup of this time, and nobody has resumed.
+    /// The operator is paused because a backup, taken at this time, was restored and `nico server
+    /// resume` has not been run yet.
     Held(String),
 }
 
-/// Judges the Leases named [`LEASE`] of all namespaces; `None` when an operator leads.
+/// Determines from the Leases named [`LEASE`] in all namespaces why no operator is active. Returns
+/// `None` if one is.
 pub fn absence<'a>(leases: impl IntoIterator<Item = &'a Lease>, now: Timestamp) -> Option<Absence> {
-    let (mut held, mut last) = (None, None);
+    let (mut paused, mut last) = (None, None);
     for lease in leases {
         let spec = lease.spec.clone().unwrap_or_default();
         let renewed = spec.renew_time.map(|time| time.0);
         let has_holder = spec
             .holder_identity
             .is_some_and(|holder| !holder.is_empty());
-        if has_holder && renewed.is_some_and(|renewed| now.duration_since(renewed) < SILENCE) {
+        if has_holder && renewed.is_some_and(|renewed| now.duration_since(renewed) < STALE_AFTER) {
             return None;
         }
-        held = held.or(lease.annotations().get(HELD));
+        paused = paused.or(lease.annotations().get(PAUSED_AFTER_RESTORE));
         last = last.max(renewed);
     }
-    let held = held.cloned().map(Absence::Held);
+    let paused = paused.cloned().map(Absence::Held);
     Some(
-        held.or(last.map(Absence::Since))
+        paused
+            .or(last.map(Absence::Since))
             .unwrap_or(Absence::NeverStarted),
     )
 }
 
 impl Absence {
-    /// What to do about it.
+    /// Returns advice on how to get an operator running.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::NeverStarted | Self::Since(_) => {
-                "start `nico operator` or `nico server`, or look into its log"
+                "start `nico operator` or `nico server`, or check its log"
             }
-            Self::Held(_) => "see that the old server is off, then run `nico server resume`",
+            Self::Held(_) => {
+                "make sure that the old server is stopped, then run `nico server resume`"
+            }
         }
     }
 }
@@ -65,11 +71,11 @@ impl Absence {
 impl fmt::Display for Absence {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NeverStarted => write!(formatter, "no operator runs"),
-            Self::Since(last) => write!(formatter, "no operator runs since {last:.0}"),
+            Self::NeverStarted => write!(formatter, "no operator is running"),
+            Self::Since(last) => write!(formatter, "no operator has been running since {last:.0}"),
             Self::Held(backup) => write!(
                 formatter,
-                "the operator is held after a restore of the backup of {backup}"
+                "the operator is paused after restoring the backup from {backup}"
             ),
         }
     }
@@ -82,19 +88,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_operator_leads_while_any_lease_has_a_holder_and_is_fresh() {
+    fn an_operator_is_active_while_any_lease_has_a_holder_and_is_fresh() {
         let time = |minute: u8| format!("2026-01-01T00:0{minute}:00.000000Z");
         let lease =
             |holder, minute| json!({"spec": {"holderIdentity": holder, "renewTime": time(minute)}});
         let since = |minute| Some(Absence::Since(time(minute).parse().unwrap()));
-        let held = json!({"metadata": {"annotations": {HELD: "then"}}});
+        let paused = json!({"metadata": {"annotations": {PAUSED_AFTER_RESTORE: "then"}}});
         for (leases, expected) in [
             (json!([]), Some(Absence::NeverStarted)),
             (json!([lease("a", 5)]), None),
             (json!([lease("a", 1), lease("b", 6)]), None),
             (json!([lease("a", 3), lease("b", 1)]), since(3)),
             (json!([lease("", 5)]), since(5)),
-            (json!([held]), Some(Absence::Held("then".to_owned()))),
+            (json!([paused]), Some(Absence::Held("then".to_owned()))),
         ] {
             let leases: Vec<Lease> = serde_json::from_value(leases).unwrap();
             assert_eq!(

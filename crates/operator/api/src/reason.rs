@@ -1,8 +1,7 @@
-//! The closed sets of condition reasons.
+//! The reasons that conditions and blockers can have.
 //!
-//! A reason is part of the API: scripts match it and `docs/guide/troubleshooting.md` explains it.
-//! [`all`] gives every reason with what it means, from which that page is checked for
-//! completeness.
+//! Reasons are part of the API, because scripts match on them. [`all`] lists every reason with its
+//! meaning; the reference documentation is based on that list.
 
 use std::fmt;
 
@@ -18,19 +17,20 @@ macro_rules! reasons {
             /// Every reason of the set.
             pub const ALL: &'static [Self] = &[$(Self::$name,)+];
 
-            /// The word that stands in `reason`.
+            /// Returns the value of the `reason` field.
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$name => stringify!($name),)+
                 }
             }
 
-            /// The reason that a word stands for; `None` for one of another set or version.
-            pub fn parse(word: &str) -> Option<Self> {
-                Self::ALL.iter().copied().find(|reason| reason.as_str() == word)
+            /// Parses a `reason` field. Returns `None` for a reason of another set or of another
+            /// version of NICO.
+            pub fn parse(text: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|reason| reason.as_str() == text)
             }
 
-            /// What the reason means, in one sentence.
+            /// Returns a one-sentence description of the reason.
             pub const fn meaning(self) -> &'static str {
                 match self {
                     $(Self::$name => $meaning,)+
@@ -53,133 +53,133 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// Why a condition of a Machine is what it is.
+    /// The reason of a Machine's condition.
     MachineReason {
-        Connected = "A session was opened and a command answered.",
+        Connected = "NICO opened an SSH session and ran a command successfully.",
         DnsFailure = "The host name could not be resolved.",
-        ConnectionRefused = "The address answers, but nothing listens on the SSH port.",
-        Unreachable = "There is no way to the address.",
-        TimedOut = "The machine did not answer in time.",
-        HostKeyChanged = "The machine shows another host key than the one that is trusted.",
-        AuthenticationFailed = "The machine accepts neither the key nor the password.",
-        MissingCredentials = "The spec names no Secret, or the Secret or its key is not there.",
-        InvalidCredentials = "The Secret holds something that is no usable private key.",
+        ConnectionRefused = "The host is reachable, but nothing is listening on the SSH port.",
+        Unreachable = "There is no network route to the address.",
+        TimedOut = "The host did not respond in time.",
+        HostKeyChanged = "The host presented an SSH host key that differs from the trusted one.",
+        AuthenticationFailed = "The host rejected the SSH key and the password.",
+        MissingCredentials = "The spec references no Secret, or the Secret or its key does not exist.",
+        InvalidCredentials = "The Secret does not contain a usable private key.",
         CrossNamespaceSecret = "The Secret is in another namespace, which the operator does not allow.",
-        ConnectionFailed = "The connection broke, or the other side does not speak SSH.",
-        CommandFailed = "A session was opened, but the command failed.",
-        Inspected = "The facts are fresh.",
-        InspectionFailed = "The facts could not be gathered.",
-        Available = "The machine is reachable and inspected.",
-        NotReachable = "The machine is not reachable; the condition Reachable says why.",
-        Maintenance = "The machine is in maintenance.",
-        RemovalForced = "A configuration was given up by force; the host still carries it.",
-        ClusterRemains = "The machine left a cluster, and containers, data or interfaces of it are still there.",
-        InvalidSpec = "The spec cannot be used as it is.",
+        ConnectionFailed = "The connection was interrupted, or the remote end is not an SSH server.",
+        CommandFailed = "NICO opened an SSH session, but the command failed.",
+        Inspected = "The hardware facts are up to date.",
+        InspectionFailed = "The hardware facts could not be gathered.",
+        Available = "The machine is reachable and its hardware has been inspected.",
+        NotReachable = "The machine is unreachable; see the Reachable condition for the cause.",
+        Maintenance = "The machine is in maintenance mode.",
+        RemovalForced = "A NixosConfiguration was force-removed, so the host still runs it.",
+        ClusterRemains = "The machine has left a cluster, but still has containers, data or network interfaces from it.",
+        InvalidSpec = "The spec is invalid.",
     }
 }
 
 reasons! {
-    /// Why a condition of a NixosConfiguration is what it is.
+    /// The reason of a NixosConfiguration's condition.
     ConfigurationReason {
-        Applied = "The machine runs what is wanted.",
+        Applied = "The machine runs the desired configuration.",
         Pending = "The step has not been reached yet.",
-        InProgress = "The step is under way.",
-        Resolved = "The reference is resolved and the commit is exported.",
+        InProgress = "The step is in progress.",
+        Resolved = "The Git reference was resolved and the commit was exported.",
         Evaluated = "The flake output was evaluated.",
         Built = "The system was built.",
-        Copied = "The closure is on the host.",
+        Copied = "The closure was copied to the host.",
         Activated = "The system was activated and confirmed.",
-        MachineNotFound = "There is no Machine of that name.",
-        MachineInUse = "Another NixosConfiguration has the machine.",
-        MachineInMaintenance = "The machine is in maintenance and is not changed.",
-        MachineNotReachable = "No session to the machine can be opened.",
-        SecretNotFound = "A Secret, or a key of it, is not there.",
+        MachineNotFound = "The referenced Machine does not exist.",
+        MachineInUse = "The Machine is in use by another NixosConfiguration.",
+        MachineInMaintenance = "The Machine is in maintenance mode, so NICO does not change it.",
+        MachineNotReachable = "NICO cannot open an SSH session to the machine.",
+        SecretNotFound = "A referenced Secret or Secret key does not exist.",
         FactsNotFound = "The machine has no nixos-facter report.",
-        InvalidSpec = "The spec cannot be used as it is.",
-        NotSupported = "The spec asks for something that this version does not do.",
+        InvalidSpec = "The spec is invalid.",
+        NotSupported = "The spec requests a feature that this version of NICO does not support.",
         FileUrlNotAllowed = "The operator does not allow file URLs.",
-        RepositoryNotFound = "There is no Git repository at the URL, or it is hidden.",
+        RepositoryNotFound = "The Git repository does not exist, or is not visible with these credentials.",
         ReferenceNotFound = "The repository has no such branch, tag or commit.",
-        GitAuthenticationFailed = "The repository does not accept the credentials.",
-        GitUnreachable = "The Git server did not answer.",
-        GitFailed = "Git failed.",
-        EvaluationFailed = "The flake output does not evaluate.",
-        BuildFailed = "The system does not build.",
+        GitAuthenticationFailed = "The Git server rejected the credentials.",
+        GitUnreachable = "The Git server did not respond.",
+        GitFailed = "A Git command failed.",
+        EvaluationFailed = "The flake output failed to evaluate.",
+        BuildFailed = "The system failed to build.",
         CopyFailed = "The closure could not be copied to the host.",
-        RootRequired = "The SSH user is neither root nor may use sudo without a password.",
-        HostDiskFull = "The host has no space left.",
-        HostReadOnly = "A file system of the host that has to be written is read-only.",
+        RootRequired = "The SSH user is not root and does not have passwordless sudo.",
+        HostDiskFull = "The host has no disk space left.",
+        HostReadOnly = "A file system that NICO must write to on the host is read-only.",
         ActivationFailed = "The system could not be activated.",
-        InstallerMissing = "There is no nixos-anywhere where the operator runs.",
-        InstallRefused = "The machine is not one that can be installed from scratch.",
-        InstallFailed = "The installation from scratch failed; the disk may be wiped.",
-        InstallInterrupted = "An installation from scratch began and did not end well; it is not repeated by itself.",
-        NotConfirmed = "The host did not answer over a new connection.",
-        RebootIneffective = "The host was rebooted and still does not run the new system or kernel.",
-        RolledBack = "The host went back to the previous generation.",
-        Drifted = "The host runs another system than the one that was applied.",
-        Removing = "The configuration is being taken off the machine.",
-        TimedOut = "The step took longer than it may.",
-        InternalError = "The operator met a state that it does not expect.",
-        Staged = "The system is on the host and waits until the spec no longer says hold.",
-        Retrying = "It is tried again by itself.",
-        WaitingForChange = "Nothing more is tried until spec, commit, Secrets or Machine change.",
+        InstallerMissing = "nixos-anywhere is not installed where the operator runs.",
+        InstallRefused = "The machine does not meet the requirements for a full install.",
+        InstallFailed = "The full install failed; the disk may have been erased.",
+        InstallInterrupted = "A full install was started but did not complete; it is not retried automatically.",
+        NotConfirmed = "The activation could not be confirmed over a new SSH connection.",
+        RebootIneffective = "The host was rebooted, but still does not run the new system or kernel.",
+        RolledBack = "The host was rolled back to the previous generation.",
+        Drifted = "The host runs a different system from the one that NICO applied.",
+        Removing = "The configuration is being removed from the machine.",
+        TimedOut = "The step exceeded its timeout.",
+        InternalError = "The operator encountered an unexpected state.",
+        Staged = "The system is staged on the host, and is activated when `spec.hold` is set to false.",
+        Retrying = "The operator retries automatically.",
+        WaitingForChange = "The operator does not retry until the spec, the commit, a Secret or the Machine changes.",
     }
 }
 
 reasons! {
-    /// Why a condition of a KubernetesCluster is what it is.
+    /// The reason of a KubernetesCluster's condition.
     ClusterReason {
         AllReady = "Every machine is ready.",
-        Selected = "Every machine is chosen and claimed.",
-        NotEnoughMachines = "Fewer machines can be chosen than the spec asks for.",
-        MachineNotFound = "A machine of the spec does not exist.",
-        MachineNotDiscoverable = "A machine of the spec does not answer over SSH.",
-        MachineNotInstallable = "A machine runs neither NixOS nor an installer, and its disk may not be wiped.",
-        MachineInUse = "A machine of the spec is claimed by another cluster or carries another configuration.",
+        Selected = "All Machines are selected and claimed.",
+        NotEnoughMachines = "Fewer Machines are eligible than the spec requests.",
+        MachineNotFound = "A Machine listed in the spec does not exist.",
+        MachineNotDiscoverable = "A Machine listed in the spec is unreachable over SSH.",
+        MachineNotInstallable = "A machine runs neither NixOS nor an installer, and `installMode` does not allow erasing its disk.",
+        MachineInUse = "A Machine listed in the spec is claimed by another cluster or has another NixosConfiguration.",
         ClaimContended = "Another cluster claimed the machines first.",
-        Resolved = "The reference is resolved to a commit.",
-        NoRepository = "Neither the spec nor the operator names a repository.",
-        InvalidSpec = "The spec cannot be used as it is.",
+        Resolved = "The Git reference was resolved to a commit.",
+        NoRepository = "The spec has no `gitRepo`, and the operator has no default repository.",
+        InvalidSpec = "The spec is invalid.",
         FileUrlNotAllowed = "The operator does not allow file URLs.",
-        RepositoryNotFound = "There is no Git repository at the URL, or it is hidden.",
+        RepositoryNotFound = "The Git repository does not exist, or is not visible with these credentials.",
         ReferenceNotFound = "The repository has no such branch, tag or commit.",
-        GitAuthenticationFailed = "The repository does not accept the credentials.",
-        GitUnreachable = "The Git server did not answer.",
-        GitFailed = "Git failed.",
-        SecretNotFound = "A Secret, or a key of it, is not there.",
-        WaitingForMachines = "Machines are not chosen yet.",
-        WaitingForConfigurations = "Configurations are not applied yet.",
-        WaitingForNodes = "Nodes are not Ready in the new cluster yet.",
+        GitAuthenticationFailed = "The Git server rejected the credentials.",
+        GitUnreachable = "The Git server did not respond.",
+        GitFailed = "A Git command failed.",
+        SecretNotFound = "A referenced Secret or Secret key does not exist.",
+        WaitingForMachines = "The Machines have not been selected yet.",
+        WaitingForConfigurations = "Some NixosConfigurations have not been applied yet.",
+        WaitingForNodes = "Some Nodes of the workload cluster are not Ready yet.",
         WaitingForControlPlane = "The control plane is not ready yet.",
         NoWorkers = "The spec has no workers.",
-        ConfigurationFailed = "The configuration of a machine failed.",
-        Published = "The kubeconfig is in its Secret.",
-        KubeconfigNotFound = "No control-plane machine has a kubeconfig yet.",
-        KubeconfigInvalid = "The kubeconfig of the control plane cannot be used.",
-        KubeconfigNotProven = "The kubeconfig was found, but a request with it failed.",
-        KubeconfigEnding = "The client certificate of the kubeconfig has less than a quarter of its life left, and no control-plane machine has a better one yet.",
-        KubeconfigRefused = "The API of the new cluster refuses the kubeconfig, or its certificate is not the one that the kubeconfig names, and no control-plane machine has a better one yet.",
+        ConfigurationFailed = "The NixosConfiguration of a machine failed.",
+        Published = "The kubeconfig is stored in its Secret.",
+        KubeconfigNotFound = "No control plane node has a kubeconfig yet.",
+        KubeconfigInvalid = "The kubeconfig found on the control plane is invalid.",
+        KubeconfigNotProven = "A kubeconfig was found, but a test request with it failed.",
+        KubeconfigEnding = "The kubeconfig's client certificate has less than a quarter of its lifetime left, and no control plane node has a newer one yet.",
+        KubeconfigRefused = "The workload cluster rejects the kubeconfig, or its server certificate does not match the kubeconfig's CA, and no control plane node has a working kubeconfig yet.",
         NodesReady = "Every Node is Ready.",
         NodesNotReady = "A Node is missing or not Ready.",
-        ClusterUnreachable = "The API of the new cluster cannot be reached.",
-        ApiServerNotReady = "The API server of a control plane is not ready, although its Node is.",
+        ClusterUnreachable = "The API server of the workload cluster is unreachable.",
+        ApiServerNotReady = "The API server on a control plane node is not ready, although its Node is Ready.",
         EtcdMembersHealthy = "Every etcd member votes and is healthy.",
-        EtcdDegraded = "etcd has a quorum, but a member is unhealthy, has an alarm, or does not vote yet.",
-        EtcdQuorumLost = "Half of the etcd members or more are down, so the workload cluster cannot work.",
-        EtcdNotObserved = "NICO cannot read the etcd member list: the distribution is unknown, it uses another datastore, or no control plane answers.",
+        EtcdDegraded = "etcd has a quorum, but a member is unhealthy, has an alarm, or is still a learner.",
+        EtcdQuorumLost = "At least half of the etcd members are down, so the workload cluster's control plane is unavailable.",
+        EtcdNotObserved = "NICO cannot read the etcd member list: the distribution is unknown, it uses another datastore, or no control plane node responds.",
         NotStarted = "There is nothing to roll out yet.",
-        Finished = "Every node runs the wanted revision.",
-        Staging = "The wanted revision is evaluated, built and copied to every machine; no node is touched yet.",
-        Updating = "Nodes are being changed.",
-        DrainBlocked = "Pods cannot be moved away from the node that is to be changed.",
-        ClusterNotHealthy = "The cluster could not bear that another node goes down.",
-        VersionChangeRefused = "The change of the Kubernetes version is not one that rolls out by itself.",
+        Finished = "Every node runs the desired revision.",
+        Staging = "The desired revision is being evaluated, built and copied to every machine; no node has been changed yet.",
+        Updating = "Nodes are being updated.",
+        DrainBlocked = "Pods cannot be evicted from the node that is next to be updated.",
+        ClusterNotHealthy = "The cluster cannot tolerate the loss of another node.",
+        VersionChangeRefused = "NICO does not roll out this change of the Kubernetes version automatically.",
         NodeFailed = "A node failed, and the rollout stopped.",
-        Paused = "The spec says paused.",
-        NotPaused = "The spec does not say paused.",
+        Paused = "`spec.paused` is set.",
+        NotPaused = "`spec.paused` is not set.",
         Deleting = "The cluster is being deleted.",
-        InternalError = "The operator met a state that it does not expect.",
+        InternalError = "The operator encountered an unexpected state.",
     }
 }
 
@@ -188,26 +188,26 @@ reasons! {
     BlockerReason {
         Paused = "`spec.paused` is set.",
         SourceUnresolved = "The Git reference cannot be resolved.",
-        StateUnknown = "The workload cluster does not answer, or has answered for too short a time after an outage.",
-        NotStaged = "The desired revision has not been copied to a machine yet.",
+        StateUnknown = "The workload cluster is unreachable, or has not been reachable for long enough after an outage.",
+        NotStaged = "The desired revision has not been staged on a machine yet.",
         AnotherChangeFirst = "Another machine has to finish its update, reboot, join or removal first.",
-        MachinesMissing = "The machines that are to stay are not all selected yet.",
-        ControlPlaneUnhealthy = "Another control plane is down, or its API server is not ready.",
-        ApiNotReady = "The API of the workload cluster is not ready.",
-        EtcdMemberUnhealthy = "An etcd member is unhealthy, has an alarm, or does not vote yet.",
+        MachinesMissing = "Some of the Machines that the cluster should have are not selected yet.",
+        ControlPlaneUnhealthy = "Another control plane node is down, or its API server is not ready.",
+        ApiNotReady = "The API server of the workload cluster is not ready.",
+        EtcdMemberUnhealthy = "An etcd member is unhealthy, has an alarm, or is still a learner.",
         EtcdQuorumAtRisk = "etcd would lose its quorum.",
         EtcdMemberRemains = "The machine's etcd member has not been removed yet.",
-        MaxUnavailable = "As many workers are down as `rollout.maxUnavailableWorkers` allows.",
-        VersionSkew = "A control plane has to be upgraded before a machine with a newer Kubernetes can join.",
+        MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
+        VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         Draining = "Pods are being evicted from the node.",
         DrainBlocked = "A Pod cannot be evicted, for example because of a PodDisruptionBudget.",
-        Activating = "The machine is switching to another system.",
-        NodeUnhealthy = "The machine has been changed, and its Node, API server or etcd member is not healthy yet.",
-        HealthCheck = "The machine has been changed, and has not yet been healthy for `rollout.minHealthyTime`.",
+        Activating = "The machine is activating a new system.",
+        NodeUnhealthy = "The machine has been changed, but its Node, API server or etcd member is not healthy yet.",
+        HealthCheck = "The machine has been changed, but has not yet been healthy for `rollout.minHealthyTime`.",
     }
 }
 
-/// Every reason: the kind that carries it, the word, what it means.
+/// Returns every reason as a tuple of resource kind, reason and meaning.
 pub fn all() -> Vec<(&'static str, &'static str, &'static str)> {
     let machine = MachineReason::ALL
         .iter()

@@ -1,4 +1,4 @@
-//! Pieces of OpenAPI schema that Rust types alone do not express.
+//! OpenAPI schema fragments that cannot be derived from the Rust types.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 
@@ -15,7 +15,7 @@ pub(crate) fn conditions(generator: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// An object whose content is not described: hardware facts, reports of other tools.
+/// An object with arbitrary content, such as hardware facts or the report of another tool.
 pub(crate) fn free_form(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
@@ -23,7 +23,7 @@ pub(crate) fn free_form(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// A list in which no value stands twice.
+/// A list of unique Machine names.
 pub(crate) fn machine_names(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "array",
@@ -38,7 +38,7 @@ pub(crate) fn machine_names(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// A label selector in the form that Kubernetes gives it.
+/// A standard Kubernetes label selector.
 pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
     json_schema!({
         "type": "object",
@@ -51,16 +51,16 @@ pub(crate) fn label_selector(_: &mut SchemaGenerator) -> Schema {
                 "additionalProperties": {"type": "string"},
             },
             "matchExpressions": {
-                "description": "Requirements on labels, all of which must hold.",
+                "description": "Label selector requirements. A Machine must meet all of them.",
                 "type": "array",
                 "x-kubernetes-list-type": "atomic",
                 "items": {
                     "type": "object",
                     "required": ["key", "operator"],
                     "properties": {
-                        "key": {"description": "Label that the requirement is about.", "type": "string", "minLength": 1},
+                        "key": {"description": "Label key that the requirement applies to.", "type": "string", "minLength": 1},
                         "operator": {
-                            "description": "How the label is compared with the values.",
+                            "description": "Relationship between the label and the values.",
                             "type": "string",
                             "enum": ["In", "NotIn", "Exists", "DoesNotExist"],
                         },
@@ -85,7 +85,7 @@ pub(crate) fn duration(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// How many: a number of at least 1, or a percentage.
+/// An integer of at least 1, or a percentage.
 pub(crate) fn number_or_percentage(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"x-kubernetes-int-or-string": true})
 }

@@ -1,25 +1,25 @@
-//! Delay before the next attempt: exponential, with jitter, up to a limit.
+//! Capped exponential backoff with jitter.
 
 use std::time::Duration;
 
-/// The first and the longest wait.
+/// The initial and the maximum delay between attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Backoff {
-    /// Wait after the first failure.
+    /// Delay after the first failure.
     pub base: Duration,
-    /// No wait is longer.
+    /// Maximum delay.
     pub max: Duration,
 }
 
 impl Backoff {
-    /// For what a controller retries: 5 s to 10 min.
+    /// Backoff for failed reconciles: 5 s to 10 min.
     pub const RECONCILE: Self = Self {
         base: Duration::from_secs(5),
         max: Duration::from_secs(600),
     };
 
-    /// The wait after `failures` failures in a row: doubled each time, and between half of that
-    /// and all of it as `jitter` (0 to 1) says. No failure means no wait.
+    /// Returns the delay after `failures` consecutive failures, or zero if there were none. The
+    /// delay doubles with each failure, and `jitter` (0 to 1) scales it to between 50% and 100%.
     pub fn delay(&self, failures: u32, jitter: f64) -> Duration {
         let Some(doublings) = failures.checked_sub(1) else {
             return Duration::ZERO;
@@ -35,14 +35,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_double_up_to_the_limit() {
+    fn the_delay_doubles_up_to_the_limit() {
         let seconds = |failures| Backoff::RECONCILE.delay(failures, 1.0).as_secs();
         assert_eq!([0, 1, 2, 3, 4].map(seconds), [0, 5, 10, 20, 40]);
         assert_eq!([8, 9, 100, u32::MAX].map(seconds), [600; 4]);
     }
 
     #[test]
-    fn jitter_shortens_a_wait_by_up_to_half() {
+    fn jitter_shortens_the_delay_by_up_to_half() {
         let delay = |jitter| Backoff::RECONCILE.delay(2, jitter);
         assert_eq!(delay(0.0), Duration::from_secs(5));
         assert_eq!(delay(0.5), Duration::from_millis(7500));

@@ -1,23 +1,23 @@
-//! Categories of errors. The category alone decides backoff, metric label and severity.
+//! Error categories, which determine the backoff, the metric label and the severity of an error.
 
-/// What an error asks for.
+/// The category of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Category {
-    /// Goes away by itself: a network that is down, a server that is busy. Retried for ever.
+    /// A temporary failure, such as a network outage or a busy server. Retried indefinitely.
     Transient,
-    /// Something else has to come first. Looked at again when it comes, or after a while.
+    /// A dependency is not ready. Requeued when the dependency changes, or after an interval.
     Waiting,
-    /// A person has to correct something. Tried again when it changes.
+    /// The user must fix the input. Retried when the input changes.
     InvalidInput,
-    /// Somebody else wrote first. Tried again at once, from what is true now.
+    /// A concurrent write won. Retried immediately with the current state.
     Conflict,
-    /// The program is wrong.
+    /// A bug in NICO.
     Bug,
 }
 
-/// An error that knows its category.
+/// An error that has a [`Category`].
 pub trait Categorized {
-    /// What the error asks for.
+    /// Returns the category of the error.
     fn category(&self) -> Category;
 }
 
@@ -31,7 +31,7 @@ impl Category {
         Self::Bug,
     ];
 
-    /// The word for metric labels.
+    /// Returns the value used in metric labels.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Transient => "transient",
@@ -44,9 +44,9 @@ impl Category {
 }
 
 impl Categorized for kube::Error {
-    /// From the status code: 409 is a conflict, 400 and 422 were built wrongly by us, and all
-    /// else (403 while RBAC is being set up, 404 of a kind that is not installed yet, 5xx,
-    /// connections) may pass.
+    /// Categorizes by status code. 409 is a conflict, and 400 and 422 mean that NICO sent an
+    /// invalid request. Everything else can be temporary: 403 while RBAC is being set up, 404 for a
+    /// CRD that is not installed yet, 5xx, and connection errors.
     fn category(&self) -> Category {
         match self {
             Self::Api(status) if status.code == 409 => Category::Conflict,

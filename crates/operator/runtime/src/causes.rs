@@ -1,50 +1,51 @@
-//! An error with its causes as text.
+//! Formats an error with its chain of causes.
 
 use std::error::Error;
 use std::iter::successors;
 
-/// An error and its causes, the last cause last. A cause whose text an earlier one has already is left out,
-/// and of an answer of a Kubernetes API only its message is given.
+/// Returns the messages of an error and its causes, with the root cause last. A cause is omitted if
+/// an earlier message already contains it. Kubernetes API errors are reduced to their message.
 pub fn of(error: &(dyn Error + 'static)) -> Vec<String> {
-    let mut told: Vec<String> = vec![];
+    let mut messages: Vec<String> = vec![];
     for cause in successors(Some(error), |cause: &&(dyn Error + 'static)| {
         (*cause).source()
     }) {
-        if let Some(answer) = answer(cause) {
-            // Its cause is the same answer again.
-            told.push(answer);
+        if let Some(api_message) = api_message(cause) {
+            // The source of an API error only repeats the same response.
+            messages.push(api_message);
             break;
         }
-        let words = without_answer(cause);
-        if !told.iter().any(|before| before.contains(&words)) {
-            told.push(words);
+        let message = without_api_error(cause);
+        if !messages.iter().any(|before| before.contains(&message)) {
+            messages.push(message);
         }
     }
-    told
+    messages
 }
 
-/// The same on one line.
+/// Returns the messages of [`of`] on one line.
 pub fn chain(error: &(dyn Error + 'static)) -> String {
     of(error).join(": ")
 }
 
-/// What an error says, without an answer of a Kubernetes API that it repeats in all detail.
-fn without_answer(error: &(dyn Error + 'static)) -> String {
-    let words = error.to_string();
-    let repeated = error.source().filter(|cause| answer(*cause).is_some());
-    let own = repeated.and_then(|cause| words.strip_suffix(&cause.to_string()));
+/// Returns an error's message without the verbose Kubernetes API error that some errors append.
+fn without_api_error(error: &(dyn Error + 'static)) -> String {
+    let message = error.to_string();
+    let repeated = error.source().filter(|cause| api_message(*cause).is_some());
+    let own = repeated.and_then(|cause| message.strip_suffix(&cause.to_string()));
     match own {
         Some(own) => own.trim_end_matches([':', ' ']).to_owned(),
-        None => words,
+        None => message,
     }
 }
 
-/// What a Kubernetes API answered, if the error is that.
-fn answer(error: &(dyn Error + 'static)) -> Option<String> {
+/// Returns the API server's message if `error` is a Kubernetes API error.
+fn api_message(error: &(dyn Error + 'static)) -> Option<String> {
     match error.downcast_ref()? {
-        kube::Error::Api(status) if status.message.is_empty() => {
-            Some(format!("it answered {} {}", status.code, status.reason))
-        }
+        kube::Error::Api(status) if status.message.is_empty() => Some(format!(
+            "the API server responded with {} {}",
+            status.code, status.reason
+        )),
         kube::Error::Api(status) => Some(status.message.clone()),
         _ => None,
     }
@@ -59,7 +60,7 @@ mod tests {
     #[error("cannot read the Machines")]
     struct Reading(#[source] kube::Error);
 
-    fn answered(message: &str) -> Reading {
+    fn forbidden(message: &str) -> Reading {
         let status = Status {
             code: 403,
             reason: "Forbidden".to_owned(),
@@ -70,20 +71,20 @@ mod tests {
     }
 
     #[test]
-    fn of_an_answer_its_own_words_are_told_once() {
+    fn an_api_error_is_reduced_to_its_message() {
         assert_eq!(
-            chain(&answered("you may not")),
+            chain(&forbidden("you may not")),
             "cannot read the Machines: you may not"
         );
         assert_eq!(
-            chain(&answered("")),
-            "cannot read the Machines: it answered 403 Forbidden"
+            chain(&forbidden("")),
+            "cannot read the Machines: the API server responded with 403 Forbidden"
         );
     }
 
     #[test]
-    fn an_answer_that_is_repeated_in_all_detail_is_told_in_its_words() {
-        let error = kube::runtime::watcher::Error::InitialListFailed(answered("you may not").0);
+    fn an_api_error_embedded_in_another_message_is_reduced_too() {
+        let error = kube::runtime::watcher::Error::InitialListFailed(forbidden("you may not").0);
         assert_eq!(
             chain(&error),
             "failed to perform initial object list: you may not"
@@ -91,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_that_was_told_is_left_out() {
+    fn a_repeated_cause_is_omitted() {
         let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
         let error = Reading(kube::Error::Service(Box::new(refused)));
         assert_eq!(

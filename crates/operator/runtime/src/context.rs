@@ -5,15 +5,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::events::Events;
 
-/// The world as a controller may touch it.
+/// The client, Event publisher and shutdown signal that a controller uses.
 #[derive(Clone)]
 pub struct Context {
-    /// The Kubernetes API.
+    /// Client for the management cluster.
     pub client: Client,
-    /// Where events are published.
+    /// Publisher for Events.
     pub events: Events,
-    /// Cancelled when the process is to end: take nothing new in hand, finish what is.
+    /// Cancelled on shutdown. Controllers then finish the work in progress and start no new work.
     pub shutdown: CancellationToken,
-    /// The operator's own namespace, for what belongs to no user (pinned host keys, the lease).
+    /// The operator's own namespace, which contains its Lease and the pinned host keys.
     pub namespace: String,
 }

@@ -1,4 +1,4 @@
-//! Events on objects, for people. An event that cannot be published never stops a controller.
+//! Publishes Kubernetes Events. A failure to publish an Event never stops a controller.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,30 +8,30 @@ use kube::runtime::events::{EventType, Recorder, Reporter};
 use kube::{Client, Resource};
 use tracing::{debug, warn};
 
-/// One thing that happened to an object.
+/// An Event about an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Whether a person should look.
+    /// Type of the Event: Normal or Warning.
     pub kind: EventKind,
-    /// Stable word in `PascalCase`, documented.
+    /// Stable, documented reason in `PascalCase`.
     pub reason: &'static str,
-    /// What the controller did, in `PascalCase`.
+    /// The action that the controller took, in `PascalCase`.
     pub action: &'static str,
-    /// A sentence, at most 1 kB; longer ones are cut.
+    /// Human-readable message, truncated to 1 kB.
     pub note: String,
 }
 
-/// Whether a person should look.
+/// Type of an Event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventKind {
-    /// All is well.
+    /// Informational.
     Normal,
-    /// Something is not as it should be.
+    /// A problem that may need attention.
     Warning,
 }
 
-/// Publishes events in the name of one controller. Repeated events are counted, not repeated, as
-/// long as they are among the last few hundred.
+/// Publishes Events on behalf of one controller. An Event that repeats one of the last few hundred
+/// increments the count of that Event.
 #[derive(Clone)]
 pub struct Events {
     client: Client,
@@ -39,22 +39,23 @@ pub struct Events {
     recent: Arc<Mutex<Recent>>,
 }
 
-/// A recorder keeps each event for minutes and looks through all of them for each new one: with
-/// thousands of objects that is most of an operator's time and memory. So it is replaced by a new
-/// one after [`Recent::MOST`] events.
+/// The recorders of recent Events. A `Recorder` caches each Event for minutes and scans the whole
+/// cache for each new one, which dominates the operator's CPU and memory use with thousands of
+/// objects. The recorders are therefore discarded after [`Recent::MAX_EVENTS`] Events.
 #[derive(Default)]
 struct Recent {
-    /// By note: one recorder counts events that differ only in their note as repetitions of the first.
+    /// One recorder per note, because a recorder treats Events that differ only in their note as
+    /// repetitions.
     recorders: HashMap<String, Recorder>,
     published: usize,
 }
 
 impl Recent {
-    const MOST: usize = 500;
+    const MAX_EVENTS: usize = 500;
 }
 
 impl Events {
-    /// Events that are reported by `controller`, a name such as `nico-operator`.
+    /// Creates a publisher that reports as `controller`, such as `nico-operator`.
     pub fn new(client: Client, controller: &str) -> Self {
         let reporter = Reporter {
             controller: controller.to_owned(),
@@ -74,16 +75,16 @@ impl Events {
         self.send(&reference, event).await;
     }
 
-    /// Publishes an event that its owner has logged already. A failure is logged.
+    /// Publishes an Event that the caller has already logged. A failure is logged.
     pub async fn publish_logged(&self, object: &impl Resource<DynamicType = ()>, event: Event) {
         self.send(&object.object_ref(&()), event).await;
     }
 
-    /// A namespace that is being deleted takes no events any more. Warnings are then published on the namespace
-    /// itself, whose events are in `default`.
+    /// Sends an Event. A terminating namespace rejects new Events, so in that case a Warning is
+    /// published on the Namespace object itself, whose Events are stored in `default`.
     async fn send(&self, reference: &ObjectReference, event: Event) {
         let (kind, reason) = (event.kind, event.reason);
-        let note = cut(event.note);
+        let note = truncate(event.note);
         let recorder = self.recorder(&note);
         let event = kube::runtime::events::Event {
             type_: match kind {
@@ -109,13 +110,13 @@ impl Events {
             published = recorder.publish(&event, &namespace).await;
         }
         if let Err(error) = published {
-            debug!(%error, reason, "event not published");
+            debug!(%error, reason, "cannot publish the event");
         }
     }
 
     fn recorder(&self, note: &str) -> Recorder {
         let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        if recent.published == Recent::MOST {
+        if recent.published == Recent::MAX_EVENTS {
             *recent = Recent::default();
         }
         recent.published += 1;
@@ -156,8 +157,8 @@ fn log(reference: &ObjectReference, event: &Event) {
     }
 }
 
-/// The API server refuses notes of more than 1,024 bytes.
-fn cut(note: String) -> String {
+/// Truncates a note to 1,024 bytes, the API server's limit.
+fn truncate(note: String) -> String {
     nico_terminal::text::abridge(note, 1024)
 }
 
@@ -167,7 +168,7 @@ mod tests {
 
     #[test]
     fn notes_fit_the_limit_of_the_api() {
-        assert_eq!(cut("short".to_owned()), "short");
-        assert!(cut("ä".repeat(1000)).len() <= 1024);
+        assert_eq!(truncate("short".to_owned()), "short");
+        assert!(truncate("ä".repeat(1000)).len() <= 1024);
     }
 }

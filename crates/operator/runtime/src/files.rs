@@ -4,25 +4,25 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// How the name of a file begins that is being written, or whose writer was killed.
+/// Name prefix of temporary files. Such a file is left behind if its writer is killed.
 pub const PARTIAL: &str = ".nico-partial-";
 
-/// Writes a file that only its owner can read, and that nobody ever sees half written, not even after a
-/// power cut. A symbolic link stays one.
+/// Atomically writes a file that only its owner can read. A partial write is never visible, even
+/// after a power failure. If `path` is a symbolic link, its target is replaced.
 ///
 /// # Errors
-/// Those of the file system; the file is then as it was.
+/// Returns file system errors. The file is then unchanged.
 pub fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
     let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
     if path.exists() && !path.is_file() {
-        return Err(io::Error::other("it is not a regular file"));
+        return Err(io::Error::other("not a regular file"));
     }
-    let folder = path.parent().unwrap_or(&path);
+    let directory = path.parent().unwrap_or(&path);
     let mut partial = tempfile::Builder::new()
         .prefix(PARTIAL)
-        .tempfile_in(folder)?;
+        .tempfile_in(directory)?;
     partial.write_all(content)?;
     partial.as_file().sync_all()?;
     partial.persist(&path)?;
-    File::open(folder)?.sync_all()
+    File::open(directory)?.sync_all()
 }

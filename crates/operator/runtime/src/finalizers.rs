@@ -1,4 +1,4 @@
-//! Adds and removes one finalizer; those of others stay.
+//! Adds or removes one finalizer without touching the others.
 
 use std::fmt::Debug;
 
@@ -7,29 +7,30 @@ use kube::api::{Api, Patch, PatchParams};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-/// Puts `finalizer` on an object, or takes it off, provided that nobody changed the object since `metadata` was
-/// read. An object that is gone needs nothing taken off.
+/// Adds `finalizer` to an object if `present` is true, and removes it otherwise. The patch applies
+/// only if the object has not changed since `metadata` was read. Removing a finalizer from an
+/// object that no longer exists succeeds.
 ///
 /// # Errors
-/// What the API server or the connection says; 409 when somebody changed the object.
+/// Returns API and connection errors, including 409 if the object has changed.
 pub async fn set<K>(
     api: &Api<K>,
     manager: &str,
     metadata: &ObjectMeta,
     finalizer: &str,
-    wanted: bool,
+    present: bool,
 ) -> Result<(), kube::Error>
 where
     K: Clone + Debug + DeserializeOwned,
 {
     let current = metadata.finalizers.as_deref().unwrap_or_default();
-    if current.iter().any(|one| one == finalizer) == wanted {
+    if current.iter().any(|existing| existing == finalizer) == present {
         return Ok(());
     }
     let others = current.iter().map(String::as_str);
     let finalizers: Vec<&str> = others
-        .filter(|one| *one != finalizer)
-        .chain(wanted.then_some(finalizer))
+        .filter(|existing| *existing != finalizer)
+        .chain(present.then_some(finalizer))
         .collect();
     let patch = json!({"metadata": {
         "resourceVersion": metadata.resource_version,
@@ -44,7 +45,7 @@ where
         .patch_metadata(name, &parameters, &Patch::Merge(patch))
         .await
     {
-        Err(kube::Error::Api(answer)) if answer.code == 404 && !wanted => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 404 && !present => Ok(()),
         written => written.map(drop),
     }
 }

@@ -1,8 +1,12 @@
-//! One process at a time, by a Lease.
+//! Leader election with a Lease.
 //!
-//! The published crates for this are bound to older versions of `kube`; the protocol is the one
-//! of client-go's `leaderelection`: the holder renews, others take over when the Lease was not
-//! renewed for its duration *by their own clock*, so that clocks need not agree.
+//! The protocol is that of client-go's `leaderelection`: the holder renews the Lease, and another
+//! candidate takes over once it has seen no renewal for the lease duration, measured *on its own
+//! clock*. Clocks therefore do not need to be synchronized.
+//!
+//! NICO has its own implementation because it needs two features that the published crates lack: a
+//! [`Fence`] that stops a former leader from writing, and a pause after a restore
+//! ([`Candidate::unless_annotated`]).
 
 use std::time::Duration;
 
@@ -18,14 +22,16 @@ use tracing::{info, warn};
 
 use crate::causes::chain;
 
-/// How long a Lease lasts and how often it is renewed.
+/// The duration of a Lease and its renewal interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Others take over when the Lease was not renewed for this long. Whole seconds.
+    /// Another candidate takes over if the Lease is not renewed for this long. Must be whole
+    /// seconds.
     pub lease: Duration,
-    /// The holder gives up when it could not renew for this long; shorter than `lease`.
+    /// The leader steps down if it cannot renew the Lease for this long. Must be shorter than
+    /// `lease`.
     pub renew_deadline: Duration,
-    /// Between two looks at the Lease.
+    /// Interval between attempts to acquire or renew the Lease.
     pub retry: Duration,
 }
 
@@ -40,65 +46,66 @@ impl Default for Timing {
     }
 }
 
-/// A candidate for the Lease `name` in `namespace`, under a name of its own.
+/// A process that competes for a Lease.
 #[derive(Clone, Debug)]
 pub struct Candidate {
     leases: Api<Lease>,
     name: String,
     identity: String,
     timing: Timing,
-    hold: Option<&'static str>,
+    pause_annotation: Option<&'static str>,
     annotation: Option<(String, String)>,
 }
 
-/// What is known of a Lease that somebody holds: its version, and since when by our clock.
-struct Sighting {
+/// The resource version of another holder's Lease, and the local time at which it was first seen.
+struct ObservedLease {
     version: Option<String>,
     since: Instant,
 }
 
-/// What came of an attempt to renew.
+/// The result of an attempt to renew the Lease.
 enum Renewal {
     Done,
-    /// Somebody wrote in between; the next look tells who.
-    Overtaken,
+    /// Another process wrote the Lease concurrently. The next attempt shows who holds it.
+    Conflict,
     Lost,
 }
 
-/// Tells a leader whether it may still write.
+/// Determines whether a leader can still write safely.
 ///
-/// A process that was stopped for a while does not know that its Lease ran out meanwhile; who asks
-/// the fence before each write, and ends the write in time, never writes beside a successor.
+/// A process that was suspended does not know that its Lease has expired in the meantime. A leader
+/// that checks the fence before each write, and finishes the write by the deadline, never writes
+/// concurrently with its successor.
 #[derive(Clone, Debug)]
-pub struct Fence(Option<Held>);
+pub struct Fence(Option<LeaseState>);
 
 #[derive(Clone, Debug)]
-struct Held {
-    /// When the renewal that was granted last was asked for; none when the Lease is lost.
+struct LeaseState {
+    /// The time at which the last successful renewal was requested, or `None` if the Lease is lost.
     renewed: watch::Receiver<Option<Instant>>,
     timing: Timing,
 }
 
 impl Fence {
-    /// The fence of a process that needs no Lease.
+    /// Returns a fence that always allows writes, for a process without leader election.
     pub const fn open() -> Self {
         Self(None)
     }
 
-    /// Until when a write that begins now must have ended, if there is a limit; `None` when none
-    /// may begin.
+    /// Returns the deadline for a write that starts now: `None` if writing is not allowed, and
+    /// `Some(None)` if there is no deadline.
     pub fn write_deadline(&self) -> Option<Option<Instant>> {
-        let Some(held) = &self.0 else {
+        let Some(state) = &self.0 else {
             return Some(None);
         };
-        let renewed = (*held.renewed.borrow())?;
-        (renewed.elapsed() < held.timing.renew_deadline)
-            .then_some(Some(renewed + held.timing.lease))
+        let renewed = (*state.renewed.borrow())?;
+        (renewed.elapsed() < state.timing.renew_deadline)
+            .then_some(Some(renewed + state.timing.lease))
     }
 }
 
-/// Leadership. The Lease is renewed in the background until [`Leadership::release`] or until
-/// it is lost.
+/// An acquired Lease. It is renewed in the background until it is lost or [`Leadership::release`]
+/// is called.
 #[derive(Debug)]
 pub struct Leadership {
     candidate: Candidate,
@@ -108,7 +115,8 @@ pub struct Leadership {
 }
 
 impl Candidate {
-    /// A candidate. `identity` must differ between processes.
+    /// Creates a candidate for the Lease `name` in `namespace`. `identity` must be unique to the
+    /// process.
     pub fn new(
         client: Client,
         namespace: &str,
@@ -121,21 +129,21 @@ impl Candidate {
             name: name.to_owned(),
             identity: identity.to_owned(),
             timing,
-            hold: None,
+            pause_annotation: None,
             annotation: None,
         }
     }
 
-    /// Does not acquire a Lease that has this annotation.
+    /// Prevents the candidate from acquiring a Lease that has this annotation.
     #[must_use]
     pub fn unless_annotated(self, annotation: &'static str) -> Self {
         Self {
-            hold: Some(annotation),
+            pause_annotation: Some(annotation),
             ..self
         }
     }
 
-    /// Writes this annotation into the Lease that it holds.
+    /// Makes the candidate set this annotation on the Lease while it is the holder.
     #[must_use]
     pub fn annotating(self, name: &str, value: &str) -> Self {
         Self {
@@ -144,40 +152,43 @@ impl Candidate {
         }
     }
 
-    /// Waits until this process holds the Lease; `None` when `shutdown` comes first.
+    /// Waits until this process holds the Lease. Returns `None` if `shutdown` is cancelled first.
     pub async fn lead(self, shutdown: &CancellationToken) -> Option<Leadership> {
-        let (mut sighting, mut told) = (None, None);
-        let asked = loop {
-            let asked = Instant::now();
-            let attempt = tokio::time::timeout(self.timing.lease, self.try_acquire(&mut sighting));
+        let (mut observed, mut last_failure) = (None, None);
+        let requested_at = loop {
+            let requested_at = Instant::now();
+            let attempt = tokio::time::timeout(self.timing.lease, self.try_acquire(&mut observed));
             let failure = match shutdown.run_until_cancelled(attempt).await? {
-                Ok(Ok(true)) => break asked,
+                Ok(Ok(true)) => break requested_at,
                 Ok(Ok(false)) => None,
                 Ok(Err(kube::Error::Api(status))) if status.code == 404 => Some(format!(
                     "{}: create the namespace, or choose another one",
                     status.message
                 )),
                 Ok(Err(error)) => Some(chain(&error)),
-                Err(_) => Some("the API does not answer".to_owned()),
+                Err(_) => Some("the API server is not responding".to_owned()),
             };
-            if failure != told
+            if failure != last_failure
                 && let Some(error) = &failure
             {
                 warn!(
                     lease = self.name,
-                    "cannot acquire the lease, and keep trying: {error}"
+                    "cannot acquire the lease, retrying: {error}"
                 );
             }
-            told = failure;
+            last_failure = failure;
             tokio::select! {
                 () = tokio::time::sleep(self.timing.retry) => {}
                 () = shutdown.cancelled() => return None,
             }
         };
-        info!(lease = self.name, identity = self.identity, "leading");
+        info!(lease = self.name, identity = self.identity, "started leading");
         let lost = CancellationToken::new();
-        let renewed = watch::Sender::new(Some(asked));
-        let renewal = tokio::spawn(self.clone().renew(asked, renewed.clone(), lost.clone()));
+        let renewed = watch::Sender::new(Some(requested_at));
+        let renewal = tokio::spawn(
+            self.clone()
+                .renew(requested_at, renewed.clone(), lost.clone()),
+        );
         Some(Leadership {
             candidate: self,
             lost,
@@ -186,9 +197,9 @@ impl Candidate {
         })
     }
 
-    /// Takes the Lease when it is free, ours, or was not renewed for its duration since we first
-    /// saw it in its present version.
-    async fn try_acquire(&self, sighting: &mut Option<Sighting>) -> Result<bool, kube::Error> {
+    /// Acquires the Lease if it is free, is already ours, or has not changed for a whole lease
+    /// duration.
+    async fn try_acquire(&self, observed: &mut Option<ObservedLease>) -> Result<bool, kube::Error> {
         let Some(lease) = self.leases.get_opt(&self.name).await? else {
             let lease = Lease {
                 metadata: ObjectMeta {
@@ -196,13 +207,13 @@ impl Candidate {
                     annotations: self.annotation.clone().map(|it| [it].into()),
                     ..ObjectMeta::default()
                 },
-                spec: Some(self.held(None)),
+                spec: Some(self.spec_as_holder(None)),
             };
             return accepted(self.leases.create(&PostParams::default(), &lease).await);
         };
         if self
-            .hold
-            .is_some_and(|hold| lease.annotations().contains_key(hold))
+            .pause_annotation
+            .is_some_and(|pause_annotation| lease.annotations().contains_key(pause_annotation))
         {
             return Ok(false);
         }
@@ -210,12 +221,12 @@ impl Candidate {
         let holder = spec.holder_identity.clone().unwrap_or_default();
         if !holder.is_empty() && holder != self.identity {
             let version = lease.resource_version();
-            let seen = sighting.get_or_insert_with(|| Sighting {
+            let seen = observed.get_or_insert_with(|| ObservedLease {
                 version: version.clone(),
                 since: Instant::now(),
             });
             if seen.version != version {
-                *seen = Sighting {
+                *seen = ObservedLease {
                     version,
                     since: Instant::now(),
                 };
@@ -224,28 +235,28 @@ impl Candidate {
                 return Ok(false);
             }
         }
-        self.write(lease, self.held(Some(spec))).await
+        self.write(lease, self.spec_as_holder(Some(spec))).await
     }
 
     async fn renew(
         self,
         mut renewed: Instant,
-        told: watch::Sender<Option<Instant>>,
+        renewals: watch::Sender<Option<Instant>>,
         lost: CancellationToken,
     ) {
         loop {
             tokio::time::sleep(self.timing.retry).await;
-            let asked = Instant::now();
-            let left = self.timing.renew_deadline.saturating_sub(renewed.elapsed());
-            match tokio::time::timeout(left.min(self.timing.lease), self.try_renew()).await {
+            let requested_at = Instant::now();
+            let remaining = self.timing.renew_deadline.saturating_sub(renewed.elapsed());
+            match tokio::time::timeout(remaining.min(self.timing.lease), self.try_renew()).await {
                 Ok(Ok(Renewal::Done)) => {
-                    renewed = asked;
-                    told.send_replace(Some(asked));
+                    renewed = requested_at;
+                    renewals.send_replace(Some(requested_at));
                 }
                 Ok(Ok(Renewal::Lost)) => {
                     warn!(
                         lease = self.name,
-                        "another process took the lease, or deleted it"
+                        "another process acquired or deleted the lease"
                     );
                     break;
                 }
@@ -256,14 +267,14 @@ impl Candidate {
                         "cannot renew the lease"
                     );
                 }
-                Ok(Ok(Renewal::Overtaken)) | Err(_) => {}
+                Ok(Ok(Renewal::Conflict)) | Err(_) => {}
             }
             if renewed.elapsed() >= self.timing.renew_deadline {
                 warn!(lease = self.name, "the lease could not be renewed in time");
                 break;
             }
         }
-        told.send_replace(None);
+        renewals.send_replace(None);
         lost.cancel();
     }
 
@@ -275,11 +286,11 @@ impl Candidate {
         if spec.holder_identity.as_deref() != Some(&self.identity) {
             return Ok(Renewal::Lost);
         }
-        let written = self.write(lease, self.held(Some(spec))).await?;
+        let written = self.write(lease, self.spec_as_holder(Some(spec))).await?;
         Ok(if written {
             Renewal::Done
         } else {
-            Renewal::Overtaken
+            Renewal::Conflict
         })
     }
 
@@ -297,7 +308,8 @@ impl Candidate {
         Ok(())
     }
 
-    /// Writes with the version that was read, so that of two writers one fails.
+    /// Updates the Lease with the resource version that was read, so that only one of two
+    /// concurrent writers succeeds.
     async fn write(&self, mut lease: Lease, spec: LeaseSpec) -> Result<bool, kube::Error> {
         lease.spec = Some(spec);
         lease.annotations_mut().extend(self.annotation.clone());
@@ -308,7 +320,7 @@ impl Candidate {
         )
     }
 
-    fn held(&self, previous: Option<LeaseSpec>) -> LeaseSpec {
+    fn spec_as_holder(&self, previous: Option<LeaseSpec>) -> LeaseSpec {
         let now = Some(MicroTime(Timestamp::now()));
         let previous = previous.unwrap_or_default();
         let is_ours = previous.holder_identity.as_deref() == Some(&self.identity);
@@ -329,21 +341,22 @@ impl Candidate {
 }
 
 impl Leadership {
-    /// Cancelled when the Lease was lost; whoever holds this must stop writing at once.
+    /// Returns a token that is cancelled when the Lease is lost. The caller must then stop writing
+    /// immediately.
     pub fn lost(&self) -> CancellationToken {
         self.lost.clone()
     }
 
-    /// What to ask before each write.
+    /// Returns the fence to check before each write.
     pub fn fence(&self) -> Fence {
-        Fence(Some(Held {
+        Fence(Some(LeaseState {
             renewed: self.renewed.subscribe(),
             timing: self.candidate.timing,
         }))
     }
 
-    /// Ends the leadership and frees the Lease, so that another process need not wait for it
-    /// to run out.
+    /// Steps down and releases the Lease, so that another process does not have to wait for it to
+    /// expire.
     pub async fn release(self) {
         self.renewal.abort();
         self.renewed.send_replace(None);
@@ -352,20 +365,22 @@ impl Leadership {
         }
         match tokio::time::timeout(self.candidate.timing.retry, self.candidate.release()).await {
             Ok(Ok(())) => info!(lease = self.candidate.name, "lease released"),
-            Ok(Err(error)) => warn!(%error, lease = self.candidate.name, "lease not released"),
-            Err(_) => warn!(lease = self.candidate.name, "lease not released in time"),
+            Ok(Err(error)) => {
+                warn!(%error, lease = self.candidate.name, "cannot release the lease")
+            }
+            Err(_) => warn!(lease = self.candidate.name, "timed out releasing the lease"),
         }
     }
 }
 
-/// Who lets go of the leadership without freeing the Lease renews it no longer.
+/// Dropping the leadership stops the renewal, but does not release the Lease.
 impl Drop for Leadership {
     fn drop(&mut self) {
         self.renewal.abort();
     }
 }
 
-/// `false` when somebody else wrote first.
+/// Maps the result of a write to `false` if it failed with a conflict.
 fn accepted(written: Result<Lease, kube::Error>) -> Result<bool, kube::Error> {
     match written {
         Ok(_) => Ok(true),

@@ -1,17 +1,17 @@
-//! Shared parts of all controllers; none knows a custom resource.
+//! Building blocks shared by all controllers. This crate does not depend on any custom resource.
 //!
 //! - [`context`]: the client, Events and shutdown that a controller starts with
 //! - [`category`], [`backoff`]: severity of an error, and the delay before the next attempt
-//! - [`causes`]: an error with its causes as text
+//! - [`causes`]: formatting an error with its chain of causes
 //! - [`events`], [`status`]: writing Events and statuses
 //! - [`files`]: atomic writes of private files
 //! - [`finalizers`]: adding and removing one finalizer
-//! - [`unreadable`]: reporting objects that do not fit their CustomResourceDefinition
-//! - [`leader`]: leader election by a Lease
+//! - [`unreadable`]: reporting objects that cannot be deserialized
+//! - [`leader`]: leader election with a Lease
 //! - [`metrics`]: descriptions of metrics for the documentation
-//! - [`other_leaders`]: leaders by a Lease of the same name in another namespace
-//! - [`paging`]: page size of the lists with which watches begin
-//! - [`process`]: process groups of child programs
+//! - [`other_leaders`]: detecting a second operator in another namespace
+//! - [`paging`]: page size of a watch's initial list
+//! - [`process`]: process groups of child processes
 //! - [`proxy`]: HTTP proxies from environment variables
 //! - [`server`]: probes and metrics over HTTP
 //! - [`shutdown`]: graceful shutdown after a signal

@@ -5,21 +5,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A metric as users see it.
+/// The documentation of a metric.
 #[derive(Clone, Copy, Debug)]
 pub struct Metric {
-    /// Its full name. The name of a counter ends with `_total`.
+    /// Full name. The name of a counter ends with `_total`.
     pub name: &'static str,
     /// `counter`, `gauge` or `histogram`.
     pub kind: &'static str,
-    /// Names of its labels, without the `le` of histograms.
+    /// Label names, without the `le` of histograms.
     pub labels: &'static [&'static str],
-    /// What it measures.
+    /// Description of what the metric measures.
     pub meaning: &'static str,
 }
 
 impl Metric {
-    /// Something that only grows.
+    /// Describes a counter.
     pub const fn counter(
         name: &'static str,
         labels: &'static [&'static str],
@@ -28,7 +28,7 @@ impl Metric {
         Self::new(name, "counter", labels, meaning)
     }
 
-    /// Something that goes up and down.
+    /// Describes a gauge.
     pub const fn gauge(
         name: &'static str,
         labels: &'static [&'static str],
@@ -37,7 +37,7 @@ impl Metric {
         Self::new(name, "gauge", labels, meaning)
     }
 
-    /// A distribution, such as that of durations.
+    /// Describes a histogram.
     pub const fn histogram(
         name: &'static str,
         labels: &'static [&'static str],
@@ -61,18 +61,18 @@ impl Metric {
     }
 }
 
-/// A metric in an exported text.
+/// A metric parsed from the output of `/metrics`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exported {
     /// `counter`, `gauge` or `histogram`.
     pub kind: String,
-    /// What the text says of it.
+    /// The `HELP` text.
     pub help: String,
-    /// Names of its labels, without the `le` of histograms; none are known before there is a sample.
+    /// Label names, without the `le` of histograms. `None` if the metric has no sample yet.
     pub labels: Option<BTreeSet<String>>,
 }
 
-/// The metrics in a text in the format of Prometheus or OpenMetrics, by name.
+/// Parses the Prometheus or OpenMetrics text format. Returns the metrics by name.
 pub fn exported(text: &str) -> BTreeMap<String, Exported> {
     let mut metrics = BTreeMap::<String, Exported>::new();
     let (mut name, mut help) = (String::new(), "");
@@ -102,7 +102,7 @@ pub fn exported(text: &str) -> BTreeMap<String, Exported> {
     metrics
 }
 
-/// Where a table of descriptions and an exported text differ; empty if they agree.
+/// Describes each difference between the documented metrics and the output of `/metrics`.
 pub fn differences(table: &[Metric], text: &str) -> Vec<String> {
     let mut exported = exported(text);
     let mut differences = Vec::new();
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_is_named() {
+    fn each_difference_is_reported() {
         let table = [
             Metric::counter("a_total", &[], ""),
             Metric::gauge("b", &["kind"], ""),

@@ -1,7 +1,7 @@
-//! Processes that lead by a Lease of the same name in another namespace.
+//! Detects other operators that hold a Lease of the same name in another namespace.
 //!
-//! A Lease keeps apart only those that look at the same one. Two operators that were installed into two
-//! namespaces both lead, and both change the same objects.
+//! Leader election only coordinates processes that use the same Lease. Two operators that are
+//! installed in different namespaces both become leader, and both modify the same objects.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,25 +15,25 @@ use tracing::{debug, info};
 use crate::context::Context;
 use crate::events::{Event, EventKind};
 
-/// Between two looks. Whoever leads has renewed its Lease meanwhile.
+/// Interval between checks. An active leader renews its Lease within this time.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// Between the first two looks.
+/// Interval between the first two checks.
 const FIRST_INTERVAL: Duration = Duration::from_secs(15);
 
-/// What was seen at the last look, by namespace.
+/// The Leases seen in the last check, by namespace.
 #[derive(Debug, Default)]
-struct Sightings(BTreeMap<String, Sighting>);
+struct ObservedLeases(BTreeMap<String, ObservedLease>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Sighting {
+struct ObservedLease {
     holder: String,
     version: Option<String>,
-    is_told: bool,
+    is_reported: bool,
 }
 
-/// Looks for them until shutdown, and tells of each once: in the log, and in an Event on the Lease `name` of this
-/// process.
+/// Checks for other leaders until shutdown. Each one is reported once, in the log and in an Event
+/// on this process's own Lease, `name`.
 pub async fn watch(context: Context, name: &str) {
     let Context {
         client,
@@ -43,26 +43,28 @@ pub async fn watch(context: Context, name: &str) {
     } = context;
     let all: Api<Lease> = Api::all(client);
     let same_name = ListParams::default().fields(&format!("metadata.name={name}"));
-    let mut sightings = Sightings::default();
+    let mut observed = ObservedLeases::default();
     let mut interval = FIRST_INTERVAL;
     loop {
         match all.list(&same_name).await {
             Ok(leases) => {
                 let is_own = |it: &&Lease| it.metadata.namespace.as_ref() == Some(&namespace);
                 if let Some(own) = leases.iter().find(is_own) {
-                    for (other, holder) in sightings.look(&namespace, &leases.items) {
-                        events.publish(own, another(&other, &holder)).await;
+                    for (other, holder) in observed.observe(&namespace, &leases.items) {
+                        events
+                            .publish(own, another_operator_event(&other, &holder))
+                            .await;
                     }
                 }
             }
             Err(kube::Error::Api(status)) if status.code == 403 => {
                 info!(
-                    "whether another operator leads in another namespace is not known: this one may not list \
-                     leases, which deploy/rbac.yaml allows"
+                    "cannot check for operators in other namespaces: listing leases is forbidden; \
+                     deploy/rbac.yaml grants the permission"
                 );
                 return;
             }
-            Err(error) => debug!(%error, "cannot look for other operators"),
+            Err(error) => debug!(%error, "cannot check for other operators"),
         }
         tokio::select! {
             () = sleep(interval) => interval = INTERVAL,
@@ -71,22 +73,22 @@ pub async fn watch(context: Context, name: &str) {
     }
 }
 
-fn another(namespace: &str, holder: &str) -> Event {
+fn another_operator_event(namespace: &str, holder: &str) -> Event {
     Event {
         kind: EventKind::Warning,
         reason: "AnotherOperator",
         action: "Lead",
         note: format!(
-            "another operator, {holder}, leads in namespace {namespace}: both change the same machines, and each \
-             trusts host keys of its own. End one of the two"
+            "another operator, {holder}, is active in namespace {namespace}: both modify the same \
+             machines, and each pins its own host keys; stop one of them"
         ),
     }
 }
 
-impl Sightings {
-    /// The leaders that were not told of yet, with their namespaces: those whose Lease was renewed since the
-    /// last look.
-    fn look(&mut self, own_namespace: &str, leases: &[Lease]) -> Vec<(String, String)> {
+impl ObservedLeases {
+    /// Records `leases`. Returns the namespace and identity of each leader that has renewed its
+    /// Lease since the last check and has not been reported yet.
+    fn observe(&mut self, own_namespace: &str, leases: &[Lease]) -> Vec<(String, String)> {
         let mut seen = BTreeMap::new();
         let mut new = vec![];
         for lease in leases {
@@ -99,17 +101,17 @@ impl Sightings {
             };
             let before = self.0.get(&namespace).filter(|it| it.holder == holder);
             let version = lease.resource_version();
-            let was_told = before.is_some_and(|it| it.is_told);
+            let was_reported = before.is_some_and(|it| it.is_reported);
             let is_renewed = before.is_some_and(|it| it.version != version);
-            if is_renewed && !was_told {
+            if is_renewed && !was_reported {
                 new.push((namespace.clone(), holder.clone()));
             }
-            let sighting = Sighting {
+            let entry = ObservedLease {
                 holder,
                 version,
-                is_told: was_told || is_renewed,
+                is_reported: was_reported || is_renewed,
             };
-            seen.insert(namespace, sighting);
+            seen.insert(namespace, entry);
         }
         self.0 = seen;
         new
@@ -130,17 +132,25 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_elsewhere_that_renews_its_lease_is_told_of_once() {
-        let mut sightings = Sightings::default();
-        let mut look = |leases: &[Lease]| sightings.look("here", leases);
+    fn an_active_leader_in_another_namespace_is_reported_once() {
+        let mut observed = ObservedLeases::default();
+        let mut observe = |leases: &[Lease]| observed.observe("here", leases);
         let own = |version| lease("here", "me", version);
-        assert_eq!(look(&[own(1), lease("there", "she", 1)]), []);
-        assert_eq!(look(&[own(2), lease("there", "she", 1)]), [], "it ended");
-        let told = [("there".to_owned(), "she".to_owned())];
-        assert_eq!(look(&[own(3), lease("there", "she", 2)]), told);
-        assert_eq!(look(&[own(4), lease("there", "she", 3)]), []);
-        assert_eq!(look(&[lease("there", "", 4)]), [], "nobody leads there");
-        assert_eq!(look(&[lease("there", "he", 5)]), []);
-        assert_eq!(look(&[lease("there", "he", 6)]).len(), 1);
+        assert_eq!(observe(&[own(1), lease("there", "she", 1)]), []);
+        assert_eq!(
+            observe(&[own(2), lease("there", "she", 1)]),
+            [],
+            "the Lease was not renewed"
+        );
+        let reported = [("there".to_owned(), "she".to_owned())];
+        assert_eq!(observe(&[own(3), lease("there", "she", 2)]), reported);
+        assert_eq!(observe(&[own(4), lease("there", "she", 3)]), []);
+        assert_eq!(
+            observe(&[lease("there", "", 4)]),
+            [],
+            "the Lease has no holder"
+        );
+        assert_eq!(observe(&[lease("there", "he", 5)]), []);
+        assert_eq!(observe(&[lease("there", "he", 6)]).len(), 1);
     }
 }

@@ -1,9 +1,10 @@
-//! Page size of the lists with which watches begin.
+//! Page size of a watch's initial list.
 
 use kube::runtime::watcher::Config;
 
-/// A watch on large objects, such as Machines with their facts. A page is parsed whole before anything is dropped
-/// from its objects, so its size decides the peak of memory at each start and relist.
+/// Returns a watch configuration for large objects, such as Machines with their hardware facts. A
+/// whole page is parsed before unused fields are dropped, so the page size determines peak memory
+/// use at startup and on each relist.
 pub fn small_pages() -> Config {
     Config::default().page_size(100)
 }

@@ -1,7 +1,7 @@
 //! Probes and metrics over HTTP.
 //!
-//! `/metrics` in the OpenMetrics text format; `/healthz` and `/livez` while the process works;
-//! `/readyz` once it can do its job (it is the leader, or a healthy stand-by).
+//! `/metrics` uses the OpenMetrics text format. `/healthz` and `/livez` succeed while the process
+//! is running. `/readyz` succeeds once the process is the leader or a healthy standby.
 
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -17,23 +17,23 @@ use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// Whether the process can do its job; shared with `/readyz`.
+/// The readiness flag that `/readyz` reports.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness(Arc<AtomicBool>);
 
 impl Readiness {
-    /// Says whether the process can do its job.
+    /// Marks the process as ready or not ready.
     pub fn set(&self, ready: bool) {
         self.0.store(ready, Ordering::Relaxed);
     }
 
-    /// Whether the process can do its job.
+    /// Whether the process is ready.
     pub fn get(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-/// A server that could not be started.
+/// The error returned when a server cannot bind its port.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on port {port} for {purpose}")]
 pub struct ListenError {
@@ -47,7 +47,7 @@ pub struct ListenError {
 /// Returns the address that it listens on.
 ///
 /// # Errors
-/// When the port cannot be listened on.
+/// Fails if the port cannot be bound.
 pub async fn serve_metrics(
     port: u16,
     registry: Registry,
@@ -65,7 +65,7 @@ pub async fn serve_metrics(
 /// Returns the address that it listens on.
 ///
 /// # Errors
-/// When the port cannot be listened on.
+/// Fails if the port cannot be bound.
 pub async fn serve_probes(
     port: u16,
     readiness: Readiness,
@@ -98,13 +98,13 @@ async fn serve(
             .with_graceful_shutdown(shutdown.cancelled_owned())
             .await
         {
-            tracing::error!(%error, purpose, "server ended");
+            tracing::error!(%error, purpose, "the HTTP server failed");
         }
     });
     Ok(address)
 }
 
-/// Both address families where the machine has IPv6, else IPv4 alone.
+/// Listens on IPv6 and IPv4, or only on IPv4 if the host has no IPv6.
 async fn listen(port: u16) -> std::io::Result<TcpListener> {
     match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
         Err(error) if error.kind() != std::io::ErrorKind::AddrInUse => {

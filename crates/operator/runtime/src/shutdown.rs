@@ -1,4 +1,4 @@
-//! From a signal to an orderly end.
+//! Graceful shutdown on SIGTERM and SIGINT.
 
 use futures::FutureExt;
 use kube::Resource;
@@ -7,19 +7,19 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing::info;
 
-/// What a second signal does, while the work in hand is being finished.
+/// The effect of a second signal during a graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecondSignal {
-    /// It ends the process at once, with exit code 130: whatever is left converges later.
+    /// Exit immediately with code 130. Unfinished work is reconciled after the next start.
     EndsAtOnce,
-    /// Nothing: what is being removed would stay behind for ever.
+    /// Ignore the signal, because interrupting the cleanup would leak resources permanently.
     ChangesNothing,
 }
 
-/// A token that is cancelled at the first SIGTERM or SIGINT.
+/// Returns a token that is cancelled on the first SIGTERM or SIGINT.
 ///
 /// # Errors
-/// When the operating system does not let the process handle signals.
+/// Fails if the signal handlers cannot be installed.
 pub fn on_signal(second: SecondSignal) -> std::io::Result<CancellationToken> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -27,7 +27,7 @@ pub fn on_signal(second: SecondSignal) -> std::io::Result<CancellationToken> {
     let cancelled = token.clone();
     tokio::spawn(async move {
         wait(&mut terminate, &mut interrupt).await;
-        info!("shutting down; work in hand is finished first");
+        info!("shutting down after finishing the work in progress");
         cancelled.cancel();
         loop {
             wait(&mut terminate, &mut interrupt).await;
@@ -40,8 +40,9 @@ pub fn on_signal(second: SecondSignal) -> std::io::Result<CancellationToken> {
     Ok(token)
 }
 
-/// Ends at a shutdown that comes before a controller's cache is filled, and never otherwise. The graceful
-/// shutdown of `kube::runtime` ends the watch, and then waits for that cache for ever.
+/// Completes if shutdown is requested before a controller's cache has synced, and never otherwise.
+/// In that case the graceful shutdown of `kube::runtime` would hang: it stops the watch and then
+/// waits for the cache.
 pub async fn before_sync<K>(shutdown: CancellationToken, cache: Store<K>)
 where
     K: Resource<DynamicType = ()> + Clone + 'static,

@@ -1,4 +1,5 @@
-//! Writing the status of an object, as one owner among others.
+//! Writes the status of an object with server-side apply, so that several field managers can share
+//! it.
 
 use kube::api::{Api, Patch, PatchParams};
 use kube::core::NamespaceResourceScope;
@@ -14,7 +15,7 @@ use std::fmt::Debug;
 /// and leaves out now are removed, fields of other managers stay.
 ///
 /// # Errors
-/// What the API server or the connection says; 404 when the object is gone.
+/// Returns API and connection errors, including 404 if the object no longer exists.
 pub async fn apply<K>(
     client: &Client,
     manager: &str,

@@ -8,30 +8,30 @@ use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
-/// How a log line looks.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people; in colours on a terminal.
+    /// Human-readable text, colored on a terminal.
     #[default]
     Text,
-    /// One JSON object a line, for machines.
+    /// One JSON object per line.
     Json,
 }
 
-/// Starts logging. `default_filter` holds where `RUST_LOG` is not set.
+/// Initializes logging. `default_filter` applies if `RUST_LOG` is not set.
 ///
 /// # Errors
-/// When the process logs already.
+/// Fails if logging is already initialized.
 pub fn start(format: LogFormat, default_filter: &str) -> Result<(), TryInitError> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| default_filter.into());
     let registry = tracing_subscriber::registry().with(filter);
     match format {
         LogFormat::Text => {
-            let colours = io::stderr().is_terminal();
+            let colors = io::stderr().is_terminal();
             registry
                 .with(
                     fmt::layer()
-                        .with_ansi(colours)
+                        .with_ansi(colors)
                         .with_writer(|| Escaping(io::stderr())),
                 )
                 .try_init()
@@ -42,8 +42,8 @@ pub fn start(format: LogFormat, default_filter: &str) -> Result<(), TryInitError
     }
 }
 
-/// Escapes the controls of bidirectional text as JSON does: one in a name would turn the rest of its line
-/// around. Each write is a whole record.
+/// Escapes bidirectional control characters in JSON style, because one in a name would reverse the
+/// rest of the log line. Each write must be a whole record.
 struct Escaping<W>(W);
 
 impl<W: Write> Write for Escaping<W> {

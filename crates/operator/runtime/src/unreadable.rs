@@ -1,7 +1,7 @@
-//! Reports on objects that do not fit their CustomResourceDefinition.
+//! Reports objects that cannot be deserialized into their custom resource type.
 //!
-//! One such object stops no controller. It gets a Warning Event and the condition `Ready=False`, both with the
-//! reason [`REASON`], and is counted in [`ValidationErrors`].
+//! Such an object does not stop its controller. It gets a Warning Event and the condition
+//! `Ready=False`, both with the reason [`REASON`], and is counted in [`ValidationErrors`].
 
 use std::collections::HashMap;
 use std::fmt::Debug;
@@ -25,7 +25,8 @@ use crate::status;
 /// The reason of the Event and of the condition.
 pub const REASON: &str = "InvalidSpec";
 
-/// Objects whose spec cannot be used, by kind and namespace. Cheap to clone; clones count together.
+/// Counts reconciles of objects with an invalid spec, by kind and namespace. Clones are cheap and
+/// share the counters.
 #[derive(Clone, Debug, Default)]
 pub struct ValidationErrors(Family<Labels, Counter>);
 
@@ -41,13 +42,13 @@ impl ValidationErrors {
         let errors = Self::default();
         registry.register(
             "nio_validation_errors",
-            "Looks at objects whose spec cannot be used as it is",
+            "Number of reconciles of objects with an invalid spec",
             errors.0.clone(),
         );
         errors
     }
 
-    /// Counts one.
+    /// Increments the counter for a kind in a namespace.
     pub fn count(&self, kind: &str, namespace: &str) {
         self.0.get_or_create(&Labels::new(kind, namespace)).inc();
     }
@@ -70,14 +71,15 @@ impl Labels {
 /// The unreadable objects of one controller.
 #[derive(Debug)]
 pub struct Unreadable {
-    /// Owns the condition, so that the rest of the status stays as the controller wrote it.
+    /// Field manager of the condition. It differs from the controller's own, so that the rest of
+    /// the status is preserved.
     manager: String,
-    /// By uid: the error that was reported last.
+    /// The last error reported for each object, by UID.
     reported: Mutex<HashMap<String, String>>,
 }
 
 impl Unreadable {
-    /// Reports in the name of a controller, which is also its field manager.
+    /// Creates a reporter whose field manager is derived from the controller's name.
     pub fn new(controller: &str) -> Self {
         Self {
             manager: format!("{controller}-unreadable"),
@@ -85,11 +87,11 @@ impl Unreadable {
         }
     }
 
-    /// Reports `error` on `object`. Gives the note of the Event, or `None` if the same error was reported
-    /// before.
+    /// Reports `error` on `object`. Returns the message of the Event, or `None` if the same error
+    /// has already been reported.
     ///
     /// # Errors
-    /// When the condition cannot be written now; the next call tries again.
+    /// Fails if the condition temporarily cannot be written. The next call retries.
     pub async fn report<K>(
         &self,
         context: &Context,
@@ -105,7 +107,7 @@ impl Unreadable {
             return Ok(None);
         }
         let note = format!(
-            "the object cannot be read as a {} and is passed over until it is corrected: {error}",
+            "the object is not a valid {} and is skipped until it is fixed: {error}",
             K::kind(&())
         );
         let event = Event {
@@ -125,13 +127,13 @@ impl Unreadable {
         };
         let status = json!({"conditions": [condition]});
         match status::apply(&context.client, &self.manager, object, status).await {
-            // Gone, or the API server takes no status for an object with such a spec, which it says in several
-            // ways. The Event has to do then.
-            Err(kube::Error::Api(answer)) if !matches!(answer.code, 409 | 429 | 503 | 504) => {
+            // The object is gone, or the API server rejects status updates for such a spec, which
+            // it does with various status codes. The Event is then the only report.
+            Err(kube::Error::Api(response)) if !matches!(response.code, 409 | 429 | 503 | 504) => {
                 tracing::debug!(
-                    code = answer.code,
-                    answer = answer.message,
-                    "no condition on an unreadable object"
+                    code = response.code,
+                    answer = response.message,
+                    "cannot set a condition on an unreadable object"
                 );
             }
             written => drop(written?),
@@ -140,7 +142,7 @@ impl Unreadable {
         Ok(Some(note))
     }
 
-    /// Forgets an object that was deleted, or can be read again.
+    /// Forgets an object that was deleted or has become readable.
     pub fn forget(&self, uid: &str) {
         self.reported().remove(uid);
     }

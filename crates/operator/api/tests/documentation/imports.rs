@@ -1,17 +1,18 @@
-//! The import graph of the workspace: the operator does not depend on the side tools, and no cycle runs
-//! through a directory of a crate.
+//! Checks the import graph of the workspace: the operator does not depend on the side tools, and no
+//! import cycle includes a module directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The modules of a crate root, each with those that it imports from.
+/// Maps each top-level module of a crate to the modules that it imports from.
 type Graph = BTreeMap<String, BTreeSet<String>>;
 
-/// Files and folders that hold tests alone.
+/// Files and directories that contain only tests.
 const TESTS: &[&str] = &["conformance", "fixtures.rs", "properties.rs", "tests"];
 
-/// Recursive types: a node of a schema holds its compiled CEL rules, which are evaluated on nodes.
+/// Cycles that are allowed because the types are recursive: a schema node contains its compiled CEL
+/// rules, which are evaluated on schema nodes.
 const RECURSIVE: &[&str] = &["apiserver-schema/rules"];
 
 /// The groups of crates that the operator must not depend on.
@@ -21,13 +22,13 @@ const SIDE_TOOLS: &[&str] = &["gitops", "talos", "tools"];
 pub(crate) fn crates() -> BTreeMap<String, PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let mut crates = BTreeMap::new();
-    for group in folders(&root) {
+    for group in directories(&root) {
         let directory = root.join(&group);
         if directory.join("Cargo.toml").exists() {
             crates.insert(group, directory);
             continue;
         }
-        for name in folders(&directory) {
+        for name in directories(&directory) {
             crates.insert(name.clone(), directory.join(name));
         }
     }
@@ -56,33 +57,33 @@ fn the_operator_does_not_depend_on_the_side_tools() {
 
 /// Also writes `target/tmp/imports.dot`, for the picture in docs/develop/architecture.md.
 #[test]
-fn no_import_cycle_runs_through_a_folder() {
+fn no_import_cycle_includes_a_module_directory() {
     let mut cycles = Vec::new();
-    let (mut of_crates, mut of_folders) = (String::new(), String::new());
-    for (name, directory) in crates() {
-        let root = directory.join("src");
-        let (graph, folders) = (graph(&root), folders(&root));
+    let (mut of_crates, mut of_directories) = (String::new(), String::new());
+    for (name, package) in crates() {
+        let root = package.join("src");
+        let (graph, directories) = (graph(&root), directories(&root));
         let mut edges = String::new();
-        for folder in &folders {
-            for reached in reachable(&graph, folder).intersection(&folders) {
-                match reached == folder {
-                    true => cycles.push(format!("{name}/{folder}")),
-                    false => edges += &format!("{folder:?} -> {reached:?}\n"),
+        for directory in &directories {
+            for reached in reachable(&graph, directory).intersection(&directories) {
+                match reached == directory {
+                    true => cycles.push(format!("{name}/{directory}")),
+                    false => edges += &format!("{directory:?} -> {reached:?}\n"),
                 }
             }
         }
         if !edges.is_empty() {
-            of_folders += &digraph(&name, &edges);
+            of_directories += &digraph(&name, &edges);
         }
-        for dependency in dependencies(&directory) {
+        for dependency in dependencies(&package) {
             of_crates += &format!("{name:?} -> {dependency:?}\n");
         }
     }
     let picture = Path::new(env!("CARGO_TARGET_TMPDIR")).join("imports.dot");
-    fs::write(picture, digraph("crates", &of_crates) + &of_folders).expect("it can be written");
+    fs::write(picture, digraph("crates", &of_crates) + &of_directories).expect("it can be written");
     assert_eq!(
         cycles, RECURSIVE,
-        "these import from themselves by way of other modules"
+        "these modules import from themselves through other modules"
     );
 }
 
@@ -95,7 +96,8 @@ fn digraph(title: &str, edges: &str) -> String {
 
 /// The crates of the workspace that a crate needs outside its tests.
 fn dependencies(package: &Path) -> Vec<String> {
-    let manifest = fs::read_to_string(package.join("Cargo.toml")).expect("a crate has one");
+    let manifest =
+        fs::read_to_string(package.join("Cargo.toml")).expect("every crate has a manifest");
     let lines = manifest
         .lines()
         .skip_while(|line| *line != "[dependencies]")
@@ -107,12 +109,12 @@ fn dependencies(package: &Path) -> Vec<String> {
         .collect()
 }
 
-fn folders(parent: &Path) -> BTreeSet<String> {
+fn directories(parent: &Path) -> BTreeSet<String> {
     let entries = fs::read_dir(parent)
-        .expect("the folder is readable")
+        .expect("the directory is readable")
         .flatten();
-    let folders = entries.filter(|entry| entry.path().is_dir());
-    folders
+    let directories = entries.filter(|entry| entry.path().is_dir());
+    directories
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
         .collect()
 }
@@ -142,11 +144,11 @@ fn reachable(graph: &Graph, from: &str) -> BTreeSet<String> {
     reached
 }
 
-/// The source files below a folder, without `lib.rs` and files of tests.
-pub(crate) fn source_files(folder: &Path) -> Vec<PathBuf> {
+/// Returns the source files below a directory, except `lib.rs` and test files.
+pub(crate) fn source_files(directory: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder).expect("the folder is readable") {
-        let path = entry.expect("the folder is readable").path();
+    for entry in fs::read_dir(directory).expect("the directory is readable") {
+        let path = entry.expect("the directory is readable").path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if TESTS.contains(&&*name) {
             continue;
@@ -160,8 +162,8 @@ pub(crate) fn source_files(folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// The module of the crate root that a file belongs to, and the others that it imports from. `path` begins
-/// at `src`.
+/// Returns the top-level module that a file belongs to, and the other top-level modules that it
+/// imports from. `path` is relative to `src`.
 pub(crate) fn imports(path: &Path, text: &str) -> (String, BTreeSet<String>) {
     let modules = path.with_extension("");
     let mut modules: Vec<_> = modules.iter().map(|part| part.to_string_lossy()).collect();
@@ -175,7 +177,7 @@ pub(crate) fn imports(path: &Path, text: &str) -> (String, BTreeSet<String>) {
         .lines()
         .filter(|line| !line.trim_start().starts_with("//"));
     let code = code.collect::<Vec<_>>().join("\n");
-    // As many `super::` as the module is deep lead to the crate root.
+    // Repeating `super::` once per level of nesting also reaches the crate root.
     let prefixes = ["crate::".to_owned(), "super::".repeat(modules.len())];
     let paths = prefixes
         .iter()

@@ -1,4 +1,4 @@
-//! Module layers of crates: no module imports from its own layer or from one above it. Tests may.
+//! Enforces module layers within crates: outside tests, a module imports only from lower layers.
 
 use std::fs;
 use std::path::Path;
@@ -51,7 +51,7 @@ const APISERVER: &Layers = &[
 ];
 
 #[test]
-fn modules_import_from_lower_layers_alone() {
+fn modules_import_only_from_lower_layers() {
     let mut wrong = Vec::new();
     for (name, layers) in [("apiserver", APISERVER), ("gitops", GITOPS)] {
         let root = crates()[name].join("src");
@@ -104,7 +104,7 @@ fn an_import_from_above_is_found_however_it_is_written() {
     }
 }
 
-/// The imports of a file from its own layer or above, each as a sentence. `path` begins at `src`.
+/// Describes each import of a file from its own layer or a higher one. `path` is relative to `src`.
 fn upward_imports(layers: &Layers, path: &Path, text: &str) -> Vec<String> {
     let (own, imported) = imports(path, text);
     assert!(layer(layers, &own) < layers.len(), "`{own}` has no layer");
@@ -116,7 +116,8 @@ fn upward_imports(layers: &Layers, path: &Path, text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The number of a module's layer. Names that are re-exported at the crate root have none, and are above all.
+/// Returns the index of a module's layer. Names that are re-exported at the crate root rank above
+/// all layers.
 fn layer(layers: &Layers, module: &str) -> usize {
     let layer = layers.iter().position(|layer| layer.contains(&module));
     layer.unwrap_or(layers.len())

@@ -1,4 +1,4 @@
-//! Links between pages lead to files and headings that exist.
+//! Checks that links between Markdown pages point to files and headings that exist.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
-/// All Markdown files below a folder, without those of builds and of Git.
-fn pages(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("the folder is there") {
-        let path = entry.expect("it can be read").path();
+/// Collects all Markdown files below a directory, except in `target` and hidden directories.
+fn pages(directory: &Path, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(directory).expect("the directory exists") {
+        let path = entry.expect("the entry is readable").path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && !path.is_symlink() {
             if name != "target" && !name.starts_with('.') {
@@ -21,7 +21,7 @@ fn pages(folder: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// The lines of a page without its blocks of code.
+/// Returns the lines of a page that are outside code blocks.
 fn prose(page: &str) -> Vec<&str> {
     let mut is_code = false;
     let mut lines = Vec::new();
@@ -35,7 +35,7 @@ fn prose(page: &str) -> Vec<&str> {
     lines
 }
 
-/// The anchors of the headings of a page, as GitHub makes them.
+/// Returns the anchors that GitHub generates for the headings of a page.
 fn anchors(page: &str) -> BTreeSet<String> {
     let headings = prose(page).into_iter().filter(|line| line.starts_with('#'));
     headings
@@ -43,17 +43,19 @@ fn anchors(page: &str) -> BTreeSet<String> {
             let title = heading.trim_start_matches('#').trim().to_lowercase();
             title
                 .chars()
-                .filter(|one| one.is_alphanumeric() || matches!(one, ' ' | '-' | '_'))
-                .map(|one| if one == ' ' { '-' } else { one })
+                .filter(|character| {
+                    character.is_alphanumeric() || matches!(character, ' ' | '-' | '_')
+                })
+                .map(|character| if character == ' ' { '-' } else { character })
                 .collect()
         })
         .collect()
 }
 
-/// What the links of a page name.
+/// Returns the link targets of a page.
 fn targets(page: &str) -> Vec<String> {
     let text = prose(page).join("\n");
-    // Every second part stands between backticks. A link may have some in its text.
+    // Every second part is inline code, which can also occur within the text of a link.
     let parts = text.split('`').enumerate();
     let text: String = parts
         .map(|(number, part)| if number % 2 == 0 { part } else { "" })

@@ -1,4 +1,4 @@
-//! Events against the API server: repeated ones are counted, as long as they are remembered.
+//! Tests Event publishing against the embedded API server.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -29,7 +29,7 @@ fn object(name: &str) -> ConfigMap {
     }
 }
 
-/// How often each Event about an object was seen.
+/// Returns the count of each Event about an object, sorted.
 async fn counts(events: &Api<Published>, name: &str) -> Vec<i32> {
     let about = ListParams::default().fields(&format!("regarding.name={name}"));
     let mut counts: Vec<i32> = events
@@ -45,7 +45,7 @@ async fn counts(events: &Api<Published>, name: &str) -> Vec<i32> {
 }
 
 #[tokio::test]
-async fn a_repeated_event_is_counted_until_hundreds_of_others_came() {
+async fn a_repeated_event_is_aggregated_until_hundreds_of_others_follow() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let events = Events::new(client.clone(), "tester");
@@ -65,7 +65,7 @@ async fn a_repeated_event_is_counted_until_hundreds_of_others_came() {
 }
 
 #[tokio::test]
-async fn a_warning_about_an_object_whose_namespace_goes_is_one_about_the_namespace() {
+async fn a_warning_in_a_terminating_namespace_is_published_on_the_namespace() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let namespaces: Api<Namespace> = Api::all(client.clone());
@@ -73,12 +73,12 @@ async fn a_warning_about_an_object_whose_namespace_goes_is_one_about_the_namespa
     namespace.metadata.name = Some("team".to_owned());
     let parameters = PostParams::default();
     namespaces.create(&parameters, &namespace).await.unwrap();
-    // It stays as long as this does.
-    let mut held = object("held");
-    held.metadata.namespace = Some("team".to_owned());
-    held.metadata.finalizers = Some(vec!["test/hold".to_owned()]);
+    // The finalizer on this object keeps the namespace terminating.
+    let mut blocking = object("blocking");
+    blocking.metadata.namespace = Some("team".to_owned());
+    blocking.metadata.finalizers = Some(vec!["test/hold".to_owned()]);
     let objects: Api<ConfigMap> = Api::namespaced(client.clone(), "team");
-    objects.create(&parameters, &held).await.unwrap();
+    objects.create(&parameters, &blocking).await.unwrap();
     let deletion = DeleteParams::default();
     namespaces.delete("team", &deletion).await.unwrap();
 
@@ -87,8 +87,8 @@ async fn a_warning_about_an_object_whose_namespace_goes_is_one_about_the_namespa
         kind: EventKind::Warning,
         ..event("left behind")
     };
-    events.publish(&held, warning).await;
-    events.publish(&held, event("all is well")).await;
+    events.publish(&blocking, warning).await;
+    events.publish(&blocking, event("all is well")).await;
     let published: Api<Published> = Api::namespaced(client, "default");
     assert_eq!(counts(&published, "team").await, [1]);
 }

@@ -1,4 +1,5 @@
-//! Leader election against the API server: one leader at a time, and always one again.
+//! Tests leader election against the embedded API server: there is at most one leader, and a lost
+//! leader is replaced.
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -12,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Fast enough for a test: a Lease lasts whole seconds.
+/// Short timing for tests. One second is the minimum duration of a Lease.
 const TIMING: Timing = Timing {
     lease: Duration::from_secs(1),
     renew_deadline: Duration::from_millis(700),
@@ -38,7 +39,7 @@ async fn the_second_candidate_waits_until_the_first_releases() {
     let first = lead(candidate(&client, "first")).await;
 
     let waiting = tokio::spawn(lead(candidate(&client, "second")));
-    // Longer than the Lease lasts, so it is renewed meanwhile.
+    // Wait longer than the lease duration, so that the Lease must be renewed.
     assert!(
         timeout(TIMING.lease * 2, first.lost().cancelled())
             .await
@@ -51,7 +52,7 @@ async fn the_second_candidate_waits_until_the_first_releases() {
 }
 
 #[tokio::test]
-async fn a_leader_that_died_is_succeeded_when_its_lease_ran_out() {
+async fn a_crashed_leader_is_replaced_when_its_lease_expires() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let process = tokio::runtime::Builder::new_multi_thread()
@@ -69,7 +70,7 @@ async fn a_leader_that_died_is_succeeded_when_its_lease_ran_out() {
 }
 
 #[tokio::test]
-async fn a_leader_without_an_api_server_knows_that_it_lost() {
+async fn a_leader_steps_down_when_the_api_server_is_unreachable() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let leadership = lead(candidate(&client, "cut-off")).await;
@@ -81,7 +82,7 @@ async fn a_leader_without_an_api_server_knows_that_it_lost() {
 }
 
 #[tokio::test]
-async fn of_many_candidates_exactly_one_leads() {
+async fn exactly_one_of_many_candidates_becomes_leader() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let stop = CancellationToken::new();

@@ -1,0 +1,376 @@
+//! The spec of a `KubernetesCluster`, and the definition of the resource.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::core::Duration;
+use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::status::KubernetesClusterStatus;
+use crate::nixos_configuration::{Delivery, RebootPolicy};
+use crate::references::LocalReference;
+
+/// The desired state of a workload cluster.
+#[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[kube(
+    group = "nico.homystack.com",
+    version = "v1alpha1",
+    kind = "KubernetesCluster",
+    plural = "kubernetesclusters",
+    shortname = "kcluster",
+    shortname = "k8scluster",
+    category = "nico",
+    namespaced,
+    status = "KubernetesClusterStatus",
+    derive = "Default",
+    derive = "PartialEq",
+    doc = "KubernetesCluster is a workload cluster whose nodes are Machines configured from a NixOS flake.",
+    printcolumn(
+        name = "Phase",
+        type_ = "string",
+        json_path = ".status.phase",
+        description = "Lifecycle phase of the cluster"
+    ),
+    printcolumn(
+        name = "Control Plane",
+        type_ = "string",
+        json_path = ".status.controlPlaneReady",
+        description = "Ready and desired control plane nodes"
+    ),
+    printcolumn(
+        name = "Data Plane",
+        type_ = "string",
+        json_path = ".status.dataPlaneReady",
+        description = "Ready and desired workers"
+    ),
+    printcolumn(
+        name = "Kubeconfig",
+        type_ = "string",
+        json_path = ".status.kubeconfigSecret",
+        description = "Name of the Secret that contains the kubeconfig"
+    ),
+    printcolumn(
+        name = "Revision",
+        type_ = "string",
+        json_path = ".status.revision.shortCommit",
+        description = "Git commit that every node runs"
+    ),
+    printcolumn(
+        name = "Endpoint",
+        type_ = "string",
+        json_path = ".spec.controlPlaneEndpoint.host",
+        description = "Address of the cluster's API server",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Rollout",
+        type_ = "string",
+        json_path = ".status.rollout.message",
+        description = "Progress of the rollout",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Age",
+        type_ = "date",
+        json_path = ".metadata.creationTimestamp",
+        description = "Time since creation"
+    )
+)]
+#[x_kube(
+    validation = Rule::new("!has(self.dataPlane) || !has(self.dataPlane.machines) || !has(self.controlPlane.machines) || !self.dataPlane.machines.exists(machine, machine in self.controlPlane.machines)")
+        .message("a machine cannot be listed in both controlPlane and dataPlane")
+)]
+#[serde(rename_all = "camelCase")]
+pub struct KubernetesClusterSpec {
+    /// URL of the Git repository that contains the flake. Defaults to the operator's
+    /// `NICO_DEFAULT_GIT_REPO`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = 2048),
+        regex(pattern = r"^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$")
+    )]
+    pub git_repo: Option<String>,
+    /// Git branch, tag or full commit hash. Defaults to the repository's default branch.
+    #[serde(rename = "ref", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(
+        length(max = 255),
+        regex(pattern = r"^([^\s~^:?*\[\\-][^\s~^:?*\[\\]*)?$")
+    )]
+    pub reference: Option<String>,
+    /// Directory in the repository that contains `flake.nix`. Must be a relative path without `..`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = ("!self.startsWith('/') && !self.split('/').exists(part, part == '..')", "configurationSubdir must be relative and must not contain '..'"))]
+    #[schemars(length(max = 1024))]
+    pub configuration_subdir: Option<String>,
+    /// Secret with the credentials for the Git repository. It must contain either `token`, or
+    /// `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_ref: Option<LocalReference>,
+    /// The Machines that run the control plane. At least one is required.
+    #[x_kube(validation = ("(has(self.machines) && size(self.machines) > 0) || (has(self.count) && self.count > 0)", "controlPlane requires either machines, or machineSelector with a count of at least 1"))]
+    #[x_kube(validation = ("(has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)", "controlPlane requires machineSelector if machines is not set"))]
+    pub control_plane: Plane,
+    /// The Machines that run as workers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = ("!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)", "dataPlane.count requires machines or machineSelector"))]
+    #[x_kube(validation = ("!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)", "dataPlane.machineSelector requires count"))]
+    pub data_plane: Option<Plane>,
+    /// Stable address of the cluster's API server, such as a virtual IP or a load balancer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane_endpoint: Option<Endpoint>,
+    /// Delivery method for the join token and the SSH key. `Flake` adds them to the flake's source,
+    /// which puts them in the world-readable Nix store. `Host` writes them directly to the host,
+    /// and never to a Nix store.
+    #[serde(default)]
+    pub secret_delivery: Delivery,
+    /// Controls which machines get a full install, which erases the disk. `Auto`: only machines
+    /// that are running an installer from RAM. `Never`: none. `Always`: every machine that has not
+    /// had a full install yet.
+    #[serde(default)]
+    pub install_mode: InstallMode,
+    /// Pauses the rollout. Updates in progress are completed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
+    /// Strategy for rolling out changes to the nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<RolloutStrategy>,
+    /// The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
+    /// this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flux: Option<Box<Flux>>,
+}
+
+/// The Git repository that Flux syncs to the cluster, and the Secrets that Flux needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Flux {
+    /// Directory that Flux applies first, relative to the root of the repository.
+    #[schemars(length(min = 1, max = 1024))]
+    pub path: String,
+    /// URL of the Git repository. Defaults to the cluster's `gitRepo` and `ref`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 2048))]
+    pub git_repo: Option<String>,
+    /// Git branch, or a full reference name such as `refs/tags/v1`.
+    #[serde(rename = "ref", default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 255))]
+    pub reference: Option<String>,
+    /// Secret with the credentials for the Git repository, in the same format as the cluster's
+    /// `credentialsRef`. The Secret is copied to the workload cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_ref: Option<LocalReference>,
+    /// Secret with age keys for SOPS. The name of each key must end with `.agekey`. The Secret is
+    /// copied to the workload cluster as `sops-age`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decryption_ref: Option<LocalReference>,
+    /// Flux version or version range. Defaults to `2.x`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub version: Option<String>,
+}
+
+/// The Machines of one role, given either as a list of names or as a label selector and a count.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Plane {
+    /// Names of the Machines, in the order in which they are used. Takes precedence over
+    /// `machineSelector` and `count`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "crate::schema::machine_names")]
+    pub machines: Option<Vec<String>>,
+    /// Label selector for the Machines that are eligible for this role.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "crate::schema::label_selector")]
+    pub machine_selector: Option<LabelSelector>,
+    /// Number of Machines to select. Ignored if `machines` is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 5000))]
+    pub count: Option<i32>,
+}
+
+/// Address of a Kubernetes API server.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Endpoint {
+    /// DNS name or IP address.
+    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[A-Za-z0-9.:-]+$"))]
+    pub host: String,
+    /// TCP port.
+    #[serde(default = "default_api_port")]
+    #[schemars(range(min = 1, max = 65535))]
+    pub port: i32,
+}
+
+/// Controls which machines get a full install, which erases the disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum InstallMode {
+    /// Only machines that are running an installer from RAM.
+    #[default]
+    Auto,
+    /// No machine.
+    Never,
+    /// Every machine that has not had a full install yet.
+    Always,
+}
+
+/// Strategy for rolling out changes to the nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RolloutStrategy {
+    /// Order in which the roles are updated. `Auto` updates the control plane first if the rollout
+    /// upgrades Kubernetes, and the workers first otherwise. `WorkersFirst` and `ControlPlaneFirst`
+    /// set a fixed order.
+    #[serde(default)]
+    pub order: RolloutOrder,
+    /// Maximum number of workers that can be unavailable at the same time: an integer of at least
+    /// 1, or a percentage.
+    #[serde(default = "default_max_unavailable")]
+    #[schemars(schema_with = "crate::schema::number_or_percentage")]
+    pub max_unavailable_workers: IntOrString,
+    /// Settings for draining a worker before it is updated.
+    #[serde(default)]
+    pub drain: Drain,
+    /// Maximum time for a node to become Ready after its update.
+    #[serde(default = "default_node_ready_timeout")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub node_ready_timeout: Duration,
+    /// Minimum time for which a node must stay healthy after its update before it counts as
+    /// updated. The period starts when the node's kubelet has renewed its Lease, and can extend
+    /// beyond `nodeReadyTimeout`.
+    #[serde(default = "default_min_healthy_time")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub min_healthy_time: Duration,
+    /// Action to take when the update of a node fails. `RollBackNode` rolls the node back to the
+    /// previous revision. `Stop` leaves the node as it is. The rollout stops in both cases.
+    #[serde(default)]
+    pub on_failure: FailurePolicy,
+    /// Reboot policy for updates that take effect only after a reboot, such as a new kernel or a
+    /// component that NixOS cannot replace in a running system. With `IfNeeded`, the node is
+    /// drained and rebooted, and gets an additional 15 minutes to become Ready. With `Never`, it is
+    /// not rebooted.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub reboot: RebootPolicy,
+}
+
+impl Default for RolloutStrategy {
+    fn default() -> Self {
+        Self {
+            order: RolloutOrder::default(),
+            max_unavailable_workers: default_max_unavailable(),
+            drain: Drain::default(),
+            node_ready_timeout: default_node_ready_timeout(),
+            min_healthy_time: default_min_healthy_time(),
+            on_failure: FailurePolicy::default(),
+            reboot: RebootPolicy::default(),
+        }
+    }
+}
+
+fn is_never(policy: &RebootPolicy) -> bool {
+    *policy == RebootPolicy::Never
+}
+
+/// Order in which a rollout updates the roles.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum RolloutOrder {
+    /// Control plane first if the rollout upgrades Kubernetes, workers first otherwise.
+    #[default]
+    Auto,
+    /// Workers, then control plane nodes.
+    WorkersFirst,
+    /// Control plane nodes, then workers.
+    ControlPlaneFirst,
+}
+
+/// Settings for draining a worker before it is updated.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Drain {
+    /// Whether workers are cordoned and drained.
+    #[serde(default = "default_true")]
+    pub enabled: bool,
+    /// Maximum duration of a drain.
+    #[serde(default = "default_drain_timeout")]
+    #[schemars(schema_with = "crate::schema::duration")]
+    pub timeout: Duration,
+    /// Whether to evict Pods that have `emptyDir` volumes. The data in those volumes is lost.
+    #[serde(default = "default_true")]
+    pub delete_empty_dir_data: bool,
+    /// Whether to evict Pods that are not managed by a controller. Such Pods are not recreated.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub force: bool,
+}
+
+impl Default for Drain {
+    fn default() -> Self {
+        Self {
+            enabled: true,
+            timeout: default_drain_timeout(),
+            delete_empty_dir_data: true,
+            force: false,
+        }
+    }
+}
+
+/// Action to take when the update of a node fails.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum FailurePolicy {
+    /// Roll the node back to the previous revision.
+    #[default]
+    RollBackNode,
+    /// Leave the node as it is.
+    Stop,
+}
+
+impl KubernetesClusterSpec {
+    /// Returns the rollout strategy, with defaults applied.
+    pub fn rollout(&self) -> RolloutStrategy {
+        self.rollout.clone().unwrap_or_default()
+    }
+
+    /// Returns `dataPlane`, or an empty one if the spec has no workers.
+    pub fn data_plane(&self) -> Plane {
+        self.data_plane.clone().unwrap_or_default()
+    }
+}
+
+impl Plane {
+    /// Returns the Machines listed by name, or `None` if they are selected by label.
+    pub fn named_machines(&self) -> Option<&[String]> {
+        self.machines
+            .as_deref()
+            .filter(|machines| !machines.is_empty())
+    }
+
+    /// Returns the desired number of Machines.
+    pub fn size(&self) -> usize {
+        match self.named_machines() {
+            Some(machines) => machines.len(),
+            None => usize::try_from(self.count.unwrap_or(0)).unwrap_or(0),
+        }
+    }
+}
+
+fn default_api_port() -> i32 {
+    6443
+}
+
+fn default_max_unavailable() -> IntOrString {
+    IntOrString::Int(1)
+}
+
+fn default_node_ready_timeout() -> Duration {
+    Duration::from(std::time::Duration::from_secs(600))
+}
+
+fn default_min_healthy_time() -> Duration {
+    Duration::from(std::time::Duration::from_secs(30))
+}
+
+fn default_drain_timeout() -> Duration {
+    Duration::from(std::time::Duration::from_secs(300))
+}
+
+fn default_true() -> bool {
+    true
+}

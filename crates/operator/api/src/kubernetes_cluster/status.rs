@@ -1,0 +1,271 @@
+//! The status of a `KubernetesCluster`, and its condition types.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::spec::RolloutOrder;
+
+/// The observed state of a workload cluster.
+#[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct KubernetesClusterStatus {
+    /// Generation of the spec that this status describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// Lifecycle phase of the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub phase: Option<Phase>,
+    /// Status of the control plane nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane: Option<PlaneStatus>,
+    /// Status of the workers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_plane: Option<PlaneStatus>,
+    /// Control plane nodes as `ready/total`, for display.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control_plane_ready: Option<String>,
+    /// Workers as `ready/total`, for display.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_plane_ready: Option<String>,
+    /// Name of the Secret that contains the kubeconfig. Set once the kubeconfig has been verified
+    /// to work.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubeconfig_secret: Option<String>,
+    /// Name of each Machine's NixosConfiguration, keyed by the name of the Machine.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub applied_machines: BTreeMap<String, String>,
+    /// Machines selected for the control plane, in order of selection.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub selected_control_plane_machines: Vec<String>,
+    /// Machines selected as workers, in order of selection.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub selected_data_plane_machines: Vec<String>,
+    /// The revision that every node runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<Revision>,
+    /// The rollout in progress, or the most recent one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<RolloutStatus>,
+    /// Blockers that currently delay updates, reboots, removals and joins.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blockers: Vec<BlockerStatus>,
+    /// The Kubernetes distribution detected on the control plane nodes: `k3s`, `rke2`, `k0s`,
+    /// `kubeadm`, or `unknown` for any other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub distribution: Option<String>,
+    /// Readiness of the API server on each control plane node, where NICO can check it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api_servers: Vec<ApiServerStatus>,
+    /// The etcd cluster, as its members last reported it. Absent if NICO cannot observe it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd: Option<EtcdClusterStatus>,
+    /// Conditions `Ready`, `MachinesSelected`, `SourceResolved`, `ControlPlaneReady`,
+    /// `DataPlaneReady`, `KubeconfigAvailable`, `NodesHealthy`, `EtcdHealthy`, `RollingOut`,
+    /// `Paused`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "crate::schema::conditions")]
+    pub conditions: Vec<Condition>,
+}
+
+/// The reason why a change is blocked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BlockerStatus {
+    /// The Machine whose change is blocked. Absent if the whole rollout is blocked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// The type of change that is blocked.
+    pub change: Change,
+    /// Machine-readable reason, such as `EtcdQuorumAtRisk`.
+    pub reason: String,
+    /// Human-readable explanation.
+    pub message: String,
+}
+
+/// A change to a machine of a cluster.
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    JsonSchema,
+)]
+pub enum Change {
+    /// The machine is updated to the desired revision.
+    #[default]
+    Update,
+    /// A MachineOperation reboots the machine or restarts Kubernetes on it.
+    Reboot,
+    /// The machine leaves the cluster.
+    Remove,
+    /// The machine joins the cluster.
+    Join,
+}
+
+/// Status of the API server on one control plane node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ApiServerStatus {
+    /// Name of the control plane Machine.
+    pub machine: String,
+    /// Whether `/readyz` succeeds at the machine's own address.
+    pub ready: bool,
+    /// Explanation of why the API server is not ready.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
+/// Status of the etcd cluster that runs on the control plane nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EtcdClusterStatus {
+    /// The member list.
+    pub members: Vec<EtcdMemberStatus>,
+    /// Name of the leader. Absent if etcd has no quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// The types of the active alarms, such as `NOSPACE`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub alarms: Vec<String>,
+}
+
+/// A member of etcd.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EtcdMemberStatus {
+    /// The member's ID, in hexadecimal.
+    pub id: String,
+    /// The member's name, or its peer URL if it has never started.
+    pub name: String,
+    /// The Machine that runs the member. Absent if the member does not belong to any control plane
+    /// node of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// Whether the member is a learner, which does not vote.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub learner: bool,
+    /// Whether the member responds, has a leader, is not lagging behind and has no alarm.
+    pub healthy: bool,
+    /// Explanation of why the member is unhealthy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
+/// Lifecycle phase of a cluster.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
+pub enum Phase {
+    /// Machines are being selected and configured.
+    Provisioning,
+    /// The control plane is ready, but some workers are not.
+    ControlPlaneReady,
+    /// Every machine is ready.
+    Ready,
+    /// Reconciliation has failed and is not retried until an input changes.
+    Failed,
+    /// Machines are being released.
+    Deleting,
+}
+
+/// Status of the Machines of one role.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PlaneStatus {
+    /// Number of ready Machines.
+    pub ready: i32,
+    /// Desired number of Machines.
+    pub total: i32,
+    /// Number of Machines that run the desired revision.
+    pub updated: i32,
+    /// Names of the machines that are ready.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ready_machines: Vec<String>,
+}
+
+/// A revision: a Git commit together with the configuration that NICO generates for the nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Revision {
+    /// Git commit.
+    pub commit: String,
+    /// The first seven characters of the commit hash, for display.
+    pub short_commit: String,
+    /// Hash (`sha256:…`) of the configuration that NICO generates for the nodes.
+    pub configuration_hash: String,
+}
+
+/// Status of the rollout in progress, or of the most recent one.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RolloutStatus {
+    /// Git commit that is being rolled out.
+    pub target_commit: String,
+    /// Hash (`sha256:…`) of the generated configuration that is being rolled out.
+    pub target_hash: String,
+    /// Order in which the roles are updated. Absent until the order has been determined.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<RolloutOrder>,
+    /// Number of nodes that run the target revision.
+    pub updated: i32,
+    /// Total number of nodes.
+    pub total: i32,
+    /// Machines whose update is in progress.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub current: Vec<String>,
+    /// Machines on which the rollout failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<String>,
+    /// Time at which the rollout started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Time>,
+    /// Human-readable description of what the rollout is doing or waiting for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
+/// The condition types of a KubernetesCluster.
+pub mod conditions {
+    /// The cluster matches its spec and is healthy.
+    pub const READY: &str = "Ready";
+    /// All Machines are selected and claimed.
+    pub const MACHINES_SELECTED: &str = "MachinesSelected";
+    /// The Git reference is resolved to a commit.
+    pub const SOURCE_RESOLVED: &str = "SourceResolved";
+    /// Every control plane node is ready.
+    pub const CONTROL_PLANE_READY: &str = "ControlPlaneReady";
+    /// Every worker is ready.
+    pub const DATA_PLANE_READY: &str = "DataPlaneReady";
+    /// A working kubeconfig is stored in the cluster's Secret.
+    pub const KUBECONFIG_AVAILABLE: &str = "KubeconfigAvailable";
+    /// The workload cluster reports all Nodes as Ready.
+    pub const NODES_HEALTHY: &str = "NodesHealthy";
+    /// etcd has a quorum, and all its members are healthy.
+    pub const ETCD_HEALTHY: &str = "EtcdHealthy";
+    /// A change is being rolled out.
+    pub const ROLLING_OUT: &str = "RollingOut";
+    /// The rollout is paused: no further update is started.
+    pub const PAUSED: &str = "Paused";
+}
+
+impl Revision {
+    /// Creates a revision and derives its short commit hash.
+    pub fn new(commit: &str, configuration_hash: &str) -> Self {
+        Self {
+            commit: commit.to_owned(),
+            short_commit: commit.chars().take(7).collect(),
+            configuration_hash: configuration_hash.to_owned(),
+        }
+    }
+}
