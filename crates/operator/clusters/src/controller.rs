@@ -1,4 +1,4 @@
-//! Watches, triggers and error policy: the only file that knows `kube::runtime`.
+//! Sets up the controller: its watches, triggers and error policy.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,30 +34,32 @@ use crate::source::Sources;
 use crate::triggers::{self, GuardedCluster, GuardedConfiguration, GuardedMachine};
 use crate::workload::Workloads;
 
-/// A conflict is over as soon as it is seen: the wait only keeps two clusters out of step.
-const CONFLICT: Backoff = Backoff {
+/// Backoff after a write conflict. A retry can succeed immediately; the short, jittered delay only
+/// keeps two competing clusters from retrying in lockstep.
+const CONFLICT_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
     max: Duration::from_secs(2),
 };
 
-/// For what goes away by itself, or with somebody's help.
-const FAILURE: Backoff = Backoff {
+/// Backoff after any other error.
+const FAILURE_BACKOFF: Backoff = Backoff {
     base: Duration::from_secs(2),
     max: Duration::from_secs(60),
 };
 
-/// Why the cluster layer ended.
+/// The error returned when the cluster controller stops unexpectedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RunError {
-    /// Its watches ended, which they only do when they are told to.
-    #[error("the cluster controller ended before it was told to")]
+    /// The watches stopped although no shutdown was requested.
+    #[error("the cluster controller stopped unexpectedly")]
     Ended,
 }
 
-/// Runs the cluster layer until the context is shut down.
+/// Runs the cluster controller until the context is shut down.
 ///
 /// # Errors
-/// [`RunError`]; what goes wrong with one cluster is reported on that cluster instead.
+/// Returns [`RunError`] if the controller stops unexpectedly. An error in one cluster is reported
+/// on that cluster instead.
 pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), RunError> {
     let access = Access::new(
         context.client.clone(),
@@ -67,10 +69,10 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
     run_with(context, settings, metrics, Arc::new(SshHosts::new(access))).await
 }
 
-/// Runs the cluster layer with another way to reach machines than SSH.
+/// Runs the cluster controller with a custom way to run scripts on machines, instead of SSH.
 ///
 /// # Errors
-/// As [`run`].
+/// See [`run`].
 pub async fn run_with(
     context: Context,
     settings: Settings,
@@ -81,15 +83,15 @@ pub async fn run_with(
     let (machines, machines_writer) = store();
     let machine_events = watcher(Api::<GuardedMachine>::all(client.clone()), small_pages())
         .default_backoff()
-        .modify(triggers::forget_what_decides_nothing);
-    let machine_changes = triggers::changes_that_matter(reflector(machines_writer, machine_events));
+        .modify(triggers::strip_machine);
+    let machine_changes = triggers::relevant_changes(reflector(machines_writer, machine_events));
     let (configurations, configurations_writer) = store();
     let configuration_events = watcher(
         Api::<GuardedConfiguration>::all(client.clone()),
         Config::default(),
     )
     .default_backoff()
-    .modify(triggers::forget_what_it_configures);
+    .modify(triggers::strip_configuration);
     let configuration_changes =
         reflector(configurations_writer, configuration_events).touched_objects();
     let secret_changes = watcher(
@@ -104,7 +106,8 @@ pub async fn run_with(
     )
     .default_backoff()
     .touched_objects()
-    // Without the CRD this watch fails all the time, and each error would delay all other triggers.
+    // If the CRD is not installed, this watch fails continuously, and each error would delay all
+    // other triggers.
     .filter(|change| std::future::ready(change.is_ok()));
 
     let controller = Controller::new(
@@ -116,7 +119,7 @@ pub async fn run_with(
     let state = Arc::new(State {
         failures: Mutex::default(),
         unreadable: Unreadable::new(labels::CLUSTER_CONTROLLER),
-        machines_known: OnceCell::new(),
+        machines_synced: OnceCell::new(),
         reconciler: Reconciler {
             observer: Observer {
                 sources: Sources::new(client.clone(), &settings),
@@ -136,12 +139,12 @@ pub async fn run_with(
     });
     let known_clusters = clusters.clone();
     let clusters_with_operations = clusters.clone();
-    let without_clusters = before_sync(context.shutdown.clone(), clusters.clone());
+    let stopped_before_sync = before_sync(context.shutdown.clone(), clusters.clone());
     let concurrency = ControllerConfig::default().concurrency(settings.concurrency.max(1));
     controller
         .with_config(concurrency)
         .watches_stream(machine_changes, move |machine| {
-            triggers::clusters_that_care(&clusters, &machine)
+            triggers::affected_clusters(&clusters, &machine)
         })
         .owns_stream(configuration_changes)
         .watches_stream(secret_changes, move |secret| {
@@ -151,8 +154,8 @@ pub async fn run_with(
             triggers::clusters_of_operation(&clusters_with_operations, &operation)
         })
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
-        .run(look, after_failure, state)
-        .take_until(without_clusters)
+        .run(reconcile, error_policy, state)
+        .take_until(stopped_before_sync)
         .take_until(before_sync(context.shutdown.clone(), machines))
         .for_each(|result| async move {
             if let Err(error) = result {
@@ -167,24 +170,25 @@ pub async fn run_with(
     }
 }
 
-/// What is remembered between two looks.
+/// State that is shared between reconciles.
 struct State {
     reconciler: Reconciler,
-    /// How often in a row each cluster failed.
+    /// Number of consecutive failed reconciles of each cluster.
     failures: Mutex<HashMap<ObjectRef<GuardedCluster>, u32>>,
     unreadable: Unreadable,
-    /// Set once the cache has all machines.
-    machines_known: OnceCell<()>,
+    /// Set once the Machine cache has synced.
+    machines_synced: OnceCell<()>,
 }
 
 impl State {
-    /// Waits until the cache has all machines: those that are missing would seem to be no more.
+    /// Waits until the Machine cache has synced. Before that, existing Machines would appear to be
+    /// deleted.
     ///
-    /// Only one look waits for the cache itself, the others for that one, because of several
-    /// futures of one task that wait for a cache only the last is woken.
-    async fn machines_are_known(&self) -> Result<(), Error> {
+    /// Only one reconcile waits on the cache itself, and the others wait for that one. If several
+    /// futures of one task wait on a cache, only the last one is woken.
+    async fn wait_for_machine_cache(&self) -> Result<(), Error> {
         let ready = async || self.reconciler.observer.machines.wait_until_ready().await;
-        self.machines_known
+        self.machines_synced
             .get_or_try_init(ready)
             .await
             .map(drop)
@@ -206,7 +210,7 @@ impl State {
     }
 }
 
-async fn look(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Action, Error> {
+async fn reconcile(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Action, Error> {
     let uid = cluster.uid().unwrap_or_default();
     if let Err(invalid) = &cluster.0 {
         let context = &state.reconciler.context;
@@ -221,14 +225,14 @@ async fn look(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Action,
         return Ok(Action::await_change());
     }
     state.unreadable.forget(&uid);
-    state.machines_are_known().await?;
+    state.wait_for_machine_cache().await?;
     let namespace = cluster.namespace().unwrap_or_default();
-    let again = state
+    let requeue_after = state
         .reconciler
         .reconcile(&namespace, &cluster.name_any())
         .await?;
     state.succeeded(&ObjectRef::from_obj(cluster.as_ref()));
-    Ok(match again {
+    Ok(match requeue_after {
         Some(wait) => Action::requeue(wait.mul_f64(0.9 + 0.2 * rand::random::<f64>())),
         None => Action::await_change(),
     })
@@ -236,9 +240,9 @@ async fn look(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Action,
 
 #[allow(
     clippy::needless_pass_by_value,
-    reason = "the signature is that of kube::runtime"
+    reason = "kube::runtime requires this signature"
 )]
-fn after_failure(cluster: Arc<GuardedCluster>, error: &Error, state: Arc<State>) -> Action {
+fn error_policy(cluster: Arc<GuardedCluster>, error: &Error, state: Arc<State>) -> Action {
     let namespace = cluster.namespace().unwrap_or_default();
     let name = cluster.name_any();
     let category = error.category();
@@ -250,29 +254,39 @@ fn after_failure(cluster: Arc<GuardedCluster>, error: &Error, state: Arc<State>)
     let text = chain(error);
     let backoff = match category {
         Category::Conflict => {
-            tracing::debug!(namespace, cluster = name, error = text, "trying again");
-            CONFLICT
+            tracing::debug!(
+                namespace,
+                cluster = name,
+                error = text,
+                "reconcile failed, retrying"
+            );
+            CONFLICT_BACKOFF
         }
         Category::Transient | Category::Waiting => {
-            tracing::warn!(namespace, cluster = name, error = text, "trying again");
-            FAILURE
+            tracing::warn!(
+                namespace,
+                cluster = name,
+                error = text,
+                "reconcile failed, retrying"
+            );
+            FAILURE_BACKOFF
         }
         Category::InvalidInput | Category::Bug => {
             tracing::error!(
                 namespace,
                 cluster = name,
                 error = text,
-                "a person is needed"
+                "reconcile failed and needs manual intervention"
             );
-            tell(state.reconciler.context.events.clone(), cluster, text);
-            FAILURE
+            publish_warning(state.reconciler.context.events.clone(), cluster, text);
+            FAILURE_BACKOFF
         }
     };
     Action::requeue(backoff.delay(failures, rand::random()))
 }
 
-/// Publishes what a person has to correct, without keeping the controller waiting.
-fn tell(events: Events, cluster: Arc<GuardedCluster>, note: String) {
+/// Publishes a Warning Event in the background, so that the error policy does not block.
+fn publish_warning(events: Events, cluster: Arc<GuardedCluster>, note: String) {
     tokio::spawn(async move {
         if let Ok(cluster) = &cluster.0 {
             let event = Event {

@@ -1,5 +1,5 @@
-//! Does what was planned, in order. Every action may be done twice; the first failure stops the
-//! rest, and the next pass plans anew from what is true then.
+//! Executes the planned actions in order. Every action is idempotent. The first failure skips the
+//! remaining actions, and the next reconcile plans again from the current state.
 
 use std::collections::BTreeMap;
 
@@ -26,38 +26,40 @@ use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, owner};
 use crate::role::Role;
 use crate::secrets::{copy_of, for_machines};
 
-/// Why an action failed.
+/// The error returned by a failed action.
 #[derive(Debug, thiserror::Error)]
 pub enum ExecuteError {
-    /// The API refused a write, or did not answer.
+    /// The API server rejected a request, or did not respond.
     #[error("cannot {what}")]
     Write {
-        /// What was to be done.
+        /// The operation that failed.
         what: String,
-        /// Why.
+        /// The underlying error.
         source: kube::Error,
     },
-    /// A machine was changed by somebody else since it was read.
-    #[error("Machine {machine} was changed by somebody else; the machines are chosen anew")]
+    /// A Machine was modified after it was read.
+    #[error("Machine {machine} was modified concurrently; selecting machines again")]
     ClaimLost {
         /// The machine.
         machine: MachineName,
     },
-    /// A Secret was changed by somebody else since it was read.
-    #[error("Secret {name} was changed by somebody else; it is read anew")]
+    /// A Secret was modified after it was read.
+    #[error("Secret {name} was modified concurrently; reading it again")]
     SecretChanged {
-        /// Its name.
+        /// Name of the Secret.
         name: String,
     },
-    /// There is no way to the new cluster yet.
-    #[error("the new cluster cannot be reached without its kubeconfig")]
-    NoNewCluster,
-    /// Somebody else has an object of that name.
+    /// There is no client for the workload cluster yet.
+    #[error("cannot reach the workload cluster without its kubeconfig")]
+    NoWorkloadClient,
+    /// A NixosConfiguration of the same name exists and does not belong to the cluster.
     #[error(
-        "NixosConfiguration {name} exists and is not of this cluster; name another machine, or delete it, which takes off the machine what it runs"
+        "NixosConfiguration {name} already exists and does not belong to this cluster; use \
+         another machine, or delete the NixosConfiguration, which also removes it from its \
+         machine"
     )]
     NameTaken {
-        /// The name.
+        /// Name of the NixosConfiguration.
         name: String,
     },
 }
@@ -67,42 +69,42 @@ impl Categorized for ExecuteError {
         match self {
             Self::Write { source, .. } => source.category(),
             Self::ClaimLost { .. } | Self::SecretChanged { .. } => Category::Conflict,
-            Self::NoNewCluster => Category::Waiting,
+            Self::NoWorkloadClient => Category::Waiting,
             Self::NameTaken { .. } => Category::InvalidInput,
         }
     }
 }
 
-fn doing(what: impl Into<String>) -> impl FnOnce(kube::Error) -> ExecuteError {
+fn failed_to(what: impl Into<String>) -> impl FnOnce(kube::Error) -> ExecuteError {
     let what = what.into();
     move |source| ExecuteError::Write { what, source }
 }
 
-/// Does things for one cluster.
+/// Executes actions for one cluster.
 pub struct Executor<'a> {
     client: &'a Client,
     cluster: &'a KubernetesCluster,
     namespace: String,
-    new_cluster: Option<Client>,
+    workload_cluster: Option<Client>,
 }
 
 impl<'a> Executor<'a> {
-    /// Does things for `cluster`, which is as fresh as the plan. `new_cluster` reaches the API
-    /// of that cluster, once it has one.
+    /// Creates an executor. `cluster` must be the object from which the plan was computed.
+    /// `workload_cluster` is the client for the workload cluster, if it is reachable.
     pub fn new(
         client: &'a Client,
         cluster: &'a KubernetesCluster,
-        new_cluster: Option<Client>,
+        workload_cluster: Option<Client>,
     ) -> Self {
         Self {
             client,
             cluster,
             namespace: cluster.namespace().unwrap_or_default(),
-            new_cluster,
+            workload_cluster,
         }
     }
 
-    /// Does one action.
+    /// Performs one action.
     pub async fn perform(&self, action: &Action) -> Result<(), ExecuteError> {
         match action {
             Action::AddFinalizer => self.set_finalizer(true).await,
@@ -142,11 +144,11 @@ impl<'a> Executor<'a> {
             } => self.evict(namespace, name, uid).await,
             Action::RestoreNode { node, uncordon, .. } => self.restore(node, *uncordon).await,
             Action::DeleteNode { node, uid, .. } => {
-                let nodes: Api<Node> = Api::all(self.new_cluster()?);
+                let nodes: Api<Node> = Api::all(self.workload_cluster()?);
                 delete(&nodes, node, uid).await
             }
             Action::DeleteNodePassword { name, uid, .. } => {
-                let secrets: Api<Secret> = Api::namespaced(self.new_cluster()?, "kube-system");
+                let secrets: Api<Secret> = Api::namespaced(self.workload_cluster()?, "kube-system");
                 delete(&secrets, name, uid).await
             }
             Action::RemoveEtcdMember { operation, .. } => self.create_if_absent(&**operation).await,
@@ -188,32 +190,33 @@ impl<'a> Executor<'a> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Puts our finalizer on, or takes it off, provided that the cluster is still as it was observed.
-    async fn set_finalizer(&self, wanted: bool) -> Result<(), ExecuteError> {
+    /// Adds or removes the cluster's finalizer, unless the cluster has changed since it was
+    /// observed.
+    async fn set_finalizer(&self, present: bool) -> Result<(), ExecuteError> {
         let name = self.cluster.name_any();
         finalizers::set(
             &self.api::<KubernetesCluster>(),
             labels::CLUSTER_CONTROLLER,
             self.cluster.meta(),
             labels::CLUSTER_FINALIZER,
-            wanted,
+            present,
         )
         .await
-        .map_err(doing(format!(
-            "write the finalizer of KubernetesCluster {name}"
+        .map_err(failed_to(format!(
+            "update the finalizers of KubernetesCluster {name}"
         )))
     }
 
-    /// Puts this cluster in the place of the owner that is no more, before the garbage collector misses
-    /// that one.
+    /// Replaces an orphan's stale owner reference with this cluster, before the garbage collector
+    /// deletes the orphan.
     async fn adopt(&self, orphan: &ObjectVersion, ran: bool) -> Result<(), ExecuteError> {
         let patch = json!({"metadata": {
             "resourceVersion": orphan.version,
             "ownerReferences": [owner(self.cluster)],
             "annotations": {labels::RESTORED: ran.then_some("true")},
         }});
-        let task = format!("take {} over", orphan.name);
-        patch_if_there(
+        let task = format!("adopt {}", orphan.name);
+        patch_if_exists(
             &self.api::<NixosConfiguration>(),
             &orphan.name,
             &patch,
@@ -233,7 +236,7 @@ impl<'a> Executor<'a> {
             "ownerReferences": owners.map(|owner| [owner]),
         }});
         let task = format!("set the owner of Secret {}", secret.name);
-        patch_if_there(&self.api::<Secret>(), &secret.name, &patch, task).await
+        patch_if_exists(&self.api::<Secret>(), &secret.name, &patch, task).await
     }
 
     async fn claim(
@@ -287,7 +290,7 @@ impl<'a> Executor<'a> {
         .await
     }
 
-    /// Writes the metadata of a machine, provided that it is still as it was read.
+    /// Patches a Machine's metadata, unless the Machine has changed since it was read.
     async fn patch_machine(
         &self,
         machine: &MachineName,
@@ -303,7 +306,7 @@ impl<'a> Executor<'a> {
             }),
             other => other
                 .map(drop)
-                .map_err(doing(format!("write Machine {machine}"))),
+                .map_err(failed_to(format!("update Machine {machine}"))),
         }
     }
 
@@ -319,7 +322,7 @@ impl<'a> Executor<'a> {
         self.create_if_absent(&secret).await
     }
 
-    /// Makes the Secret with the join token again, with what its copy has.
+    /// Recreates the join token Secret from its copy.
     async fn restore_join_token(&self, copy: &str) -> Result<(), ExecuteError> {
         let copy = self.secret(copy).await?;
         let name = naming::join_token(&self.cluster.name_any());
@@ -333,17 +336,17 @@ impl<'a> Executor<'a> {
             let name = name.to_owned();
             return Err(ExecuteError::SecretChanged { name });
         }
-        let notes = [(labels::COPY_OF.to_owned(), name.to_owned())].into();
+        let annotations = [(labels::COPY_OF.to_owned(), name.to_owned())].into();
         let secret = Secret {
             immutable: Some(true),
-            ..self.new_secret(copy, for_machines(&source), notes)
+            ..self.new_secret(copy, for_machines(&source), annotations)
         };
         self.create_if_absent(&secret).await
     }
 
     async fn secret(&self, name: &str) -> Result<Secret, ExecuteError> {
         let found = self.api::<Secret>().get_opt(name).await;
-        let found = found.map_err(doing(format!("read Secret {name}")))?;
+        let found = found.map_err(failed_to(format!("read Secret {name}")))?;
         found.ok_or_else(|| ExecuteError::SecretChanged {
             name: name.to_owned(),
         })
@@ -353,14 +356,14 @@ impl<'a> Executor<'a> {
         let name = naming::kubeconfig(&self.cluster.name_any());
         let text = kubeconfig.to_bytes();
         let machine = kubeconfig.machine().to_string();
-        let notes = [(labels::KUBECONFIG_MACHINE.to_owned(), machine)].into();
+        let annotations = [(labels::KUBECONFIG_MACHINE.to_owned(), machine)].into();
         let data = [("kubeconfig", text.clone()), ("value", text)].into();
-        let secret = self.new_secret(&name, data, notes);
+        let secret = self.new_secret(&name, data, annotations);
         self.create_if_absent(&secret).await
     }
 
-    /// Puts another kubeconfig into its Secret, provided that this is still as it was read. Who
-    /// reads it sees the old one or the new one.
+    /// Replaces the kubeconfig in its Secret, unless the Secret has changed since it was read. The
+    /// update is atomic: readers see either the old or the new kubeconfig.
     async fn renew(&self, kubeconfig: &Kubeconfig, version: &str) -> Result<(), ExecuteError> {
         let name = naming::kubeconfig(&self.cluster.name_any());
         let text = kubeconfig.to_bytes();
@@ -371,11 +374,12 @@ impl<'a> Executor<'a> {
             },
             "data": {"kubeconfig": text, "value": text},
         });
-        let task = format!("write Secret {name}");
-        patch_if_there(&self.api::<Secret>(), &name, &patch, task).await
+        let task = format!("update Secret {name}");
+        patch_if_exists(&self.api::<Secret>(), &name, &patch, task).await
     }
 
-    /// A Secret of the cluster. [`have_owner`](nico_cluster_plan::secrets::have_owner) says why it has no owner yet.
+    /// Builds a Secret for the cluster. See [`have_owner`](nico_cluster_plan::secrets::have_owner)
+    /// for why it has no owner reference yet.
     fn new_secret(
         &self,
         name: &str,
@@ -400,7 +404,7 @@ impl<'a> Executor<'a> {
         }
     }
 
-    /// Creates an object, unless there is one of that name: nothing is ever overwritten.
+    /// Creates an object unless one of that name exists. An existing object is never overwritten.
     async fn create_if_absent<K>(&self, object: &K) -> Result<(), ExecuteError>
     where
         K: Resource<DynamicType = (), Scope = NamespaceResourceScope>,
@@ -413,14 +417,14 @@ impl<'a> Executor<'a> {
         let task = format!("create {} {}", K::kind(&()), object.name_any());
         match self.api::<K>().create(&parameters, object).await {
             Err(error) if is_status(&error, 409) => Ok(()),
-            other => other.map(drop).map_err(doing(task)),
+            other => other.map(drop).map_err(failed_to(task)),
         }
     }
 
     async fn patch_operation(&self, name: &str, metadata: Value) -> Result<(), ExecuteError> {
         let patch = json!({"metadata": metadata});
         let task = format!("annotate MachineOperation {name}");
-        patch_if_there(&self.api::<MachineOperation>(), name, &patch, task).await
+        patch_if_exists(&self.api::<MachineOperation>(), name, &patch, task).await
     }
 
     async fn create(&self, configuration: &NixosConfiguration) -> Result<(), ExecuteError> {
@@ -429,7 +433,7 @@ impl<'a> Executor<'a> {
             .api::<NixosConfiguration>()
             .get_metadata_opt(&name)
             .await
-            .map_err(doing(format!("read NixosConfiguration {name}")))?;
+            .map_err(failed_to(format!("read NixosConfiguration {name}")))?;
         if existing.is_some_and(|existing| !is_owned_by(&existing.metadata, self.cluster)) {
             return Err(ExecuteError::NameTaken { name });
         }
@@ -442,7 +446,7 @@ impl<'a> Executor<'a> {
             .patch_metadata(&name, &parameters().force(), &Patch::Apply(configuration))
             .await
             .map(drop)
-            .map_err(doing(format!("apply NixosConfiguration {name}")))
+            .map_err(failed_to(format!("apply NixosConfiguration {name}")))
     }
 
     async fn retry(&self, name: &str, request: &str) -> Result<(), ExecuteError> {
@@ -451,7 +455,7 @@ impl<'a> Executor<'a> {
             .patch_metadata(name, &parameters(), &Patch::Merge(patch))
             .await
             .map(drop)
-            .map_err(doing(format!("annotate NixosConfiguration {name}")))
+            .map_err(failed_to(format!("annotate NixosConfiguration {name}")))
     }
 
     async fn drain(
@@ -482,22 +486,25 @@ impl<'a> Executor<'a> {
     }
 
     async fn patch_node(&self, node: &str, patch: &Value) -> Result<(), ExecuteError> {
-        let nodes: Api<Node> = Api::all(self.new_cluster()?);
-        let task = format!("write Node {node} of the new cluster");
-        patch_if_there(&nodes, node, patch, task).await
+        let nodes: Api<Node> = Api::all(self.workload_cluster()?);
+        let task = format!("update Node {node} in the workload cluster");
+        patch_if_exists(&nodes, node, patch, task).await
     }
 
     async fn evict(&self, namespace: &str, name: &str, uid: &str) -> Result<(), ExecuteError> {
-        let evicted = nico_drain::pods::evict(&self.new_cluster()?, namespace, name, uid).await;
-        evicted.map_err(doing(format!("evict Pod {namespace}/{name}")))
+        let evicted =
+            nico_drain::pods::evict(&self.workload_cluster()?, namespace, name, uid).await;
+        evicted.map_err(failed_to(format!("evict Pod {namespace}/{name}")))
     }
 
-    fn new_cluster(&self) -> Result<Client, ExecuteError> {
-        self.new_cluster.clone().ok_or(ExecuteError::NoNewCluster)
+    fn workload_cluster(&self) -> Result<Client, ExecuteError> {
+        self.workload_cluster
+            .clone()
+            .ok_or(ExecuteError::NoWorkloadClient)
     }
 }
 
-/// Deletes the object of that uid; nothing happens when it is gone, or another stands there.
+/// Deletes the object with this UID. Succeeds if the object is already gone or has been replaced.
 async fn delete<K>(api: &Api<K>, name: &str, uid: &str) -> Result<(), ExecuteError>
 where
     K: Resource<DynamicType = ()> + Clone + std::fmt::Debug + serde::de::DeserializeOwned,
@@ -513,12 +520,12 @@ where
         Err(error) if is_status(&error, 404) || is_status(&error, 409) => Ok(()),
         other => other
             .map(drop)
-            .map_err(doing(format!("delete {} {name}", K::kind(&())))),
+            .map_err(failed_to(format!("delete {} {name}", K::kind(&())))),
     }
 }
 
-/// Changes an object; one that is gone needs no change.
-async fn patch_if_there<K>(
+/// Patches an object. Succeeds if the object no longer exists.
+async fn patch_if_exists<K>(
     api: &Api<K>,
     name: &str,
     patch: &Value,
@@ -532,7 +539,7 @@ where
         .await;
     match patched {
         Err(error) if is_status(&error, 404) => Ok(()),
-        other => other.map(drop).map_err(doing(task)),
+        other => other.map(drop).map_err(failed_to(task)),
     }
 }
 
@@ -544,13 +551,13 @@ fn is_status(error: &kube::Error, code: u16) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == code)
 }
 
-/// A token for kubeadm: six and sixteen letters and digits with a full stop between them. A server
-/// of k3s or RKE2 refuses that form, and takes any text without a full stop.
+/// Generates a kubeadm bootstrap token: 6 and 16 letters and digits, separated by a dot. k3s and
+/// RKE2 servers reject this format, so they use a separate token without a dot.
 fn bootstrap_token() -> String {
     format!("{}.{}", random_text(6), random_text(16))
 }
 
-/// Lower-case letters and digits from the operating system's random source.
+/// Generates random lower-case letters and digits, seeded from the operating system.
 fn random_text(length: usize) -> String {
     const ALPHABET: &[u8] = b"abcdefghijklmnopqrstuvwxyz0123456789";
     let mut random = rand::rng();
@@ -564,7 +571,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bootstrap_token_has_the_form_that_kubeadm_asks_for_and_is_never_the_same() {
+    fn a_bootstrap_token_is_random_and_has_the_kubeadm_format() {
         let token = bootstrap_token();
         let (id, secret) = token.split_once('.').unwrap();
         assert_eq!((id.len(), secret.len()), (6, 16));

@@ -1,4 +1,5 @@
-//! Inspects control planes over SSH: their distribution, their own API server and their etcd member.
+//! Inspects control plane nodes over SSH: their distribution, their API server and their etcd
+//! member.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
@@ -13,10 +14,10 @@ use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
 use crate::plan::{questions, readiness};
 
-/// How long an error is reused: each attempt on a host that is off waits for a timeout.
+/// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
 const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
 
-/// How long an API server has to fail before its machine is treated as needing a repair.
+/// Time for which an API server must keep failing before its machine is treated as needing repair.
 const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
 
 static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
@@ -28,10 +29,10 @@ type Cache = BTreeMap<MachineName, Entry>;
 struct Entry {
     outcome: Outcome,
     /// The time of the inspection; `None` once it has been expired.
-    taken: Option<Instant>,
+    inspected_at: Option<Instant>,
     /// Whether the machine's configuration was applied in the last snapshot.
     was_applied: bool,
-    /// The first of the inspections in a row in which the API server was not ready.
+    /// Start of the current run of inspections in which the API server was not ready.
     failing_since: Option<Instant>,
 }
 
@@ -41,7 +42,8 @@ impl Entry {
             Ok(_) => max_age,
             Err(_) => MAX_ERROR_AGE,
         };
-        self.taken.is_some_and(|taken| taken.elapsed() < limit)
+        self.inspected_at
+            .is_some_and(|inspected_at| inspected_at.elapsed() < limit)
     }
 
     fn new(outcome: Outcome, was_applied: bool, previous: Option<&Self>) -> Self {
@@ -52,20 +54,21 @@ impl Entry {
         let since = previous.and_then(|previous| previous.failing_since);
         Self {
             outcome,
-            taken: Some(now),
+            inspected_at: Some(now),
             was_applied,
             failing_since: is_failing.then(|| since.unwrap_or(now)),
         }
     }
 }
 
-/// The latest inspections of each cluster's hosts, by the cluster's uid.
+/// The latest inspections of each cluster's hosts, by the cluster's UID.
 #[derive(Default)]
 pub struct Inspections(Mutex<HashMap<String, Cache>>);
 
 impl Inspections {
-    /// Adds the inspections to a snapshot. The hosts are inspected together, so that their etcd
-    /// indexes can be compared: when the results are old, or a machine has finished an activation.
+    /// Adds the inspections to a snapshot. The hosts are inspected again when the results are stale
+    /// or a machine has finished an activation. They are inspected together, so that their etcd
+    /// indexes are comparable.
     pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
         let cached = &self.lock().remove(observed.uid()).unwrap_or_default();
         let (machines, snapshot) = (&observed.machines, &*observed);
@@ -119,7 +122,10 @@ impl Inspections {
             .flat_map(Cache::values_mut);
         let mut has_expired = false;
         for entry in entries.filter(|entry| entry.outcome.is_ok()) {
-            has_expired |= entry.taken.take_if(|taken| *taken < time).is_some();
+            has_expired |= entry
+                .inspected_at
+                .take_if(|inspected_at| *inspected_at < time)
+                .is_some();
         }
         has_expired
     }

@@ -1,19 +1,20 @@
-//! The cluster layer: many machines as one Kubernetes cluster.
+//! The KubernetesCluster controller, which turns a set of Machines into a workload cluster.
 //!
-//! Owns `KubernetesCluster`: it selects and claims machines, tells each about all the others,
-//! keeps the order when something changes, checks that the cluster is really alive, hands out
-//! the kubeconfig, and gives everything back. The user's flake decides what Kubernetes is, and
-//! `nico-distribution` knows how to inspect the common distributions. All work on a host is requested
-//! through a `NixosConfiguration` or a `MachineOperation`.
+//! The controller selects and claims Machines, gives each one the cluster's topology, orders
+//! rollouts, checks the cluster's health, publishes its kubeconfig, and releases the Machines on
+//! deletion. The user's flake defines the Kubernetes distribution, and `nico-distribution` knows
+//! how to inspect the common ones. Every change to a host is requested through a
+//! `NixosConfiguration` or a `MachineOperation`.
 //!
 //! - [`controller`]: watches, triggers, error policy; [`reconcile`]: one reconcile of one cluster
 //! - [`observe`]: reads the current state into one [`observed::Observed`], from which `nico-cluster-plan`
 //!   plans [`action`]s
-//! - [`execute`]: performs them; [`transitions`]: publishes Events about them
+//! - [`execute`]: performs the actions; [`transitions`]: derives Events from them
 //! - [`ownership`]: owner references and labels
 //! - [`report`]: `nico status` and `nico plan`
-//! - [`source`], [`kubeconfig`], [`secrets`], [`workload`]: Git, machines over SSH, Secrets that machines use,
-//!   the workload clusters; [`inspections`]: API server and etcd on each control plane
+//! - [`source`]: resolves Git references; [`secrets`]: reads the Secrets that machines use
+//! - [`kubeconfig`]: retrieves the kubeconfig; [`workload`]: queries the workload cluster
+//! - [`inspections`]: checks the API server and etcd on each control plane node
 
 pub mod controller;
 pub mod execute;

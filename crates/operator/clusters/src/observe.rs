@@ -1,8 +1,9 @@
-//! Reads the world once into one [`Observed`].
+//! Reads the current state of a cluster into one [`Observed`] snapshot.
 //!
-//! The cluster's own state is read live: its object, the machines that it claimed, the
-//! configurations and Secrets that it owns. Free machines, and clusters that compete for them, come
-//! from the watch caches: a claim is proven by its write anyway.
+//! The cluster's own objects are read directly from the API server: the KubernetesCluster, the
+//! Machines that it has claimed, and the NixosConfigurations and Secrets that it owns. Unclaimed
+//! Machines and competing clusters come from the watch caches. Stale data is harmless there,
+//! because a claim is a conditional write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,59 +30,60 @@ use crate::observed::{
     KubeconfigState, Observed, OwnedSecret, Problem, Published, Rival, Source, Workload,
     claimant_uid,
 };
-use crate::ownership::{self, Belonging};
+use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, uses_bootstrap_token};
 use crate::plan::questions;
 use crate::secrets;
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
-use crate::workload::{Detail, KubeconfigLook, Question, Workloads};
+use crate::workload::{Detail, KubeconfigCheck, Query, Workloads};
 
-/// Where everything is read from.
+/// Reads the current state of clusters.
 pub struct Observer {
-    /// The Kubernetes API.
+    /// Client for the management cluster.
     pub client: Client,
-    /// All Machines, as last heard.
+    /// Watch cache of all Machines.
     pub machines: Store<DeserializeGuard<Machine>>,
-    /// All NixosConfigurations, as last heard, without most of what is in them.
+    /// Watch cache of all NixosConfigurations, with most fields stripped.
     pub configurations: Store<GuardedConfiguration>,
-    /// All clusters, as last heard.
+    /// Watch cache of all KubernetesClusters.
     pub clusters: Store<DeserializeGuard<KubernetesCluster>>,
-    /// Git.
+    /// Resolver for Git references.
     pub sources: Sources,
-    /// Machines over SSH; `None` when no machine is to be reached.
+    /// SSH access to machines, or `None` if machines must not be contacted.
     pub hosts: Option<Arc<dyn Hosts>>,
-    /// The latest inspections of control planes.
+    /// The latest inspections of control plane nodes.
     pub inspections: Inspections,
-    /// The new clusters.
+    /// Clients for the workload clusters.
     pub workloads: Workloads,
-    /// Time between two looks at a kubeconfig that works, on its machine.
+    /// Interval at which a working kubeconfig is compared with the one on its machine.
     pub kubeconfig_interval: Duration,
 }
 
-/// Why the world could not be read.
+/// The error returned when the current state cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ObserveError {
-    /// The Kubernetes API did not answer.
+    /// A request to the Kubernetes API failed.
     #[error("cannot read {what}")]
     Read {
-        /// What was to be read.
+        /// The object that was being read.
         what: String,
-        /// Why.
+        /// The underlying error.
         source: kube::Error,
     },
-    /// The Kubernetes API does not know one of NICO's kinds.
-    #[error("the API does not know {kinds}; to install them: nico crds | kubectl apply -f -")]
+    /// One of NICO's CRDs is not installed.
+    #[error("the CRD for {kinds} is not installed; run: nico crds | kubectl apply -f -")]
     NotInstalled {
-        /// Which, as one says it of several objects.
+        /// The kind, in the plural.
         kinds: &'static str,
     },
-    /// A NixosConfiguration of the cluster cannot be understood, so nothing is sure.
-    #[error("cannot understand NixosConfiguration {name}: {problem}; correct or delete it")]
+    /// A NixosConfiguration of the cluster cannot be deserialized, so the cluster's state is
+    /// unknown.
+    #[error("cannot parse NixosConfiguration {name}: {problem}; fix or delete it")]
     Configuration {
-        /// Its name.
+        /// Name of the NixosConfiguration.
         name: String,
-        /// What is wrong.
+        /// The deserialization error.
         problem: String,
     },
 }
@@ -102,7 +104,8 @@ pub(crate) fn reading(what: impl Into<String>) -> impl FnOnce(kube::Error) -> Ob
 }
 
 impl Observer {
-    /// Reads everything that decides what becomes of a cluster; `None` when it is no more.
+    /// Reads all state that the plan for a cluster depends on. Returns `None` if the cluster does
+    /// not exist.
     pub async fn observe(
         &self,
         namespace: &str,
@@ -124,19 +127,19 @@ impl Observer {
         let kubeconfig = secret(&secrets, &naming::kubeconfig(name)).await?;
 
         let found = self.configurations(namespace, &cluster).await?;
-        let own = secrets::own(&secrets, &cluster).await?;
+        let labeled = secrets::labeled(&secrets, &cluster).await?;
         let owners = found.iter().map(Resource::meta);
-        let owners = owners.chain(own.iter().map(Resource::meta));
+        let owners = owners.chain(labeled.iter().map(Resource::meta));
         let claimants = machines.values().filter_map(|it| claimant_uid(it));
         let uids = claimants.chain(owners.flat_map(ownership::owners));
         let gone_clusters = self.gone_clusters(namespace, &cluster, uids).await?;
-        let belonging = Belonging::new(&cluster, &gone_clusters);
-        let own_secrets = own.iter().map(Resource::meta);
-        let own_secrets = own_secrets.filter(|metadata| belonging.has_secret(metadata));
-        let misowned_secrets = belonging.misowned(own_secrets);
+        let ownership = Ownership::new(&cluster, &gone_clusters);
+        let cluster_secrets = labeled.iter().map(Resource::meta);
+        let cluster_secrets = cluster_secrets.filter(|metadata| ownership.has_secret(metadata));
+        let misowned_secrets = ownership.misowned(cluster_secrets);
         let found = found.into_iter();
-        let found: Vec<_> = found.filter(|it| belonging.has_configuration(it)).collect();
-        let orphans = belonging.orphans(found.iter().map(Resource::meta));
+        let found: Vec<_> = found.filter(|it| ownership.has_configuration(it)).collect();
+        let orphans = ownership.orphans(found.iter().map(Resource::meta));
         let configurations = readable(found)?;
         let all = machines.values().map(AsRef::as_ref);
 
@@ -144,7 +147,7 @@ impl Observer {
             orphans,
             misowned_secrets,
             rivals: self.rivals(namespace, &cluster),
-            configured_by_others: self.configured_by_others(namespace, &belonging),
+            configured_by_others: self.configured_by_others(namespace, &ownership),
             source: Source::Unresolved(Problem {
                 reason: ClusterReason::Deleting,
                 message: "the cluster is being deleted".to_owned(),
@@ -158,11 +161,11 @@ impl Observer {
             },
             secrets: Secrets {
                 current: secrets::current(&secrets, &cluster, all, join_token.as_ref()).await?,
-                copies: secrets::copies(&own, &belonging),
+                copies: secrets::copies(&labeled, &ownership),
             },
             configurations,
-            join_token: join_token_state(&belonging, join_token.as_ref()),
-            kubeconfig: kubeconfig_state(&belonging, kubeconfig.as_ref()),
+            join_token: join_token_state(&ownership, join_token.as_ref()),
+            kubeconfig: kubeconfig_state(&ownership, kubeconfig.as_ref()),
             workload: Workload::NotAsked,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
@@ -180,7 +183,7 @@ impl Observer {
             match &observed.kubeconfig {
                 KubeconfigState::Published(_) => {
                     observed.workload = self.workload(&observed, kubeconfig.as_ref(), now).await;
-                    self.look_for_another_kubeconfig(&mut observed, now).await;
+                    self.check_for_new_kubeconfig(&mut observed, now).await;
                 }
                 KubeconfigState::Missing(None) => {
                     observed.kubeconfig = self.retrieve_kubeconfig(&observed).await;
@@ -191,8 +194,8 @@ impl Observer {
         Ok(Some(observed))
     }
 
-    /// All machines of the namespace; those that the cluster holds, or seems to hold, as they
-    /// are now.
+    /// Returns all Machines of the namespace. Those that the cluster has claimed, according to
+    /// either the API server or the cache, are read directly from the API server.
     async fn machines(
         &self,
         namespace: &str,
@@ -206,19 +209,19 @@ impl Observer {
     > {
         let api: Api<DeserializeGuard<Machine>> = Api::namespaced(self.client.clone(), namespace);
         let label = naming::label_value(&cluster.name_any());
-        let held = api
+        let claimed = api
             .list(&ListParams::default().labels(&format!("{}={label}", labels::CLUSTER)))
             .await
             .map_err(reading(format!("the Machines of cluster {label}")))?;
         let mut found = Machines::default();
         for guard in self.machines.state() {
             if guard.meta().namespace.as_deref() == Some(namespace) {
-                found.take(&guard);
+                found.insert(&guard);
             }
         }
-        let fresh: BTreeSet<String> = held.items.iter().map(ResourceExt::name_any).collect();
-        for guard in &held.items {
-            found.take(guard);
+        let fresh: BTreeSet<String> = claimed.items.iter().map(ResourceExt::name_any).collect();
+        for guard in &claimed.items {
+            found.insert(guard);
         }
         let stale: Vec<MachineName> = found
             .readable
@@ -234,13 +237,13 @@ impl Observer {
                 .map_err(reading(format!("Machine {namespace}/{name}")))?;
             found.readable.remove(&name);
             if let Some(guard) = machine {
-                found.take(&guard);
+                found.insert(&guard);
             }
         }
         Ok((found.readable, found.unreadable))
     }
 
-    /// Those of the uids that belong to no cluster that exists.
+    /// Returns the `uids` that do not belong to an existing cluster.
     async fn gone_clusters(
         &self,
         namespace: &str,
@@ -259,12 +262,15 @@ impl Observer {
             .map(ToOwned::to_owned)
             .collect();
         if !unknown.is_empty() {
-            // The cache may be behind: a claim only counts as left over when that is sure.
+            // The cache can be stale, so confirm with the API server before treating a claim as
+            // orphaned.
             let clusters: Api<KubernetesCluster> = Api::namespaced(self.client.clone(), namespace);
             let list = clusters
                 .list_metadata(&ListParams::default())
                 .await
-                .map_err(reading(format!("the KubernetesClusters of {namespace}")))?;
+                .map_err(reading(format!(
+                    "the KubernetesClusters in namespace {namespace}"
+                )))?;
             for uid in list
                 .items
                 .iter()
@@ -302,13 +308,13 @@ impl Observer {
     fn configured_by_others(
         &self,
         namespace: &str,
-        belonging: &Belonging<'_>,
+        ownership: &Ownership<'_>,
     ) -> BTreeMap<MachineName, String> {
         self.configurations
             .state()
             .iter()
             .filter(|guard| guard.meta().namespace.as_deref() == Some(namespace))
-            .filter(|guard| !belonging.has_configuration(guard))
+            .filter(|guard| !ownership.has_configuration(guard))
             .filter_map(|guard| {
                 let configuration = guard.0.as_ref().ok()?;
                 let machine = configuration.spec.machine_ref.name.parse().ok()?;
@@ -317,7 +323,7 @@ impl Observer {
             .collect()
     }
 
-    /// The NixosConfigurations that carry the name of the cluster.
+    /// Lists the NixosConfigurations that have the cluster's label.
     async fn configurations(
         &self,
         namespace: &str,
@@ -335,14 +341,16 @@ impl Observer {
         Ok(list.items)
     }
 
-    /// The MachineOperations of the namespace, oldest first. There are none while their CRD is not
-    /// installed or may not be read, as right after an upgrade of NICO.
+    /// Lists the MachineOperations of the namespace, oldest first. The list is empty if their CRD
+    /// is not installed or not readable, as can happen right after NICO is upgraded.
     async fn operations(&self, namespace: &str) -> Result<Vec<MachineOperation>, ObserveError> {
         let api: Api<DeserializeGuard<MachineOperation>> =
             Api::namespaced(self.client.clone(), namespace);
         let list = match api.list(&ListParams::default()).await {
             Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return Ok(vec![]),
-            other => other.map_err(reading(format!("the MachineOperations of {namespace}")))?,
+            other => other.map_err(reading(format!(
+                "the MachineOperations in namespace {namespace}"
+            )))?,
         };
         let mut operations: Vec<_> = list.into_iter().filter_map(|it| it.0.ok()).collect();
         operations.sort_by_key(ResourceExt::creation_timestamp);
@@ -365,7 +373,7 @@ impl Observer {
             true => Detail::Rollout,
             false => Detail::Nodes,
         };
-        let question = Question {
+        let query = Query {
             uid: observed.uid(),
             kubeconfig: &text,
             version: &version,
@@ -375,14 +383,15 @@ impl Observer {
                 .status
                 .as_ref()
                 .and_then(|status| Distribution::parse(status.distribution.as_deref()?)),
-            was_in_doubt: observed.was_in_doubt(),
+            was_state_unknown: observed.was_in_doubt(),
         };
-        self.workloads.ask(&question, now).await
+        self.workloads.query(&query, now).await
     }
 
-    /// Asks machines whether they have another kubeconfig than the published one: now and then
-    /// the machine that it came from, and at every look all of them when it does not work.
-    async fn look_for_another_kubeconfig(&self, observed: &mut Observed, now: Timestamp) {
+    /// Checks whether the machines have a different kubeconfig from the published one. A working
+    /// kubeconfig is compared periodically with the one on its source machine. For a broken one,
+    /// all control plane nodes are checked on every reconcile.
+    async fn check_for_new_kubeconfig(&self, observed: &mut Observed, now: Timestamp) {
         let (Some(hosts), KubeconfigState::Published(published)) =
             (&self.hosts, &observed.kubeconfig)
         else {
@@ -390,12 +399,12 @@ impl Observer {
         };
         let uid = observed.uid();
         let mut published = published.clone();
-        let last = self.workloads.kubeconfig_look(uid).await;
-        let asked = last.as_ref().map(|last| last.at);
+        let last = self.workloads.kubeconfig_check(uid).await;
+        let last_checked = last.as_ref().map(|last| last.at);
         let question = questions::another_kubeconfig(
             observed,
             &published,
-            asked,
+            last_checked,
             self.kubeconfig_interval,
             now,
         );
@@ -413,11 +422,11 @@ impl Observer {
                 Ok(found) => (Some(found), None),
                 Err(error) => (None, error.as_ref().map(problem_of)),
             };
-            let look = KubeconfigLook {
+            let check = KubeconfigCheck {
                 at: now,
                 problem: problem.clone(),
             };
-            self.workloads.note_kubeconfig_look(uid, look).await;
+            self.workloads.record_kubeconfig_check(uid, check).await;
             (published.found, published.problem) = (found, problem);
         } else {
             published.problem = last.and_then(|last| last.problem);
@@ -440,7 +449,8 @@ impl Observer {
     }
 }
 
-/// The configurations by name. One that cannot be understood leaves nothing sure.
+/// Returns the configurations by name. Fails if any cannot be deserialized, because no decision
+/// would then be safe.
 fn readable(
     found: Vec<GuardedConfiguration>,
 ) -> Result<BTreeMap<String, NixosConfiguration>, ObserveError> {
@@ -485,7 +495,7 @@ struct Machines {
 }
 
 impl Machines {
-    fn take(&mut self, guard: &DeserializeGuard<Machine>) {
+    fn insert(&mut self, guard: &DeserializeGuard<Machine>) {
         let name = guard.name_any();
         match (&guard.0, name.parse::<MachineName>()) {
             (Ok(machine), Ok(name)) => {
@@ -501,7 +511,7 @@ impl Machines {
     }
 }
 
-/// Reads a Secret, if there is one of that name.
+/// Reads a Secret. Returns `None` if it does not exist.
 pub(crate) async fn secret(
     secrets: &Api<Secret>,
     name: &str,
@@ -512,7 +522,7 @@ pub(crate) async fn secret(
         .map_err(reading(format!("Secret {name}")))
 }
 
-fn join_token_state(belonging: &Belonging<'_>, secret: Option<&Secret>) -> OwnedSecret {
+fn join_token_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> OwnedSecret {
     let Some(secret) = secret else {
         return OwnedSecret::Missing;
     };
@@ -520,13 +530,13 @@ fn join_token_state(belonging: &Belonging<'_>, secret: Option<&Secret>) -> Owned
         return OwnedSecret::Unusable(Problem {
             reason: ClusterReason::SecretNotFound,
             message: format!(
-                "Secret {} has no key \"token\"; delete the Secret, or put the join token there",
+                "Secret {} has no key \"token\"; add the join token to it, or delete it",
                 secret.name_any()
             ),
             needs_change: true,
         });
     }
-    if belonging.has_secret(&secret.metadata) {
+    if ownership.has_secret(&secret.metadata) {
         OwnedSecret::Ours {
             uid: secret.uid().unwrap_or_default(),
         }
@@ -535,16 +545,16 @@ fn join_token_state(belonging: &Belonging<'_>, secret: Option<&Secret>) -> Owned
     }
 }
 
-fn kubeconfig_state(belonging: &Belonging<'_>, secret: Option<&Secret>) -> KubeconfigState {
+fn kubeconfig_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> KubeconfigState {
     match secret {
         None => KubeconfigState::Missing(None),
-        Some(secret) if belonging.has_secret(&secret.metadata) => {
+        Some(secret) if ownership.has_secret(&secret.metadata) => {
             KubeconfigState::Published(published(secret))
         }
         Some(secret) => KubeconfigState::Missing(Some(Problem {
             reason: ClusterReason::KubeconfigInvalid,
             message: format!(
-                "Secret {} exists and is not of this cluster; give it another name, so that the kubeconfig can be put there",
+                "cannot publish the kubeconfig: Secret {} already exists and does not belong to this cluster; rename it",
                 secret.name_any()
             ),
             needs_change: true,
@@ -552,15 +562,13 @@ fn kubeconfig_state(belonging: &Belonging<'_>, secret: Option<&Secret>) -> Kubec
     }
 }
 
-/// A kubeconfig in its Secret. A key that other tools read and that says something else makes it
-/// unusable.
+/// Parses the published kubeconfig. The key `value`, which other tools read, must have the same
+/// content as `kubeconfig`.
 fn published(secret: &Secret) -> Published {
-    let [ours, of_others] = ["kubeconfig", "value"].map(|key| text(secret, key));
+    let [ours, value] = ["kubeconfig", "value"].map(|key| text(secret, key));
     let contents = match ours {
         None => Err("it has no key \"kubeconfig\"".to_owned()),
-        Some(_) if ours != of_others => {
-            Err("its keys \"kubeconfig\" and \"value\" differ".to_owned())
-        }
+        Some(_) if ours != value => Err("its keys \"kubeconfig\" and \"value\" differ".to_owned()),
         Some(text) => Contents::read(&text).map_err(|error| chain(&error)),
     };
     let machine = secret.annotations().get(labels::KUBECONFIG_MACHINE);

@@ -1,5 +1,5 @@
-//! Ownership of objects, by owner references and the label. An object whose owner is gone may belong to a
-//! cluster that was restored from a backup.
+//! Determines which objects belong to a cluster, from owner references and the cluster label. An
+//! object whose owner no longer exists can belong to a cluster that was restored from a backup.
 
 use std::collections::BTreeSet;
 
@@ -12,90 +12,101 @@ use crate::naming;
 use crate::observed::ObjectVersion;
 use crate::triggers::GuardedConfiguration;
 
-/// Whether an object belongs to this very cluster, not to one of the same name.
+/// Whether `cluster` owns an object. Compares UIDs, so an earlier cluster of the same name does not
+/// count.
 pub fn is_owned_by(metadata: &ObjectMeta, cluster: &KubernetesCluster) -> bool {
     let uid = cluster.metadata.uid.as_deref();
     owners(metadata).any(|owner| Some(owner) == uid)
 }
 
-/// The uids of all owners.
+/// Returns the UIDs of an object's owners.
 pub(crate) fn owners(metadata: &ObjectMeta) -> impl Iterator<Item = &str> {
     let owners = metadata.owner_references.iter().flatten();
     owners.map(|owner| &*owner.uid)
 }
 
-/// What belongs to a cluster.
-pub(crate) struct Belonging<'a> {
+/// Decides which objects belong to one cluster.
+pub(crate) struct Ownership<'a> {
     cluster: &'a KubernetesCluster,
     name: &'a str,
-    /// uids of clusters that are no more.
-    gone: &'a BTreeSet<String>,
+    /// UIDs of clusters that no longer exist.
+    deleted_clusters: &'a BTreeSet<String>,
 }
 
-impl<'a> Belonging<'a> {
-    pub(crate) fn new(cluster: &'a KubernetesCluster, gone: &'a BTreeSet<String>) -> Self {
+impl<'a> Ownership<'a> {
+    pub(crate) fn new(
+        cluster: &'a KubernetesCluster,
+        deleted_clusters: &'a BTreeSet<String>,
+    ) -> Self {
         let name = cluster.metadata.name.as_deref().unwrap_or_default();
         Self {
             cluster,
             name,
-            gone,
+            deleted_clusters,
         }
     }
 
-    /// Whether the cluster owns a NixosConfiguration, or made it before it was restored. One that cannot
-    /// be read may be one of these.
+    /// Whether the cluster owns a NixosConfiguration, or created it before being restored. An
+    /// orphan that cannot be deserialized is assumed to belong to the cluster.
     pub(crate) fn has_configuration(&self, configuration: &GuardedConfiguration) -> bool {
         let metadata = configuration.meta();
         let machine = configuration.0.as_ref().ok();
         let machine = machine.map(|it| &*it.spec.machine_ref.name);
-        let made = machine.map(|machine| naming::configuration(self.name, machine));
+        let generated = machine.map(|machine| naming::configuration(self.name, machine));
         is_owned_by(metadata, self.cluster)
-            || self.is_orphan(metadata) && (made.is_none() || made == metadata.name)
+            || self.is_orphan(metadata) && (generated.is_none() || generated == metadata.name)
     }
 
-    /// Whether a Secret goes with the cluster.
+    /// Whether a Secret belongs to the cluster and is deleted with it.
     pub(crate) fn has_secret(&self, metadata: &ObjectMeta) -> bool {
-        let made = [naming::join_token(self.name), naming::kubeconfig(self.name)];
-        let is_made = || metadata.name.as_ref().is_some_and(|it| made.contains(it));
-        let notes = metadata.annotations.as_ref();
-        let is_copy = || notes.is_some_and(|notes| notes.contains_key(labels::COPY_OF));
-        is_owned_by(metadata, self.cluster) || self.is_orphan(metadata) && (is_made() || is_copy())
+        let generated = [naming::join_token(self.name), naming::kubeconfig(self.name)];
+        let is_generated = || {
+            metadata
+                .name
+                .as_ref()
+                .is_some_and(|it| generated.contains(it))
+        };
+        let annotations = metadata.annotations.as_ref();
+        let is_copy =
+            || annotations.is_some_and(|annotations| annotations.contains_key(labels::COPY_OF));
+        is_owned_by(metadata, self.cluster)
+            || self.is_orphan(metadata) && (is_generated() || is_copy())
     }
 
-    /// Those of its configurations that the cluster does not own yet.
+    /// Returns those of the cluster's configurations that it has not adopted yet.
     pub(crate) fn orphans<'b>(
         &self,
         configurations: impl Iterator<Item = &'b ObjectMeta>,
     ) -> Vec<ObjectVersion> {
         let orphans = configurations.filter(|metadata| !is_owned_by(metadata, self.cluster));
         let orphans = orphans.filter(|metadata| metadata.deletion_timestamp.is_none());
-        orphans.map(as_read).collect()
+        orphans.map(object_version).collect()
     }
 
-    /// Those of its Secrets that have an owner and should have none, or the other way round.
+    /// Returns those of the cluster's Secrets whose owner reference must be added or removed.
     pub(crate) fn misowned<'b>(
         &self,
         secrets: impl Iterator<Item = &'b ObjectMeta>,
     ) -> Vec<ObjectVersion> {
-        let is_right = |metadata: &ObjectMeta| match have_owner(self.cluster) {
+        let is_correct = |metadata: &ObjectMeta| match have_owner(self.cluster) {
             true => is_owned_by(metadata, self.cluster),
             false => owners(metadata).next().is_none(),
         };
-        let misowned = secrets.filter(|metadata| !is_right(metadata));
-        misowned.map(as_read).collect()
+        let misowned = secrets.filter(|metadata| !is_correct(metadata));
+        misowned.map(object_version).collect()
     }
 
-    /// Whether an object carries the name of the cluster and has no owner that lives. People may have made
-    /// it, too.
+    /// Whether an object has the cluster's label and no existing owner. An object that a user
+    /// created can also match.
     fn is_orphan(&self, metadata: &ObjectMeta) -> bool {
         let labels = metadata.labels.as_ref();
         let label = labels.and_then(|labels| labels.get(labels::CLUSTER));
         label == Some(&naming::label_value(self.name))
-            && owners(metadata).all(|owner| self.gone.contains(owner))
+            && owners(metadata).all(|owner| self.deleted_clusters.contains(owner))
     }
 }
 
-fn as_read(metadata: &ObjectMeta) -> ObjectVersion {
+fn object_version(metadata: &ObjectMeta) -> ObjectVersion {
     ObjectVersion {
         name: metadata.name.clone().unwrap_or_default(),
         version: metadata.resource_version.clone().unwrap_or_default(),
@@ -118,26 +129,26 @@ mod tests {
             json!({"apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster",
                 "name": "edge", "uid": uid})
         });
-        let notes = copy_of.map(|of| (labels::COPY_OF.to_owned(), json!(of)));
+        let annotations = copy_of.map(|of| (labels::COPY_OF.to_owned(), json!(of)));
         json!({
             "name": name,
             "labels": {labels::CLUSTER: label},
             "ownerReferences": owner.into_iter().collect::<Vec<_>>(),
-            "annotations": Value::Object(notes.into_iter().collect()),
+            "annotations": Value::Object(annotations.into_iter().collect()),
         })
     }
 
     #[test]
-    fn a_restored_cluster_has_only_the_configurations_that_it_made() {
-        let (cluster, gone) = (cluster(), BTreeSet::from(["old".to_owned()]));
-        let belonging = Belonging::new(&cluster, &gone);
+    fn a_restored_cluster_adopts_only_the_configurations_that_it_created() {
+        let (cluster, deleted_clusters) = (cluster(), BTreeSet::from(["old".to_owned()]));
+        let ownership = Ownership::new(&cluster, &deleted_clusters);
         for (name, label, owner, expected) in [
             ("edge-m1", "edge", None, true),
             ("edge-m1", "edge", Some("old"), true),
             ("edge-m1", "edge", Some("new"), true),
             ("edge-m1", "edge", Some("another"), false),
             ("edge-m1", "other", None, false),
-            // Written by hand after the one above.
+            // A user's copy of the configuration above.
             ("my-m1", "edge", None, false),
             ("edge-m2", "edge", None, false),
         ] {
@@ -150,15 +161,15 @@ mod tests {
             }))
             .unwrap();
             assert!(configuration.0.is_ok(), "{:?}", configuration.0);
-            let found = belonging.has_configuration(&configuration);
+            let found = ownership.has_configuration(&configuration);
             assert_eq!(found, expected, "{name} {label} {owner:?}");
         }
     }
 
     #[test]
-    fn a_restored_cluster_has_only_the_secrets_that_it_made() {
-        let (cluster, gone) = (cluster(), BTreeSet::from(["old".to_owned()]));
-        let belonging = Belonging::new(&cluster, &gone);
+    fn a_restored_cluster_adopts_only_the_secrets_that_it_created() {
+        let (cluster, deleted_clusters) = (cluster(), BTreeSet::from(["old".to_owned()]));
+        let ownership = Ownership::new(&cluster, &deleted_clusters);
         for (name, owner, copy_of, expected) in [
             ("edge-join-token", None, None, true),
             ("edge-kubeconfig", Some("old"), None, true),
@@ -169,7 +180,7 @@ mod tests {
         ] {
             let metadata = metadata(name, "edge", owner, copy_of);
             let metadata: ObjectMeta = serde_json::from_value(metadata).unwrap();
-            let found = belonging.has_secret(&metadata);
+            let found = ownership.has_secret(&metadata);
             assert_eq!(found, expected, "{name} {owner:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! One look at one cluster: observe, plan, execute, and say what is true.
+//! One reconcile of one cluster: observe, plan, execute, and update the status.
 
 use std::time::{Duration, Instant};
 
@@ -20,32 +20,32 @@ use crate::plan::{self, Intervals, Plan};
 use crate::role::Role;
 use crate::transitions;
 
-/// Looks at clusters.
+/// Reconciles clusters.
 pub struct Reconciler {
-    /// The world as the operator may touch it.
+    /// The client, Event publisher and shutdown signal.
     pub context: Context,
-    /// Where everything is read from.
+    /// Reads the current state.
     pub observer: Observer,
-    /// How often to look.
+    /// Requeue intervals.
     pub intervals: Intervals,
-    /// Where everything is counted.
+    /// The controller's metrics.
     pub metrics: Metrics,
 }
 
-/// Why a look at a cluster failed.
+/// The error returned by a failed reconcile.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The world could not be read.
+    /// The current state could not be read.
     #[error(transparent)]
     Observe(#[from] ObserveError),
-    /// Something could not be done.
+    /// An action failed.
     #[error(transparent)]
     Execute(#[from] ExecuteError),
     /// The status could not be written.
     #[error("cannot write the status")]
     Status(#[source] kube::Error),
-    /// The controller is ending.
-    #[error("the controller is ending")]
+    /// The controller is shutting down.
+    #[error("the controller is shutting down")]
     Stopping,
 }
 
@@ -61,7 +61,8 @@ impl Categorized for Error {
 }
 
 impl Reconciler {
-    /// Looks at a cluster once. Gives when to look again; `None` when it is no more.
+    /// Reconciles a cluster once. Returns the requeue delay, or `None` if the cluster no longer
+    /// exists.
     pub async fn reconcile(&self, namespace: &str, name: &str) -> Result<Option<Duration>, Error> {
         let started = Instant::now();
         let Some((observed, plan, now)) = self.plan(namespace, name, started).await? else {
@@ -75,16 +76,17 @@ impl Reconciler {
             self.metrics.forget(namespace, name);
             return Ok(None);
         }
-        // What was observed is true whether or not the actions succeeded.
+        // The status describes the observed state, so it is written even if an action failed.
         self.write_status(&observed, &plan.status, now).await?;
         executed?;
-        self.count(&observed, &plan, now);
+        self.record_metrics(&observed, &plan, now);
         self.metrics.succeeded(namespace, name, started.elapsed());
         Ok(Some(plan.look_again))
     }
 
-    /// Observes and plans. Inspections from before `started` are good enough to wait on, but a plan
-    /// that changes a control plane is made again with new ones.
+    /// Observes and plans. Cached inspections from before `started` are sufficient for a decision
+    /// to wait, but a plan that changes a control plane node is computed again from fresh
+    /// inspections.
     async fn plan(
         &self,
         namespace: &str,
@@ -108,13 +110,13 @@ impl Reconciler {
     async fn execute(&self, observed: &Observed, plan: &Plan) -> Result<(), ExecuteError> {
         let namespace = observed.cluster.namespace().unwrap_or_default();
         let name = observed.name();
-        let new_cluster = match observed.workload {
+        let workload_cluster = match observed.workload {
             Workload::Answers(_) => self.observer.workloads.client(observed.uid()).await,
             Workload::NotAsked | Workload::Unreachable { .. } => None,
         };
-        let executor = Executor::new(&self.context.client, &observed.cluster, new_cluster);
+        let executor = Executor::new(&self.context.client, &observed.cluster, workload_cluster);
         for action in &plan.actions {
-            tracing::debug!(namespace, cluster = name, ?action, "doing");
+            tracing::debug!(namespace, cluster = name, ?action, "performing action");
             executor.perform(action).await?;
             self.metrics.done(&namespace, &name, action);
             if let Some(event) = transitions::of_action(action) {
@@ -127,18 +129,18 @@ impl Reconciler {
     async fn write_status(
         &self,
         observed: &Observed,
-        wanted: &KubernetesClusterStatus,
+        desired: &KubernetesClusterStatus,
         now: Timestamp,
     ) -> Result<(), Error> {
         let before = observed.cluster.status.clone().unwrap_or_default();
-        if before == *wanted {
+        if before == *desired {
             return Ok(());
         }
         let written = status::apply(
             &self.context.client,
             labels::CLUSTER_CONTROLLER,
             &observed.cluster,
-            wanted,
+            desired,
         )
         .await;
         match written {
@@ -146,25 +148,26 @@ impl Reconciler {
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
             Err(error) => return Err(Error::Status(error)),
         }
-        for event in transitions::between(&before, wanted) {
+        for event in transitions::between(&before, desired) {
             self.context.events.publish(&observed.cluster, event).await;
         }
-        if let Some(end) = transitions::rollout_end(&before, wanted, now) {
+        if let Some(result) = transitions::rollout_result(&before, desired, now) {
             let namespace = observed.cluster.namespace().unwrap_or_default();
             let name = observed.name();
-            self.metrics.rollout_ended(&namespace, &name, &end);
+            self.metrics.record_rollout(&namespace, &name, &result);
         }
         Ok(())
     }
 
-    fn count(&self, observed: &Observed, plan: &Plan, now: Timestamp) {
+    fn record_metrics(&self, observed: &Observed, plan: &Plan, now: Timestamp) {
         let namespace = observed.cluster.namespace().unwrap_or_default();
         let name = observed.name();
         for role in [Role::ControlPlane, Role::Worker] {
             self.metrics
                 .selected(&namespace, &name, role, observed.held(role).count());
         }
-        self.metrics.searched(&namespace, &name, &plan.status, now);
+        self.metrics
+            .record_selection(&namespace, &name, &plan.status, now);
         let (has_failed, contents) = match &observed.kubeconfig {
             KubeconfigState::Missing(problem) => (problem.is_some(), None),
             KubeconfigState::Proven(kubeconfig) => (false, Some(kubeconfig.contents())),
@@ -176,11 +179,12 @@ impl Reconciler {
         if has_failed {
             self.metrics.kubeconfig_failed(&namespace, &name);
         }
-        let end = contents.and_then(|contents| Some(contents.validity()?.until));
-        self.metrics.kubeconfig_ends(&namespace, &name, end);
+        let expiry = contents.and_then(|contents| Some(contents.validity()?.until));
+        self.metrics
+            .set_kubeconfig_expiry(&namespace, &name, expiry);
         let is_ready =
             |status: &KubernetesClusterStatus| condition::is_true(&status.conditions, kind::READY);
-        // The first revision that every node runs is recorded when the cluster is first Ready.
+        // `status.revision` is first set when the cluster first becomes Ready.
         let is_first = observed
             .cluster
             .status

@@ -1,4 +1,5 @@
-//! Reads the Secrets that machines use, and tells each content by a name of its own.
+//! Reads the Secrets that machines use, and derives the name of an immutable copy from each
+//! Secret's content.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,24 +15,25 @@ use nico_cluster_plan::secrets::{SecretCopy, key_of};
 use crate::naming;
 use crate::observe::{ObserveError, reading, secret};
 use crate::observed::claimant_uid;
-use crate::ownership::Belonging;
+use crate::ownership::Ownership;
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, SSH_KEY};
 
-/// The keys that machines get files from. Nothing else is copied.
-const FOR_MACHINES: [&str; 3] = [JOIN_TOKEN, BOOTSTRAP_TOKEN, SSH_KEY];
+/// The Secret keys that are delivered to machines. No other key is copied.
+const MACHINE_KEYS: [&str; 3] = [JOIN_TOKEN, BOOTSTRAP_TOKEN, SSH_KEY];
 
-/// How many Secrets are read at a time.
-const AT_ONCE: usize = 8;
+/// Number of Secrets that are read concurrently.
+const CONCURRENT_READS: usize = 8;
 
-/// What a Secret has for machines.
+/// Returns the entries of a Secret that are delivered to machines.
 pub(crate) fn for_machines(secret: &Secret) -> BTreeMap<&str, ByteString> {
     let data = secret.data.iter().flatten();
-    data.filter(|(key, _)| FOR_MACHINES.contains(&key.as_str()))
+    data.filter(|(key, _)| MACHINE_KEYS.contains(&key.as_str()))
         .map(|(key, value)| (key.as_str(), value.clone()))
         .collect()
 }
 
-/// The name of the copy of a Secret with its present content; `None` when it has nothing for machines.
+/// Returns the name of the copy for a Secret's current content, or `None` if the Secret has no
+/// entry for machines.
 pub(crate) fn copy_of(cluster: &str, secret: &Secret) -> Option<String> {
     let data = for_machines(secret);
     let text = serde_json::to_string(&data).ok()?;
@@ -39,26 +41,28 @@ pub(crate) fn copy_of(cluster: &str, secret: &Secret) -> Option<String> {
     (!data.is_empty()).then(|| naming::secret_copy(&secret.name_any(), cluster, &hash))
 }
 
-/// The Secrets that carry the name of a cluster, without what is in them.
-pub(crate) async fn own(
+/// Lists the metadata of the Secrets that have the cluster's label.
+pub(crate) async fn labeled(
     api: &Api<Secret>,
     cluster: &KubernetesCluster,
 ) -> Result<Vec<PartialObjectMeta<Secret>>, ObserveError> {
     let label = naming::label_value(&cluster.name_any());
-    let own = ListParams::default().labels(&format!("{}={label}", labels::CLUSTER));
-    let own = api.list_metadata(&own).await;
-    Ok(own
+    let labeled = ListParams::default().labels(&format!("{}={label}", labels::CLUSTER));
+    let labeled = api.list_metadata(&labeled).await;
+    Ok(labeled
         .map_err(reading(format!("the Secrets of cluster {label}")))?
         .items)
 }
 
-/// The copies among them.
+/// Returns the cluster's Secret copies among `labeled`, by name.
 pub(crate) fn copies(
-    own: &[PartialObjectMeta<Secret>],
-    belonging: &Belonging<'_>,
+    labeled: &[PartialObjectMeta<Secret>],
+    ownership: &Ownership<'_>,
 ) -> BTreeMap<String, SecretCopy> {
-    let own = own.iter().filter(|it| belonging.has_secret(&it.metadata));
-    let copies = own.filter_map(|it| {
+    let labeled = labeled
+        .iter()
+        .filter(|it| ownership.has_secret(&it.metadata));
+    let copies = labeled.filter_map(|it| {
         let of = it.annotations().get(labels::COPY_OF)?.clone();
         let made = it.creation_timestamp().map(|time| time.0);
         let uid = it.uid()?;
@@ -67,7 +71,8 @@ pub(crate) fn copies(
     copies.collect()
 }
 
-/// The name of the copy with the present content of each Secret that the machines of a cluster use.
+/// Maps each Secret that the cluster's machines use to the name of the copy for its current
+/// content.
 pub(crate) async fn current<'a>(
     api: &Api<Secret>,
     cluster: &KubernetesCluster,
@@ -75,8 +80,8 @@ pub(crate) async fn current<'a>(
     join_token: Option<&Secret>,
 ) -> Result<BTreeMap<String, String>, ObserveError> {
     let name = cluster.name_any();
-    let held = machines.filter(|it| claimant_uid(it) == cluster.metadata.uid.as_deref());
-    let keys: BTreeSet<String> = held
+    let claimed = machines.filter(|it| claimant_uid(it) == cluster.metadata.uid.as_deref());
+    let keys: BTreeSet<String> = claimed
         .filter_map(|it| key_of(cluster, it).map(str::to_owned))
         .collect();
     let read = |key: String| {
@@ -85,7 +90,7 @@ pub(crate) async fn current<'a>(
     };
     let found: Vec<Option<Secret>> = stream::iter(keys)
         .map(read)
-        .buffered(AT_ONCE)
+        .buffered(CONCURRENT_READS)
         .try_collect()
         .await?;
     let sources = found.iter().flatten().chain(join_token);

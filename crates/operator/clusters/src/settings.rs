@@ -1,33 +1,32 @@
-//! Settings of the cluster layer.
+//! Settings of the cluster controller.
 
 use std::time::Duration;
 
 use crate::plan::Intervals;
 
-/// Settings of the cluster layer. The command line fills them from the environment.
+/// Settings of the cluster controller. The CLI populates them from flags and the environment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Repository of clusters whose spec names none (`NICO_DEFAULT_GIT_REPO`).
+    /// Git repository for clusters whose spec has no `gitRepo` (`NICO_DEFAULT_GIT_REPO`).
     pub default_git_repo: Option<String>,
     /// Whether `file` URLs may be read (`NIO_ALLOW_FILE_URLS`).
     pub allow_file_urls: bool,
     /// Whether Machines may refer to Secrets of other namespaces
     /// (`NIO_ALLOW_CROSS_NAMESPACE_SECRETS`).
     pub allow_cross_namespace_secrets: bool,
-    /// Time between two looks at a branch or tag, shared by all clusters that follow it; at
-    /// least 1 s.
+    /// Interval at which a branch or tag is polled, at least 1 s. Clusters that follow the same
+    /// reference share the result.
     pub source_interval: Duration,
-    /// Time between two attempts on a repository that failed; at least 1 s.
+    /// Retry interval after a Git failure, at least 1 s.
     pub source_retry: Duration,
-    /// How long a Git server may take.
+    /// Timeout for requests to a Git server.
     pub source_timeout: Duration,
-    /// Time between two looks at the kubeconfig of a cluster on its machine, which may renew it;
-    /// a look that failed is repeated as often as the cluster is looked at, when the published
-    /// one does not work.
+    /// Interval at which the kubeconfig is read again from its machine, which may have renewed it.
+    /// If the published kubeconfig is broken, it is read on every reconcile instead.
     pub kubeconfig_interval: Duration,
-    /// How often a cluster is looked at when nothing is heard of it.
+    /// Requeue intervals, which apply when no watch event triggers a reconcile.
     pub intervals: Intervals,
-    /// How many clusters are worked on at once; at least 1.
+    /// Maximum number of clusters that are reconciled concurrently, at least 1.
     pub concurrency: u16,
 }
 

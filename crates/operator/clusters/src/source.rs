@@ -1,7 +1,7 @@
-//! From `spec.gitRepo` and `spec.ref` to a commit, remembered for a while.
+//! Resolves `spec.gitRepo` and `spec.ref` to a commit, and caches the result.
 //!
-//! A branch is asked for once in an interval, however many clusters follow it, and when somebody
-//! wishes that a cluster is looked at now.
+//! A branch is polled once per interval, regardless of how many clusters follow it. The
+//! `reconcile-at` annotation bypasses the cache.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,7 +20,7 @@ use nico_runtime::causes::chain;
 use crate::observed::{Problem, Source};
 use crate::settings::Settings;
 
-/// Resolves what clusters name as their source.
+/// Resolves the Git sources of clusters.
 pub struct Sources {
     client: Client,
     default_repository: Option<String>,
@@ -28,26 +28,26 @@ pub struct Sources {
     interval: Duration,
     retry: Duration,
     timeout: Duration,
-    answers: Mutex<HashMap<Key, Arc<tokio::sync::Mutex<Option<Answer>>>>>,
+    cache: Mutex<HashMap<Key, Arc<tokio::sync::Mutex<Option<CacheEntry>>>>>,
 }
 
-/// What decides an answer.
+/// The cache key: all inputs of a resolution.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Key {
     repository: GitUrl,
     reference: Option<String>,
     credentials: Credentials,
-    /// The last wish to look at once.
+    /// The value of the `reconcile-at` annotation.
     request: Option<String>,
 }
 
-struct Answer {
+struct CacheEntry {
     result: Result<CommitId, Problem>,
     expires: Instant,
 }
 
 impl Sources {
-    /// Resolves with the credentials that `client` finds in Secrets.
+    /// Creates a resolver that uses `client` to read credentials from Secrets.
     pub fn new(client: Client, settings: &Settings) -> Self {
         Self {
             client,
@@ -56,11 +56,11 @@ impl Sources {
             interval: settings.source_interval,
             retry: settings.source_retry,
             timeout: settings.source_timeout,
-            answers: Mutex::default(),
+            cache: Mutex::default(),
         }
     }
 
-    /// The commit that the cluster is to run.
+    /// Resolves the commit that the cluster should run.
     pub async fn resolve(&self, cluster: &KubernetesCluster) -> Source {
         match self.try_resolve(cluster).await {
             Ok((repository, commit)) => Source::Resolved { repository, commit },
@@ -83,18 +83,19 @@ impl Sources {
             repository: repository.clone(),
             request: cluster.annotations().get(labels::RECONCILE_AT).cloned(),
         };
-        let answer = self.answer_to(&key);
-        // Whoever comes while another asks the server waits for that answer.
-        let mut answer = answer.lock().await;
-        if answer
+        let entry = self.cache_entry(&key);
+        // Holding the lock makes concurrent callers wait for this request instead of sending their
+        // own.
+        let mut entry = entry.lock().await;
+        if entry
             .as_ref()
-            .is_none_or(|answer| answer.expires <= Instant::now())
+            .is_none_or(|entry| entry.expires <= Instant::now())
         {
-            *answer = Some(self.ask(&key).await);
+            *entry = Some(self.fetch(&key).await);
         }
-        match answer.as_ref().map(|answer| answer.result.clone()) {
+        match entry.as_ref().map(|entry| entry.result.clone()) {
             Some(result) => result.map(|commit| (repository, commit)),
-            None => unreachable!("an answer was just put there"),
+            None => unreachable!("the entry was just filled"),
         }
     }
 
@@ -110,7 +111,7 @@ impl Sources {
             })?;
         let url: GitUrl = text.parse().map_err(|error| Problem {
             reason: ClusterReason::InvalidSpec,
-            message: format!("gitRepo cannot be used: {error}"),
+            message: format!("gitRepo is invalid: {error}"),
             needs_change: true,
         })?;
         if url.is_file() && !self.allow_file_urls {
@@ -141,31 +142,32 @@ impl Sources {
             .await
             .map_err(|error| {
                 let name = &reference.name;
-                problem(format!("cannot read Secret {namespace}/{name} of credentialsRef: {error}"), false)
+                problem(format!("cannot read Secret {namespace}/{name} from credentialsRef: {error}"), false)
             })?
             .ok_or_else(|| {
                 let name = &reference.name;
-                problem(format!("Secret {namespace}/{name} of credentialsRef does not exist; create it, or correct credentialsRef"), true)
+                problem(format!("Secret {namespace}/{name} from credentialsRef does not exist; create it or fix \
+                 credentialsRef"), true)
             })?;
         Credentials::from_secret(&secret).map_err(|error| problem(error.to_string(), true))
     }
 
-    fn answer_to(&self, key: &Key) -> Arc<tokio::sync::Mutex<Option<Answer>>> {
-        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-        // An answer that nobody waits for and that is of no use any more is forgotten.
-        answers.retain(|known, answer| {
-            known == key
-                || Arc::strong_count(answer) > 1
-                || answer.try_lock().is_ok_and(|answer| {
-                    answer
+    fn cache_entry(&self, key: &Key) -> Arc<tokio::sync::Mutex<Option<CacheEntry>>> {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        // Evict expired entries that no caller is using.
+        cache.retain(|cached_key, entry| {
+            cached_key == key
+                || Arc::strong_count(entry) > 1
+                || entry.try_lock().is_ok_and(|entry| {
+                    entry
                         .as_ref()
-                        .is_some_and(|answer| answer.expires > Instant::now())
+                        .is_some_and(|entry| entry.expires > Instant::now())
                 })
         });
-        answers.entry(key.clone()).or_default().clone()
+        cache.entry(key.clone()).or_default().clone()
     }
 
-    async fn ask(&self, key: &Key) -> Answer {
+    async fn fetch(&self, key: &Key) -> CacheEntry {
         let resolved = nico_git::resolve(
             &key.repository,
             key.reference.as_deref(),
@@ -173,12 +175,12 @@ impl Sources {
             self.timeout,
         )
         .await;
-        let wait = match resolved {
+        let ttl = match resolved {
             Ok(_) => self.interval,
             Err(_) => self.retry,
         };
-        Answer {
-            expires: Instant::now() + wait.mul_f64(0.9 + 0.2 * rand::random::<f64>()),
+        CacheEntry {
+            expires: Instant::now() + ttl.mul_f64(0.9 + 0.2 * rand::random::<f64>()),
             result: resolved.map_err(|error| problem(&error)),
         }
     }
@@ -236,20 +238,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_branch_is_asked_for_again_when_the_interval_is_over_or_somebody_wishes_it() {
+    async fn a_branch_is_cached_until_a_reconcile_is_requested() {
         let repository = tempfile::tempdir().unwrap();
-        let made = Command::new("git")
+        let initialized = Command::new("git")
             .args(["init", "--quiet"])
             .arg(repository.path())
             .status();
-        assert!(made.unwrap().success());
+        assert!(initialized.unwrap().success());
         let settings = Settings {
             allow_file_urls: true,
             source_interval: Duration::from_secs(3600),
             ..Settings::default()
         };
-        let nobody = Config::new("http://127.0.0.1:1".parse().unwrap());
-        let sources = Sources::new(Client::try_from(nobody).unwrap(), &settings);
+        let unused = Config::new("http://127.0.0.1:1".parse().unwrap());
+        let sources = Sources::new(Client::try_from(unused).unwrap(), &settings);
         let mut cluster = fixtures::cluster("home");
         cluster.spec.git_repo = Some(format!("file://{}", repository.path().display()));
         cluster.spec.reference = None;

@@ -1,4 +1,4 @@
-//! Events of a cluster: from actions that were performed, and from changes of its status.
+//! Derives a cluster's Events from performed actions and from status changes.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use nico_runtime::events::{Event, EventKind};
 use crate::action::Action;
 use crate::plan::marks::Marks;
 
-/// The event of an action that was done; `None` when nobody needs to hear of it.
+/// Returns the Event for a performed action, or `None` if the action is not worth reporting.
 pub fn of_action(action: &Action) -> Option<Event> {
     let normal = |reason, action, note: String| {
         Some(Event {
@@ -27,7 +27,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::Adopt { orphan, .. } => normal(
             "Adopted",
             "Adopt",
-            format!("{} is of this cluster, and is its own again", orphan.name),
+            format!("adopted {}, which belongs to this cluster", orphan.name),
         ),
         Action::Claim { machine, role, .. } => normal(
             "MachineClaimed",
@@ -37,7 +37,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::Release { machine, .. } => normal(
             "MachineReleased",
             "Release",
-            format!("gave Machine {machine} back"),
+            format!("released Machine {machine}"),
         ),
         Action::CreateConfiguration(configuration) => normal(
             "ConfigurationCreated",
@@ -51,7 +51,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "NodeUpdating",
             "Update",
             format!(
-                "bringing Machine {} to {}",
+                "updating Machine {} to {}",
                 configuration.spec.machine_ref.name, configuration.spec.reference
             ),
         ),
@@ -77,19 +77,19 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "EtcdMemberRemoving",
             "Remove",
             format!(
-                "removing the etcd member {member}, from Machine {}",
+                "removing etcd member {member} using Machine {}",
                 operation.spec.machine_ref.name
             ),
         ),
         Action::ApproveOperation { machine, name, .. } => normal(
             "OperationApproved",
             "Approve",
-            format!("the cluster can spare Machine {machine} for MachineOperation {name}"),
+            format!("approved MachineOperation {name}: Machine {machine} can be disrupted safely"),
         ),
         Action::RestoreJoinToken { copy } => Some(warning(
             "JoinTokenRestored",
             format!(
-                "the Secret with the join token was gone, and is made again from its copy {copy}"
+                "the join token Secret was missing and has been recreated from its copy {copy}"
             ),
         )),
         Action::RollBackConfiguration {
@@ -98,7 +98,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         } => Some(warning(
             "NodeRolledBack",
             format!(
-                "Machine {} failed at {} and goes back to {}: {}",
+                "Machine {} failed at step {} and is being rolled back to {}: {}",
                 configuration.spec.machine_ref.name,
                 failure.step,
                 configuration.spec.reference,
@@ -118,7 +118,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::PublishKubeconfig(kubeconfig) => normal(
             "KubeconfigCreated",
             "Create",
-            format!("published the kubeconfig of {}", kubeconfig.machine()),
+            format!("published the kubeconfig from {}", kubeconfig.machine()),
         ),
         Action::RenewKubeconfig {
             kubeconfig, cause, ..
@@ -126,7 +126,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "KubeconfigRenewed",
             "Update",
             format!(
-                "published the kubeconfig of {} in the place of the old one: {cause}",
+                "replaced the kubeconfig with the one from {}: {cause}",
                 kubeconfig.machine()
             ),
         ),
@@ -134,7 +134,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
     }
 }
 
-/// The events between two states of a status, each told once.
+/// Returns the Events for a status change. Each transition is reported once.
 pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
     let mut events = vec![];
     for machine in ready_nodes(after).difference(&ready_nodes(before)) {
@@ -177,7 +177,7 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     if let (None, Some(message)) = (lost_quorum(before), lost_quorum(after)) {
         events.push(warning("EtcdQuorumLost", message));
     }
-    let kubeconfig_trouble = |status: &KubernetesClusterStatus| {
+    let kubeconfig_warning = |status: &KubernetesClusterStatus| {
         let found = condition::find(&status.conditions, kind::KUBECONFIG_AVAILABLE)?;
         [
             ClusterReason::KubeconfigEnding,
@@ -188,8 +188,8 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         .find(|reason| found.reason == *reason)
         .map(|reason| (reason, found.message.clone()))
     };
-    if let Some((reason, message)) = kubeconfig_trouble(after)
-        && kubeconfig_trouble(before).is_none_or(|(earlier, _)| earlier != reason)
+    if let Some((reason, message)) = kubeconfig_warning(after)
+        && kubeconfig_warning(before).is_none_or(|(earlier, _)| earlier != reason)
     {
         events.push(warning(reason, message));
     }
@@ -202,8 +202,8 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     events
 }
 
-/// A warning for each new blocker that stems from an unhealthy cluster. The others are the normal
-/// course of a change, and `DrainBlocked` has an Event of its own.
+/// Returns a Warning for each new blocker that is caused by an unhealthy cluster. Other blockers
+/// are a normal part of a rollout, and `DrainBlocked` has its own Event.
 fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
     const ALARMING: [BlockerReason; 6] = [
         BlockerReason::StateUnknown,
@@ -230,25 +230,25 @@ fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatu
         .collect()
 }
 
-/// How a rollout ended.
+/// The outcome of a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Every node runs its target.
+    /// Every node runs the target revision.
     Finished,
-    /// A node failed, and it stopped.
+    /// The rollout stopped because a node failed.
     Failed,
-    /// It was not one that rolls out by itself.
+    /// The change of the Kubernetes version was refused.
     Refused,
-    /// Another target took its place.
+    /// A newer target revision replaced this one.
     Superseded,
 }
 
-/// The end of a rollout.
+/// The result of a rollout that is no longer in progress.
 #[derive(Clone, Debug, PartialEq)]
-pub struct RolloutEnd {
-    /// How it ended.
+pub struct RolloutResult {
+    /// The outcome of the rollout.
     pub outcome: Outcome,
-    /// How many seconds it took, if it finished.
+    /// Duration in seconds, if the rollout finished.
     pub finished_after: Option<f64>,
 }
 
@@ -261,7 +261,7 @@ impl Outcome {
         Self::Superseded,
     ];
 
-    /// The word in the label `outcome`.
+    /// Returns the value of the metric label `outcome`.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Finished => "finished",
@@ -272,12 +272,12 @@ impl Outcome {
     }
 }
 
-/// Whether a rollout ended between two states of a status.
-pub fn rollout_end(
+/// Returns the result of the rollout that stopped with this status change, if any.
+pub fn rollout_result(
     before: &KubernetesClusterStatus,
     after: &KubernetesClusterStatus,
     now: Timestamp,
-) -> Option<RolloutEnd> {
+) -> Option<RolloutResult> {
     if !condition::is_true(&before.conditions, kind::ROLLING_OUT) {
         return None;
     }
@@ -294,17 +294,18 @@ pub fn rollout_end(
         Some(ClusterReason::VersionChangeRefused) => Outcome::Refused,
         _ => return None,
     };
-    let took = rollout
+    let duration = rollout
         .started_at
         .as_ref()
         .map(|started| now.duration_since(started.0).as_secs_f64());
-    Some(RolloutEnd {
+    Some(RolloutResult {
         outcome,
-        finished_after: took.filter(|_| outcome == Outcome::Finished),
+        finished_after: duration.filter(|_| outcome == Outcome::Finished),
     })
 }
 
-/// Until the new cluster can be asked, a machine counts as ready by its configuration alone.
+/// Returns the machines whose Node is known to be Ready. Until the workload cluster can be queried,
+/// the status counts a machine as ready based only on its configuration, so none is returned.
 fn ready_nodes(status: &KubernetesClusterStatus) -> BTreeSet<String> {
     let nodes = condition::find(&status.conditions, kind::NODES_HEALTHY);
     match nodes.and_then(|nodes| ClusterReason::parse(&nodes.reason)) {
@@ -342,10 +343,10 @@ mod tests {
     use super::*;
     use crate::fixtures::{World, at};
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-    use nico_api::condition::Truth;
+    use nico_api::condition::ConditionStatus;
     use nico_api::kubernetes_cluster::RolloutStatus;
 
-    fn status(target: &str, truth: Truth, reason: &str) -> KubernetesClusterStatus {
+    fn status(target: &str, rolling_out: ConditionStatus, reason: &str) -> KubernetesClusterStatus {
         let mut status = KubernetesClusterStatus {
             rollout: Some(RolloutStatus {
                 target_commit: target.to_owned(),
@@ -358,7 +359,7 @@ mod tests {
         condition::set(
             &mut status.conditions,
             kind,
-            truth,
+            rolling_out,
             reason,
             "",
             None,
@@ -368,34 +369,50 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_ends_once_and_in_one_way() {
-        let updating = status("a", Truth::True, "Updating");
-        let failed = status("a", Truth::False, "NodeFailed");
-        let finished = status("a", Truth::False, "Finished");
+    fn each_rollout_has_exactly_one_outcome() {
+        let updating = status("a", ConditionStatus::True, "Updating");
+        let failed = status("a", ConditionStatus::False, "NodeFailed");
+        let finished = status("a", ConditionStatus::False, "Finished");
         for (before, after, expected) in [
             (&updating, &finished, Some(Outcome::Finished)),
             (&updating, &failed, Some(Outcome::Failed)),
             (
                 &updating,
-                &status("a", Truth::False, "VersionChangeRefused"),
+                &status("a", ConditionStatus::False, "VersionChangeRefused"),
                 Some(Outcome::Refused),
             ),
             (
                 &updating,
-                &status("b", Truth::True, "Staging"),
+                &status("b", ConditionStatus::True, "Staging"),
                 Some(Outcome::Superseded),
             ),
-            (&updating, &status("a", Truth::True, "DrainBlocked"), None),
-            (&updating, &status("a", Truth::False, "Paused"), None),
-            (&failed, &status("b", Truth::True, "Staging"), None),
+            (
+                &updating,
+                &status("a", ConditionStatus::True, "DrainBlocked"),
+                None,
+            ),
+            (
+                &updating,
+                &status("a", ConditionStatus::False, "Paused"),
+                None,
+            ),
+            (
+                &failed,
+                &status("b", ConditionStatus::True, "Staging"),
+                None,
+            ),
             (&failed, &finished, None),
             (&finished, &finished, None),
         ] {
-            let end = rollout_end(before, after, at(160));
-            assert_eq!(end.as_ref().map(|end| end.outcome), expected, "{after:?}");
-            let took = end.and_then(|end| end.finished_after);
+            let result = rollout_result(before, after, at(160));
+            assert_eq!(
+                result.as_ref().map(|result| result.outcome),
+                expected,
+                "{after:?}"
+            );
+            let duration = result.and_then(|result| result.finished_after);
             let is_finished = expected == Some(Outcome::Finished);
-            assert_eq!(took, is_finished.then_some(60.0));
+            assert_eq!(duration, is_finished.then_some(60.0));
         }
     }
 
@@ -419,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_was_rolled_back_is_not_called_updated() {
+    fn a_rolled_back_machine_is_not_reported_as_updated() {
         let reason = |failure| {
             let mut configuration = Box::<nico_api::NixosConfiguration>::default();
             let mut marks = Marks::default();
@@ -437,19 +454,19 @@ mod tests {
     }
 
     #[test]
-    fn each_transition_is_told_once_and_no_node_is_ready_unseen() {
+    fn each_transition_is_reported_once_and_unobserved_nodes_are_not_ready() {
         let mut world = World::of_one_control_plane();
-        let mut told = vec![];
+        let mut reasons_seen = vec![];
         for _ in 0..6 {
             let before = world.observed.cluster.status.clone().unwrap_or_default();
             let plan = world.step();
-            told.extend(
+            reasons_seen.extend(
                 between(&before, &plan.status)
                     .iter()
                     .map(|event| event.reason),
             );
             world.apply_all();
         }
-        assert_eq!(told, ["ControlPlaneReady"]);
+        assert_eq!(reasons_seen, ["ControlPlaneReady"]);
     }
 }

@@ -21,16 +21,16 @@ use nico_api::{
 use crate::naming;
 use crate::observed::claimant_uid;
 
-/// A cluster, or why it cannot be understood.
+/// A KubernetesCluster, or the error from deserializing it.
 pub(crate) type GuardedCluster = DeserializeGuard<KubernetesCluster>;
 
-/// A machine, or why it cannot be understood.
+/// A Machine, or the error from deserializing it.
 pub(crate) type GuardedMachine = DeserializeGuard<Machine>;
 
-/// A configuration, or why it cannot be understood.
+/// A NixosConfiguration, or the error from deserializing it.
 pub type GuardedConfiguration = DeserializeGuard<NixosConfiguration>;
 
-/// The cluster that has configured the machine of an operation.
+/// Returns the cluster that has configured an operation's Machine.
 pub(crate) fn clusters_of_operation(
     clusters: &Store<GuardedCluster>,
     operation: &DeserializeGuard<MachineOperation>,
@@ -53,8 +53,8 @@ pub(crate) fn clusters_of_operation(
         .collect()
 }
 
-/// Takes from a machine, before it is cached, what is large and decides nothing here.
-pub(crate) fn forget_what_decides_nothing(guard: &mut GuardedMachine) {
+/// Strips the large fields that this controller does not use from a Machine before it is cached.
+pub(crate) fn strip_machine(guard: &mut GuardedMachine) {
     guard.meta_mut().managed_fields = None;
     if let Ok(machine) = &mut guard.0
         && let Some(status) = &mut machine.status
@@ -66,8 +66,9 @@ pub(crate) fn forget_what_decides_nothing(guard: &mut GuardedMachine) {
     }
 }
 
-/// Takes from a configuration, before it is cached, everything but whose it is and its machine.
-pub(crate) fn forget_what_it_configures(guard: &mut GuardedConfiguration) {
+/// Strips a NixosConfiguration before it is cached, keeping only its identity, ownership and
+/// `machineRef`.
+pub(crate) fn strip_configuration(guard: &mut GuardedConfiguration) {
     guard.meta_mut().managed_fields = None;
     guard.meta_mut().annotations = None;
     if let Ok(configuration) = &mut guard.0 {
@@ -79,9 +80,9 @@ pub(crate) fn forget_what_it_configures(guard: &mut GuardedConfiguration) {
     }
 }
 
-/// The machines that changed so that a cluster may care, or that are no more: not every
-/// heartbeat.
-pub(crate) fn changes_that_matter(
+/// Filters Machine events down to deletions and to changes that can affect a cluster. Heartbeats
+/// are dropped.
+pub(crate) fn relevant_changes(
     events: impl Stream<Item = Result<watcher::Event<GuardedMachine>, watcher::Error>>,
 ) -> impl Stream<Item = Result<GuardedMachine, watcher::Error>> {
     let mut known: HashMap<ObjectRef<GuardedMachine>, u64> = HashMap::new();
@@ -102,7 +103,7 @@ pub(crate) fn changes_that_matter(
     })
 }
 
-/// What clusters look at when they choose a machine.
+/// Hashes the fields of a Machine that affect machine selection.
 fn fingerprint(guard: &GuardedMachine) -> u64 {
     let mut hasher = DefaultHasher::new();
     let metadata = guard.meta();
@@ -126,38 +127,39 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
     hasher.finish()
 }
 
-/// The clusters that hold a machine, name it, or look for one like it.
-pub(crate) fn clusters_that_care(
+/// Returns the clusters that have claimed a Machine, list it by name, or need more Machines and
+/// have a matching selector.
+pub(crate) fn affected_clusters(
     clusters: &Store<GuardedCluster>,
     machine: &GuardedMachine,
 ) -> Vec<ObjectRef<GuardedCluster>> {
     let name = machine.name_any();
     let claimant = machine.0.as_ref().ok().and_then(claimant_uid);
-    let cares = |cluster: &KubernetesCluster| {
-        let holds = claimant.is_some() && claimant == cluster.metadata.uid.as_deref();
+    let is_affected = |cluster: &KubernetesCluster| {
+        let has_claimed = claimant.is_some() && claimant == cluster.metadata.uid.as_deref();
         let data_plane = cluster.spec.data_plane();
         let planes = [&cluster.spec.control_plane, &data_plane];
-        holds
-            || planes.iter().any(|plane| names(plane, &name))
+        has_claimed
+            || planes.iter().any(|plane| lists_machine(plane, &name))
             || (!has_all_machines(cluster)
-                && planes.iter().any(|plane| would_choose(plane, machine)))
+                && planes.iter().any(|plane| selector_matches(plane, machine)))
     };
     clusters
         .state()
         .iter()
         .filter(|cluster| cluster.meta().namespace == machine.meta().namespace)
-        .filter(|cluster| cluster.0.as_ref().is_ok_and(cares))
+        .filter(|cluster| cluster.0.as_ref().is_ok_and(is_affected))
         .map(|cluster| ObjectRef::from_obj(cluster.as_ref()))
         .collect()
 }
 
-fn names(plane: &Plane, machine: &str) -> bool {
+fn lists_machine(plane: &Plane, machine: &str) -> bool {
     plane
         .named_machines()
         .is_some_and(|list| list.iter().any(|name| name == machine))
 }
 
-fn would_choose(plane: &Plane, machine: &GuardedMachine) -> bool {
+fn selector_matches(plane: &Plane, machine: &GuardedMachine) -> bool {
     plane
         .machine_selector
         .clone()
@@ -172,7 +174,7 @@ fn has_all_machines(cluster: &KubernetesCluster) -> bool {
         .is_some_and(|status| condition::is_true(&status.conditions, kind::MACHINES_SELECTED))
 }
 
-/// The cluster whose name a Secret carries.
+/// Returns the cluster that a Secret's cluster label names.
 pub(crate) fn cluster_of_secret(
     clusters: &Store<GuardedCluster>,
     secret: &PartialObjectMeta<Secret>,
@@ -194,9 +196,9 @@ mod tests {
     use futures::{FutureExt, StreamExt, stream};
     use watcher::Event;
 
-    fn told(events: Vec<Event<GuardedMachine>>) -> usize {
+    fn count_changes(events: Vec<Event<GuardedMachine>>) -> usize {
         let events = stream::iter(events.into_iter().map(Ok));
-        changes_that_matter(events).count().now_or_never().unwrap()
+        relevant_changes(events).count().now_or_never().unwrap()
     }
 
     fn guarded(machine: &Machine) -> GuardedMachine {
@@ -204,30 +206,33 @@ mod tests {
     }
 
     #[test]
-    fn a_heartbeat_is_no_change_and_a_deletion_is_one() {
+    fn a_heartbeat_is_filtered_out_but_a_deletion_is_not() {
         let mut machine = machine("m-01");
         let first = guarded(&machine);
         machine.metadata.resource_version = Some("2".to_owned());
         let heartbeat = guarded(&machine);
         machine.status.as_mut().unwrap().discoverable = Some(false);
         let lost = guarded(&machine);
-        assert_eq!(told(vec![Event::InitApply(first.clone())]), 1);
+        assert_eq!(count_changes(vec![Event::InitApply(first.clone())]), 1);
         assert_eq!(
-            told(vec![
+            count_changes(vec![
                 Event::Apply(first.clone()),
                 Event::Apply(heartbeat.clone())
             ]),
             1
         );
         assert_eq!(
-            told(vec![Event::Apply(first.clone()), Event::Apply(lost)]),
+            count_changes(vec![Event::Apply(first.clone()), Event::Apply(lost)]),
             2
         );
-        assert_eq!(told(vec![Event::Apply(first), Event::Delete(heartbeat)]), 2);
+        assert_eq!(
+            count_changes(vec![Event::Apply(first), Event::Delete(heartbeat)]),
+            2
+        );
     }
 
     #[test]
-    fn only_what_decides_is_kept_of_a_machine() {
+    fn unused_facts_are_stripped_from_a_cached_machine() {
         let mut machine = machine("m-01");
         let facts = machine
             .status
@@ -238,7 +243,7 @@ mod tests {
             .unwrap();
         facts.insert("storage".to_owned(), serde_json::json!({"disks": []}));
         let mut guard = guarded(&machine);
-        forget_what_decides_nothing(&mut guard);
+        strip_machine(&mut guard);
         let kept = guard.0.unwrap();
         assert_eq!(kept.fact("os.id").unwrap(), "nixos");
         assert_eq!(kept.fact("storage"), None);

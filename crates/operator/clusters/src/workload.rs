@@ -1,7 +1,7 @@
-//! The API of the new clusters: clients, and what they read.
+//! Queries the API servers of workload clusters, and caches a client for each.
 //!
-//! - [`view`]: what one answer holds; [`etcd`]: the etcd members in it
-//! - [`contact`]: how long a cluster has answered, or has not
+//! - [`view`]: reads Nodes, Leases and Pods; [`etcd`]: infers the etcd members
+//! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
 mod etcd;
 mod view;
@@ -22,112 +22,112 @@ pub use nico_cluster_plan::contact;
 
 use contact::Contact;
 
-/// How long a new cluster may take to answer.
-const DEADLINE: Duration = Duration::from_secs(5);
+/// Timeout for a query of a workload cluster.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How much is asked.
+/// The amount of state that a query reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detail {
-    /// How the Nodes are.
+    /// Only the Nodes.
     Nodes,
-    /// Also all that decides whether a Node may go down.
+    /// The Nodes, and everything that determines whether a Node can be disrupted.
     Rollout,
 }
 
-/// What is asked of which cluster.
+/// A query of one workload cluster.
 #[derive(Clone, Copy, Debug)]
-pub struct Question<'a> {
-    /// uid of the cluster.
+pub struct Query<'a> {
+    /// UID of the KubernetesCluster.
     pub uid: &'a str,
     /// The kubeconfig.
     pub kubeconfig: &'a str,
-    /// resourceVersion of the Secret that it is from.
+    /// `resourceVersion` of the kubeconfig's Secret.
     pub version: &'a str,
-    /// How much is asked.
+    /// The amount of state to read.
     pub detail: Detail,
     /// The cluster's distribution, if it is known.
     pub distribution: Option<Distribution>,
-    /// Whether the status says that it was not sure how the cluster is: an operator that has
-    /// just started knows of a silence from nothing else.
-    pub was_in_doubt: bool,
+    /// Whether the status records that the cluster's state was unknown or stale. After a restart,
+    /// this is the operator's only evidence of a recent outage.
+    pub was_state_unknown: bool,
 }
 
-/// Clients for the new clusters, and what each said last.
+/// The client and the last known state of each workload cluster.
 #[derive(Default)]
 pub struct Workloads {
-    clusters: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Known>>>>,
+    clusters: Mutex<HashMap<String, Arc<tokio::sync::Mutex<CachedCluster>>>>,
 }
 
 #[derive(Default)]
-struct Known {
-    /// The client, and the resourceVersion of the Secret that it was made from.
+struct CachedCluster {
+    /// The `resourceVersion` of the kubeconfig's Secret, and the client created from it.
     client: Option<(String, Client)>,
     contact: Option<Contact>,
     last_nodes: Option<Vec<Node>>,
-    kubeconfig: Option<KubeconfigLook>,
+    kubeconfig: Option<KubeconfigCheck>,
 }
 
-/// When the machines of a cluster were last asked for their kubeconfig.
+/// The most recent attempt to read a cluster's kubeconfig from its machines.
 #[derive(Clone, Debug)]
-pub struct KubeconfigLook {
-    /// When.
+pub struct KubeconfigCheck {
+    /// Time of the attempt.
     pub at: Timestamp,
-    /// What kept them from giving one.
+    /// The error, if the attempt failed.
     pub problem: Option<Problem>,
 }
 
-/// Why a new cluster gave no answer.
-struct NoAnswer {
+/// A failed query of a workload cluster.
+struct QueryError {
     is_refusal: bool,
     message: String,
 }
 
 impl Workloads {
-    /// What a cluster says.
-    pub async fn ask(&self, question: &Question<'_>, now: Timestamp) -> Workload {
-        let known = self.known(question.uid);
-        let mut known = known.lock().await;
-        let answer = known.ask(question).await;
-        let was_in_doubt = question.was_in_doubt;
-        let contact = known
+    /// Queries a workload cluster, and records whether it responded.
+    pub async fn query(&self, query: &Query<'_>, now: Timestamp) -> Workload {
+        let cached = self.cached(query.uid);
+        let mut cached = cached.lock().await;
+        let result = cached.query(query).await;
+        let was_state_unknown = query.was_state_unknown;
+        let contact = cached
             .contact
-            .get_or_insert_with(|| Contact::new(was_in_doubt));
-        match answer {
+            .get_or_insert_with(|| Contact::new(was_state_unknown));
+        match result {
             Ok(mut view) => {
                 view.back_since = contact.answered(now);
-                known.last_nodes = Some(view.nodes.clone());
+                cached.last_nodes = Some(view.nodes.clone());
                 Workload::Answers(view)
             }
-            Err(NoAnswer {
+            Err(QueryError {
                 is_refusal,
                 message,
             }) => Workload::Unreachable {
                 since: contact.failed(now),
-                last_nodes: known.last_nodes.clone(),
+                last_nodes: cached.last_nodes.clone(),
                 message: match is_refusal {
-                    true => format!("the workload cluster refuses its kubeconfig: {message}"),
-                    false => format!("the API of the workload cluster does not answer: {message}"),
+                    true => format!("the workload cluster rejects the kubeconfig: {message}"),
+                    false => format!("the workload cluster is unreachable: {message}"),
                 },
                 is_refusal,
             },
         }
     }
 
-    /// A client for the cluster with `uid`, once it was asked.
+    /// Returns the client for the cluster with `uid`, if the cluster has been queried.
     pub async fn client(&self, uid: &str) -> Option<Client> {
-        let known = self.known(uid);
-        let known = known.lock().await;
-        known.client.as_ref().map(|(_, client)| client.clone())
+        let cached = self.cached(uid);
+        let cached = cached.lock().await;
+        cached.client.as_ref().map(|(_, client)| client.clone())
     }
 
-    /// When the machines of the cluster with `uid` were last asked for their kubeconfig.
-    pub async fn kubeconfig_look(&self, uid: &str) -> Option<KubeconfigLook> {
-        self.known(uid).lock().await.kubeconfig.clone()
+    /// Returns the most recent kubeconfig check of the cluster with `uid`.
+    pub async fn kubeconfig_check(&self, uid: &str) -> Option<KubeconfigCheck> {
+        self.cached(uid).lock().await.kubeconfig.clone()
     }
 
-    /// Notes that the machines of the cluster with `uid` were asked for their kubeconfig.
-    pub async fn note_kubeconfig_look(&self, uid: &str, look: KubeconfigLook) {
-        self.known(uid).lock().await.kubeconfig = Some(look);
+    /// Records a kubeconfig check of the cluster with `uid`.
+    pub async fn record_kubeconfig_check(&self, uid: &str, check: KubeconfigCheck) {
+        self.cached(uid).lock().await.kubeconfig = Some(check);
     }
 
     /// Forgets the cluster with `uid`.
@@ -135,46 +135,51 @@ impl Workloads {
         self.lock().remove(uid);
     }
 
-    fn known(&self, uid: &str) -> Arc<tokio::sync::Mutex<Known>> {
+    fn cached(&self, uid: &str) -> Arc<tokio::sync::Mutex<CachedCluster>> {
         self.lock().entry(uid.to_owned()).or_default().clone()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<String, Arc<tokio::sync::Mutex<Known>>>> {
+    fn lock(
+        &self,
+    ) -> std::sync::MutexGuard<'_, HashMap<String, Arc<tokio::sync::Mutex<CachedCluster>>>> {
         self.clusters.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Known {
-    async fn ask(&mut self, question: &Question<'_>) -> Result<View, NoAnswer> {
-        let client = self.connect(question.version, question.kubeconfig).await?;
-        tokio::time::timeout(DEADLINE, view::read(&client, question))
+impl CachedCluster {
+    async fn query(&mut self, query: &Query<'_>) -> Result<View, QueryError> {
+        let client = self.connect(query.version, query.kubeconfig).await?;
+        tokio::time::timeout(QUERY_TIMEOUT, view::read(&client, query))
             .await
-            .map_err(|_| NoAnswer {
+            .map_err(|_| QueryError {
                 is_refusal: false,
-                message: format!("no answer within {} s", DEADLINE.as_secs()),
+                message: format!("no response within {} s", QUERY_TIMEOUT.as_secs()),
             })?
-            .map_err(|error| NoAnswer {
+            .map_err(|error| QueryError {
                 is_refusal: is_refusal(&error),
                 message: chain(&error),
             })
     }
 
-    async fn connect(&mut self, version: &str, text: &str) -> Result<Client, NoAnswer> {
-        if let Some((made_from, client)) = &self.client
-            && made_from == version
+    async fn connect(&mut self, version: &str, text: &str) -> Result<Client, QueryError> {
+        if let Some((cached_version, client)) = &self.client
+            && cached_version == version
         {
             return Ok(client.clone());
         }
-        let client = kubeconfig::connect(text).await.map_err(|error| NoAnswer {
-            is_refusal: false,
-            message: chain(&error),
-        })?;
+        let client = kubeconfig::connect(text)
+            .await
+            .map_err(|error| QueryError {
+                is_refusal: false,
+                message: chain(&error),
+            })?;
         self.client = Some((version.to_owned(), client.clone()));
         Ok(client)
     }
 }
 
-/// Whether somebody answered, and it was the credentials or the certificate that would not do.
+/// Whether the server was reachable, but rejected the credentials or presented an untrusted
+/// certificate.
 fn is_refusal(error: &kube::Error) -> bool {
     match error {
         kube::Error::Api(status) => status.code == 401,
@@ -187,8 +192,8 @@ fn is_refusal(error: &kube::Error) -> bool {
     }
 }
 
-/// The TLS error below another one. An error of input or output does not count what it wraps as
-/// its source.
+/// Finds a TLS error among the causes of `error`. `io::Error` needs special handling, because its
+/// `source` skips the error that it wraps.
 fn tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
     if let Some(error) = error.downcast_ref::<rustls::Error>() {
         return Some(error);
@@ -207,12 +212,12 @@ mod tests {
     use std::io;
 
     #[test]
-    fn a_refusal_is_told_from_silence() {
+    fn rejected_credentials_are_distinguished_from_an_outage() {
         let wrapped = |error: Error| {
             let inner = io::Error::other(error);
             kube::Error::Service(Box::new(io::Error::other(inner)))
         };
-        let answered = |code| {
+        let api_error = |code| {
             kube::Error::Api(Box::new(kube::core::Status {
                 code,
                 ..kube::core::Status::default()
@@ -221,9 +226,9 @@ mod tests {
         let unknown = Error::InvalidCertificate(CertificateError::UnknownIssuer);
         let expired = Error::AlertReceived(AlertDescription::CertificateExpired);
         for (error, expected) in [
-            (answered(401), true),
-            (answered(403), false),
-            (answered(500), false),
+            (api_error(401), true),
+            (api_error(403), false),
+            (api_error(500), false),
             (wrapped(unknown), true),
             (wrapped(expired), true),
             (wrapped(Error::HandshakeNotComplete), false),

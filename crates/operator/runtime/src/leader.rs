@@ -182,7 +182,11 @@ impl Candidate {
                 () = shutdown.cancelled() => return None,
             }
         };
-        info!(lease = self.name, identity = self.identity, "started leading");
+        info!(
+            lease = self.name,
+            identity = self.identity,
+            "started leading"
+        );
         let lost = CancellationToken::new();
         let renewed = watch::Sender::new(Some(requested_at));
         let renewal = tokio::spawn(

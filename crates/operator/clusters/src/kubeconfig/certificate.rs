@@ -1,4 +1,4 @@
-//! The name by which a server's certificate is checked.
+//! Chooses the `tls-server-name` against which an API server's certificate is verified.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,51 +17,52 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use x509_parser::extensions::GeneralName;
 
-/// Names that Kubernetes distributions put into the certificates of their API servers, best
-/// first: they stay the same when machines come and go.
-const USUAL_NAMES: &[&str] = &[
+/// Names that Kubernetes distributions put into API server certificates, in order of preference.
+/// They do not change when machines are added or removed.
+const STABLE_NAMES: &[&str] = &[
     "kubernetes.default.svc",
     "kubernetes.default",
     "kubernetes",
     "localhost",
 ];
 
-/// Why no name was found.
+/// The error returned when no TLS server name can be determined.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateNameError {
-    /// The certificate authority of the kubeconfig is no certificate.
-    #[error("its certificate authority is not a PEM certificate")]
+    /// The kubeconfig's CA is not a valid certificate.
+    #[error("the kubeconfig's CA is not a PEM certificate")]
     Authority,
     /// The server's name or address cannot be used with TLS.
-    #[error("{0:?} is neither a DNS name nor an address")]
+    #[error("{0:?} is neither a DNS name nor an IP address")]
     Host(String),
-    /// There was no connection.
+    /// The connection failed.
     #[error("cannot connect to {address}")]
     Connect {
         /// Host and port.
         address: String,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// The server took too long.
-    #[error("{address} did not answer within {} s", .deadline.as_secs())]
+    /// The server did not respond in time.
+    #[error("{address} did not respond within {} s", .deadline.as_secs())]
     TimedOut {
         /// Host and port.
         address: String,
-        /// How long was waited.
+        /// The timeout that was exceeded.
         deadline: Duration,
     },
-    /// The server's certificate names nothing that could be checked.
-    #[error("the certificate of {address} names no DNS name and no address")]
-    Nameless {
+    /// The server's certificate has no usable subject alternative name.
+    #[error("the certificate of {address} contains no usable DNS name or IP address")]
+    NoUsableName {
         /// Host and port.
         address: String,
     },
 }
 
-/// The name by which the certificate of the server at `host` and `port` must be checked: `None`
-/// when it names `host`, else a name that it has. The certificate must be signed by `authority`
-/// (PEM under base64) in any case. Nothing is sent over the connection.
+/// Returns the name against which to verify the certificate of the server at `host` and `port`:
+/// `None` if the certificate is valid for `host`, and otherwise one of its other names. In both
+/// cases the certificate must be signed by the CA `authority` (base64-encoded PEM). No application
+/// data is sent.
 pub async fn server_name(
     authority: &str,
     host: &str,
@@ -71,7 +72,7 @@ pub async fn server_name(
     let address = format!("{host}:{port}");
     let name = ServerName::try_from(host.to_owned())
         .map_err(|_| CertificateNameError::Host(host.to_owned()))?;
-    let verifier = Arc::new(AnyName::new(authority)?);
+    let verifier = Arc::new(NameRecorder::new(authority)?);
     let connecting = async {
         let stream = TcpStream::connect((host, port)).await?;
         connector(verifier.clone()).connect(name, stream).await
@@ -82,19 +83,19 @@ pub async fn server_name(
             address: address.clone(),
             deadline,
         })?;
-    // A server that wants another client certificate ends the handshake only after it showed
-    // its own, which is all that is needed.
+    // A server that requires a client certificate aborts the handshake only after presenting its
+    // own, so a failed connection can still yield the name.
     match (verifier.seen(), connected) {
-        (Some(Seen::NamesHost), _) => Ok(None),
-        (Some(Seen::NamesOthers(names)), _) => best(names)
+        (Some(NameMatch::Host), _) => Ok(None),
+        (Some(NameMatch::OtherNames(names)), _) => preferred_name(names)
             .map(Some)
-            .ok_or(CertificateNameError::Nameless { address }),
+            .ok_or(CertificateNameError::NoUsableName { address }),
         (None, Err(source)) => Err(CertificateNameError::Connect { address, source }),
-        (None, Ok(_)) => Err(CertificateNameError::Nameless { address }),
+        (None, Ok(_)) => Err(CertificateNameError::NoUsableName { address }),
     }
 }
 
-fn connector(verifier: Arc<AnyName>) -> TlsConnector {
+fn connector(verifier: Arc<NameRecorder>) -> TlsConnector {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -105,28 +106,28 @@ fn connector(verifier: Arc<AnyName>) -> TlsConnector {
     TlsConnector::from(Arc::new(config))
 }
 
-fn best(names: Vec<String>) -> Option<String> {
-    let usual = USUAL_NAMES
+fn preferred_name(names: Vec<String>) -> Option<String> {
+    let stable = STABLE_NAMES
         .iter()
-        .find(|usual| names.iter().any(|name| name == *usual))
-        .map(|usual| (*usual).to_owned());
-    usual.or_else(|| names.into_iter().find(|name| !name.contains('*')))
+        .find(|stable| names.iter().any(|name| name == *stable))
+        .map(|stable| (*stable).to_owned());
+    stable.or_else(|| names.into_iter().find(|name| !name.contains('*')))
 }
 
-/// Checks everything about a certificate but the name, and remembers the names that it has.
+/// A verifier that checks everything except the host name, and records the certificate's names.
 #[derive(Debug)]
-struct AnyName {
+struct NameRecorder {
     verifier: Arc<WebPkiServerVerifier>,
-    seen: Mutex<Option<Seen>>,
+    seen: Mutex<Option<NameMatch>>,
 }
 
 #[derive(Clone, Debug)]
-enum Seen {
-    NamesHost,
-    NamesOthers(Vec<String>),
+enum NameMatch {
+    Host,
+    OtherNames(Vec<String>),
 }
 
-impl AnyName {
+impl NameRecorder {
     fn new(authority: &str) -> Result<Self, CertificateNameError> {
         let invalid = || CertificateNameError::Authority;
         let pem = STANDARD.decode(authority.trim()).map_err(|_| invalid())?;
@@ -145,19 +146,19 @@ impl AnyName {
         })
     }
 
-    fn seen(&self) -> Option<Seen> {
+    fn seen(&self) -> Option<NameMatch> {
         self.seen
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
     }
 
-    fn remember(&self, seen: Seen) {
+    fn remember(&self, seen: NameMatch) {
         *self.seen.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
     }
 }
 
-impl ServerCertVerifier for AnyName {
+impl ServerCertVerifier for NameRecorder {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -175,13 +176,13 @@ impl ServerCertVerifier for AnyName {
         );
         match verified {
             Ok(verified) => {
-                self.remember(Seen::NamesHost);
+                self.remember(NameMatch::Host);
                 Ok(verified)
             }
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) => {
-                self.remember(Seen::NamesOthers(names_in(end_entity)));
+                self.remember(NameMatch::OtherNames(names_in(end_entity)));
                 Ok(ServerCertVerified::assertion())
             }
             Err(error) => Err(error),
@@ -213,7 +214,7 @@ impl ServerCertVerifier for AnyName {
     }
 }
 
-/// DNS names and addresses that a certificate is for.
+/// Returns the DNS names and IP addresses for which a certificate is valid.
 fn names_in(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, certificate)) = x509_parser::parse_x509_certificate(certificate) else {
         return vec![];
@@ -243,7 +244,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_that_stays_is_better_than_one_of_a_machine() {
+    fn a_stable_name_is_preferred_over_a_machine_name() {
         let names = |list: &[&str]| list.iter().map(|name| (*name).to_owned()).collect();
         let table: &[(&[&str], Option<&str>)] = &[
             (&["cp-01", "kubernetes", "localhost"], Some("kubernetes")),
@@ -253,7 +254,11 @@ mod tests {
             (&[], None),
         ];
         for (list, expected) in table {
-            assert_eq!(best(names(list)).as_deref(), *expected, "{list:?}");
+            assert_eq!(
+                preferred_name(names(list)).as_deref(),
+                *expected,
+                "{list:?}"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Running a script on a machine.
+//! Runs scripts on machines.
 
 use std::time::Duration;
 
@@ -11,23 +11,23 @@ use nico_ssh::{Access, ConnectError, Deadlines, RunError};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Script(pub &'static str);
 
-/// What a script left behind.
+/// The exit code and output of a script.
 pub type Output = nico_ssh::Output;
 
-/// Machines on which scripts can be run.
+/// A way to run scripts on machines.
 #[async_trait]
 pub trait Hosts: Send + Sync {
     /// Runs `script` as root on `machine`.
     async fn run(&self, machine: &Machine, script: Script) -> Result<Output, HostError>;
 }
 
-/// Why a script could not be run.
+/// The error returned when a script cannot be run.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
     /// No session could be opened.
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// The session broke, or took too long.
+    /// The session was interrupted or timed out.
     #[error(transparent)]
     Run(#[from] RunError),
 }
@@ -41,11 +41,11 @@ impl Categorized for HostError {
     }
 }
 
-/// Machines over SSH, as the machine layer reaches them.
+/// Runs scripts over SSH, with the same credentials and host keys as the machine controllers.
 pub struct SshHosts {
     access: Access,
     deadlines: Deadlines,
-    run: Duration,
+    run_timeout: Duration,
 }
 
 impl SshHosts {
@@ -57,7 +57,7 @@ impl SshHosts {
                 connect: Duration::from_secs(5),
                 total: Duration::from_secs(10),
             },
-            run: Duration::from_secs(10),
+            run_timeout: Duration::from_secs(10),
         }
     }
 }
@@ -67,7 +67,7 @@ impl Hosts for SshHosts {
     async fn run(&self, machine: &Machine, script: Script) -> Result<Output, HostError> {
         let session = self.access.connect(machine, &self.deadlines).await?;
         let output = session
-            .run_as_root("sh -s", script.0.as_bytes(), self.run)
+            .run_as_root("sh -s", script.0.as_bytes(), self.run_timeout)
             .await;
         session.close().await;
         Ok(output?)

@@ -1,8 +1,9 @@
-//! The kubeconfig of the new cluster: found on a machine, corrected, proven.
+//! Retrieves a workload cluster's kubeconfig from a machine, rewrites its server address, and
+//! verifies it.
 //!
-//! - [`hosts`]: how a script is run on a machine
-//! - [`retrieval`]: from machines to a kubeconfig that works
-//! - [`certificate`]: the name by which a server's certificate is checked
+//! - [`hosts`]: runs a script on a machine
+//! - [`retrieval`]: finds and verifies the kubeconfig
+//! - [`certificate`]: chooses the TLS server name
 
 mod certificate;
 mod hosts;

@@ -1,4 +1,4 @@
-//! From control-plane machines to a kubeconfig that works.
+//! Reads the kubeconfig from a control plane node and verifies that it works.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -18,11 +18,11 @@ use super::certificate::{self, CertificateNameError};
 use super::hosts::{HostError, Hosts, Script};
 use super::{DocumentError, Found, Kubeconfig};
 
-/// How long the new API server may take for a connection, and for an answer.
-const DEADLINE: Duration = Duration::from_secs(5);
+/// Timeout for connecting to the workload cluster's API server, and for each response.
+const API_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Prints where a kubeconfig was found, then the kubeconfig. Ends with [`NOT_FOUND`] when there
-/// is none.
+/// A script that prints the location of the kubeconfig, followed by its content. It exits with
+/// [`NOT_FOUND`] if there is none.
 static FIND: LazyLock<String> = LazyLock::new(|| {
     let known = Distribution::ALL
         .map(Distribution::kubeconfig_path)
@@ -43,80 +43,82 @@ exit {NOT_FOUND}
     )
 });
 
-/// Exit status of [`FIND`] when there is no kubeconfig.
+/// Exit code of [`FIND`] if there is no kubeconfig.
 const NOT_FOUND: u32 = 44;
 
-/// Why a machine gave no kubeconfig that works.
+/// The error returned when no working kubeconfig can be retrieved from a machine.
 #[derive(Debug, thiserror::Error)]
 pub enum RetrievalError {
-    /// The machine could not be asked.
-    #[error("cannot ask {machine} for its kubeconfig")]
+    /// The script could not be run on the machine.
+    #[error("cannot read the kubeconfig from {machine}")]
     Host {
         /// The machine.
         machine: MachineName,
-        /// Why.
+        /// The underlying error.
         source: HostError,
     },
-    /// There is none on the machine.
-    #[error("{machine} has no kubeconfig yet at any of the known places")]
+    /// The machine has no kubeconfig.
+    #[error("{machine} has no kubeconfig in any known location yet")]
     NotFound {
         /// The machine.
         machine: MachineName,
     },
     /// The script failed.
-    #[error("reading the kubeconfig of {machine} ended with status {status}: {words}")]
+    #[error(
+        "cannot read the kubeconfig from {machine}: the script exited with code {status}: {stderr}"
+    )]
     Failed {
         /// The machine.
         machine: MachineName,
-        /// Exit status.
+        /// The script's exit code.
         status: u32,
-        /// What it wrote to its standard error output.
-        words: String,
+        /// The script's standard error.
+        stderr: String,
     },
-    /// What was found cannot be used.
-    #[error("the kubeconfig at {path} of {machine} cannot be used")]
+    /// The kubeconfig is invalid.
+    #[error("the kubeconfig at {path} on {machine} is invalid")]
     Invalid {
         /// The machine.
         machine: MachineName,
-        /// Where it was found.
+        /// Location of the kubeconfig on the machine.
         path: String,
-        /// Why.
+        /// The underlying error.
         source: DocumentError,
     },
-    /// The server could not be checked.
-    #[error("the kubeconfig of {machine} leads to a server that cannot be used")]
+    /// The API server's certificate could not be verified.
+    #[error("cannot verify the API server in the kubeconfig from {machine}")]
     Server {
         /// The machine.
         machine: MachineName,
-        /// Why.
+        /// The underlying error.
         source: CertificateNameError,
     },
-    /// The server did not answer a request.
-    #[error("a request with the kubeconfig of {machine} was not answered")]
+    /// A test request with the kubeconfig failed.
+    #[error("a test request with the kubeconfig from {machine} failed")]
     NotProven {
         /// The machine.
         machine: MachineName,
-        /// Why.
+        /// The underlying error.
         source: ConnectError,
     },
 }
 
-/// Why a kubeconfig leads to no answer.
+/// The error returned when a request with a kubeconfig fails.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// It makes no client.
-    #[error("it makes no client: {0}")]
+    /// No client can be created from the kubeconfig.
+    #[error("cannot create a client: {0}")]
     Client(String),
-    /// The server refused, or could not be reached.
+    /// The server rejected the request, or is unreachable.
     #[error(transparent)]
     Request(#[from] kube::Error),
-    /// The server took too long.
-    #[error("no answer within {} s", DEADLINE.as_secs())]
+    /// The server did not respond in time.
+    #[error("no response within {} s", API_TIMEOUT.as_secs())]
     TimedOut,
 }
 
 impl RetrievalError {
-    /// The reason of the condition.
+    /// Returns the reason for the `KubeconfigAvailable` condition.
     pub fn reason(&self) -> ClusterReason {
         match self {
             Self::NotFound { .. } | Self::Host { .. } => ClusterReason::KubeconfigNotFound,
@@ -139,11 +141,11 @@ impl Categorized for RetrievalError {
     }
 }
 
-/// Gets the kubeconfig of a cluster from the first of `machines` that has one, corrected for
-/// use from here and proven by a request.
+/// Retrieves the kubeconfig from the first of `machines` that has a working one. Its server address
+/// is rewritten to be reachable from the operator, and verified with a request.
 ///
 /// # Errors
-/// What the last machine said; `None` without machines.
+/// Returns the error of the last machine, or `None` if `machines` is empty.
 pub async fn retrieve(
     hosts: &dyn Hosts,
     cluster_name: &str,
@@ -153,11 +155,11 @@ pub async fn retrieve(
     retrieve_best(hosts, cluster_name, endpoint, machines, &|_| true).await
 }
 
-/// As [`retrieve`], but asks on until a kubeconfig is `best`, and is content with the first that
-/// works when none is.
+/// Like [`retrieve`], but continues until a kubeconfig satisfies `best`. If none does, returns the
+/// first one that works.
 ///
 /// # Errors
-/// As [`retrieve`].
+/// See [`retrieve`].
 pub async fn retrieve_best(
     hosts: &dyn Hosts,
     cluster_name: &str,
@@ -190,14 +192,14 @@ async fn retrieve_from(
     let address = machine.spec.address().unwrap_or(name.as_str());
     let (host, port) = found.reachable_at(endpoint, address);
     let server_name =
-        certificate::server_name(found.certificate_authority(), &host, port, DEADLINE)
+        certificate::server_name(found.certificate_authority(), &host, port, API_TIMEOUT)
             .await
             .map_err(|source| RetrievalError::Server {
                 machine: name.clone(),
                 source,
             })?;
     let kubeconfig = found.rewrite(cluster_name, &(host, port), server_name);
-    prove(&kubeconfig)
+    verify(&kubeconfig)
         .await
         .map_err(|source| RetrievalError::NotProven {
             machine: name.clone(),
@@ -230,7 +232,7 @@ async fn find(
             return Err(RetrievalError::Failed {
                 machine: name.clone(),
                 status,
-                words: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+                stderr: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
             });
         }
     }
@@ -243,28 +245,28 @@ async fn find(
     })
 }
 
-/// A client for the cluster of a kubeconfig.
+/// Creates a client from a kubeconfig.
 ///
 /// # Errors
-/// [`ConnectError::Client`] when the text or what is in it cannot be used.
+/// Returns [`ConnectError::Client`] if the kubeconfig is invalid.
 pub async fn connect(text: &str) -> Result<Client, ConnectError> {
     let unusable = |error: &dyn std::error::Error| ConnectError::Client(error.to_string());
     let document = kube::config::Kubeconfig::from_yaml(text).map_err(|error| unusable(&error))?;
     let mut config = Config::from_custom_kubeconfig(document, &KubeConfigOptions::default())
         .await
         .map_err(|error| unusable(&error))?;
-    config.connect_timeout = Some(DEADLINE);
-    config.read_timeout = Some(DEADLINE);
+    config.connect_timeout = Some(API_TIMEOUT);
+    config.read_timeout = Some(API_TIMEOUT);
     config.default_retry = false;
     Client::try_from(config).map_err(|error| unusable(&error))
 }
 
-/// Makes a request that needs the credentials of the kubeconfig.
-async fn prove(kubeconfig: &Kubeconfig) -> Result<(), ConnectError> {
+/// Verifies a kubeconfig with a request that requires authentication.
+async fn verify(kubeconfig: &Kubeconfig) -> Result<(), ConnectError> {
     let client = connect(kubeconfig.text()).await?;
     let nodes: Api<Node> = Api::all(client);
     let request = ListParams::default().limit(1);
-    tokio::time::timeout(DEADLINE, nodes.list_metadata(&request))
+    tokio::time::timeout(API_TIMEOUT, nodes.list_metadata(&request))
         .await
         .map_err(|_| ConnectError::TimedOut)??;
     Ok(())

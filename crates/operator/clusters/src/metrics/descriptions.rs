@@ -13,7 +13,7 @@ pub const DESCRIPTIONS: &[Metric] = &[
     Metric::gauge(
         "nico_cluster_control_plane_nodes",
         &["namespace", "cluster", "status"],
-        "control-plane machines: `ready` and `total`",
+        "control plane nodes: `ready` and `total`",
     ),
     Metric::gauge(
         "nico_cluster_worker_nodes",
@@ -28,7 +28,7 @@ pub const DESCRIPTIONS: &[Metric] = &[
     Metric::gauge(
         "nico_cluster_blockers",
         &["namespace", "cluster", "change", "reason"],
-        "entries of `status.blockers`: the reasons for which updates, reboots, removals and joins wait",
+        "entries in `status.blockers`, which delay updates, reboots, removals and joins",
     ),
     Metric::gauge(
         "nico_machines_selected",
@@ -93,12 +93,13 @@ pub const DESCRIPTIONS: &[Metric] = &[
     Metric::histogram(
         "nico_rollout_duration_seconds",
         &[],
-        "time from the start of a rollout until every node ran its target",
+        "time from the start of a rollout until every node ran the target revision",
     ),
     Metric::counter(
         "nico_rollouts_total",
         &["namespace", "cluster", "outcome"],
-        "rollouts that ended: `finished`, `failed`, `refused` (a change of the Kubernetes version that is not allowed), `superseded` (by a newer target)",
+        "rollouts by outcome: `finished`, `failed`, `refused` (the Kubernetes version change is \
+         not allowed), `superseded` (by a newer revision)",
     ),
     Metric::gauge(
         "nico_operator_info",

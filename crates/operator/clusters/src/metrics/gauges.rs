@@ -1,4 +1,4 @@
-//! Gauges that are read from the watch cache when somebody asks.
+//! Gauges that are computed from the watch cache on each scrape.
 
 use std::fmt::{self, Debug};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -16,15 +16,15 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 
-/// Picks one plane of a cluster's status.
+/// Selects the status of one role from a cluster.
 type PlaneOf = fn(&KubernetesCluster) -> Option<&PlaneStatus>;
 
-/// Gauges that are read from the watch cache.
+/// The collector for these gauges.
 #[derive(Clone, Default)]
 pub(super) struct Clusters(Arc<RwLock<Option<Store<DeserializeGuard<KubernetesCluster>>>>>);
 
 impl Clusters {
-    /// Reads from `store` from now on.
+    /// Sets the watch cache to read from.
     pub(super) fn read_from(&self, store: Store<DeserializeGuard<KubernetesCluster>>) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Some(store);
     }
@@ -53,29 +53,34 @@ impl Collector for Clusters {
         let totals: Family<Vec<(String, String)>, Gauge> = Family::default();
         let phases: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
-            let of = label("namespace", &namespace(cluster));
-            totals.get_or_create(&vec![of.clone()]).inc();
+            let labels = label("namespace", &namespace(cluster));
+            totals.get_or_create(&vec![labels.clone()]).inc();
             if let Some(phase) = phase(cluster) {
-                let of_phase = vec![of, label("phase", &format!("{phase:?}"))];
-                phases.get_or_create(&of_phase).inc();
+                let phase_labels = vec![labels, label("phase", &format!("{phase:?}"))];
+                phases.get_or_create(&phase_labels).inc();
             }
         }
-        encode(&mut encoder, "nico_clusters_total", "Clusters", &totals)?;
+        encode(
+            &mut encoder,
+            "nico_clusters_total",
+            "Number of clusters",
+            &totals,
+        )?;
         encode(
             &mut encoder,
             "nico_clusters_by_phase",
-            "Clusters in each phase",
+            "Number of clusters in each phase",
             &phases,
         )?;
         let planes: [(&str, &str, PlaneOf); 2] = [
             (
                 "nico_cluster_control_plane_nodes",
-                "Control-plane machines of a cluster",
+                "Number of control plane nodes in a cluster",
                 |cluster| cluster.status.as_ref()?.control_plane.as_ref(),
             ),
             (
                 "nico_cluster_worker_nodes",
-                "Workers of a cluster",
+                "Number of workers in a cluster",
                 |cluster| cluster.status.as_ref()?.data_plane.as_ref(),
             ),
         ];
@@ -86,12 +91,12 @@ impl Collector for Clusters {
                     continue;
                 };
                 for (status, count) in [("ready", plane.ready), ("total", plane.total)] {
-                    let of = vec![
+                    let labels = vec![
                         label("namespace", &namespace(cluster)),
                         label("cluster", &cluster.name_any()),
                         label("status", status),
                     ];
-                    nodes.get_or_create(&of).set(i64::from(count));
+                    nodes.get_or_create(&labels).set(i64::from(count));
                 }
             }
             encode(&mut encoder, name, help, &nodes)?;
@@ -100,18 +105,18 @@ impl Collector for Clusters {
         for cluster in &clusters {
             let status = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref());
             for (state, count) in status.map(rollout_nodes).unwrap_or_default() {
-                let of = vec![
+                let labels = vec![
                     label("namespace", &namespace(cluster)),
                     label("cluster", &cluster.name_any()),
                     label("state", state),
                 ];
-                nodes.get_or_create(&of).set(i64::from(count));
+                nodes.get_or_create(&labels).set(i64::from(count));
             }
         }
         encode(
             &mut encoder,
             "nico_rollout_nodes",
-            "Nodes of the rollout that is under way or was the last, by where they stand",
+            "Number of nodes in the current or most recent rollout, by state",
             &nodes,
         )?;
         let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
@@ -120,7 +125,7 @@ impl Collector for Clusters {
             let Some(status) = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref()) else {
                 continue;
             };
-            let of = |more: &[(&str, &str)]| {
+            let labels = |more: &[(&str, &str)]| {
                 let (namespace, name) = (namespace(cluster), cluster.name_any());
                 let own = [
                     ("namespace", namespace.as_str()),
@@ -134,18 +139,18 @@ impl Collector for Clusters {
             };
             for blocker in &status.blockers {
                 let change = format!("{:?}", blocker.change);
-                let labels = of(&[("change", &change), ("reason", &blocker.reason)]);
+                let labels = labels(&[("change", &change), ("reason", &blocker.reason)]);
                 blockers.get_or_create(&labels).inc();
             }
             for member in status.etcd.iter().flat_map(|etcd| &etcd.members) {
-                members.get_or_create(&of(&[("status", "total")])).inc();
-                let healthy = members.get_or_create(&of(&[("status", "healthy")]));
+                members.get_or_create(&labels(&[("status", "total")])).inc();
+                let healthy = members.get_or_create(&labels(&[("status", "healthy")]));
                 healthy.inc_by(i64::from(member.healthy));
             }
         }
-        let help = "Reasons for which changes of a cluster wait";
+        let help = "Number of blockers that delay changes to a cluster";
         encode(&mut encoder, "nico_cluster_blockers", help, &blockers)?;
-        let help = "Members of a cluster's etcd";
+        let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;
         let version = ConstGauge::new(1_i64);
         let mut info = encoder.encode_descriptor(
@@ -177,18 +182,18 @@ fn phase(cluster: &DeserializeGuard<KubernetesCluster>) -> Option<Phase> {
     cluster.0.as_ref().ok()?.status.as_ref()?.phase
 }
 
-/// The nodes of a rollout by where they stand; together they are all nodes.
+/// Counts the nodes of a rollout by state. The counts add up to the total.
 fn rollout_nodes(status: &KubernetesClusterStatus) -> Vec<(&'static str, i32)> {
     let Some(rollout) = &status.rollout else {
         return vec![];
     };
-    let in_hand = i32::try_from(rollout.current.len()).unwrap_or(i32::MAX);
+    let in_progress = i32::try_from(rollout.current.len()).unwrap_or(i32::MAX);
     let is_failed = condition::find(&status.conditions, ROLLING_OUT)
         .is_some_and(|rolling| rolling.reason == ClusterReason::NodeFailed.as_str());
-    // A rollout stops at the first node that fails, whether or not that is back.
+    // A rollout stops at the first failed node, which counts as failed even after its rollback.
     let (changing, failed) = match is_failed {
-        true => (0, in_hand.max(1)),
-        false => (in_hand, 0),
+        true => (0, in_progress.max(1)),
+        false => (in_progress, 0),
     };
     vec![
         ("updated", rollout.updated),
@@ -204,7 +209,7 @@ fn rollout_nodes(status: &KubernetesClusterStatus) -> Vec<(&'static str, i32)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use nico_api::condition::Truth;
+    use nico_api::condition::ConditionStatus;
     use nico_api::kubernetes_cluster::RolloutStatus;
 
     fn status(reason: &str, updated: i32, current: &[&str]) -> KubernetesClusterStatus {
@@ -221,7 +226,7 @@ mod tests {
         condition::set(
             &mut status.conditions,
             ROLLING_OUT,
-            Truth::True,
+            ConditionStatus::True,
             reason,
             "",
             None,
@@ -231,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn the_states_of_a_rollout_are_all_its_nodes() {
+    fn the_states_of_a_rollout_add_up_to_all_nodes() {
         let counts = |status| rollout_nodes(&status).into_iter().map(|(_, count)| count);
         for (status, expected) in [
             (status("Updating", 2, &["w-01"]), [2, 1, 0, 2]),

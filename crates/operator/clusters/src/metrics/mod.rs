@@ -1,11 +1,11 @@
-//! Metrics of the cluster layer. Names and labels are part of the API.
+//! Metrics of the cluster controller. Their names and labels are part of the API.
 //!
-//! Gauges are read from the watch cache when somebody asks, so they can neither drift nor outlive the
-//! cluster; counters are dropped with the cluster.
+//! Gauges are computed from the watch cache on each scrape, so they cannot drift or outlive their
+//! cluster. Counters are removed when their cluster is deleted.
 
 pub mod descriptions;
 mod gauges;
-mod searches;
+mod shortages;
 #[cfg(test)]
 mod tests;
 
@@ -27,67 +27,67 @@ use prometheus_client::registry::Registry;
 
 use crate::action::Action;
 use crate::role::Role;
-use crate::transitions::{Outcome, RolloutEnd};
+use crate::transitions::{Outcome, RolloutResult};
 
 use gauges::Clusters;
-use searches::Searches;
+use shortages::Shortages;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfCluster {
+struct ClusterLabels {
     namespace: String,
     cluster: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfError {
+struct ErrorLabels {
     namespace: String,
     cluster: String,
     error_type: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfRole {
+struct RoleLabels {
     namespace: String,
     cluster: String,
     role: &'static str,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfOutcome {
+struct OutcomeLabels {
     namespace: String,
     cluster: String,
     outcome: &'static str,
 }
 
-type PerCluster<M> = Family<OfCluster, M>;
-type Durations = Family<OfCluster, Histogram, fn() -> Histogram>;
+type PerCluster<M> = Family<ClusterLabels, M>;
+type Durations = Family<ClusterLabels, Histogram, fn() -> Histogram>;
 
-/// Error types that [`Metrics::failed`] may be given.
+/// All values of the label `error_type`.
 const ERROR_TYPES: [&str; 5] = ["transient", "waiting", "invalid_input", "conflict", "bug"];
 
-/// Metrics of the cluster layer.
+/// Metrics of the cluster controller.
 #[derive(Clone)]
 pub struct Metrics {
     reconcile_duration: Durations,
     reconcile_success: PerCluster<Counter>,
-    reconcile_errors: Family<OfError, Counter>,
-    configurations_created: Family<OfRole, Counter>,
+    reconcile_errors: Family<ErrorLabels, Counter>,
+    configurations_created: Family<RoleLabels, Counter>,
     configurations_deleted: PerCluster<Counter>,
     kubeconfig_success: PerCluster<Counter>,
     kubeconfig_errors: PerCluster<Counter>,
-    kubeconfig_end: PerCluster<Gauge>,
-    machines_selected: Family<OfRole, Gauge>,
-    selection_duration: Family<OfRole, Histogram, fn() -> Histogram>,
-    searches: Searches,
+    kubeconfig_expiry: PerCluster<Gauge>,
+    machines_selected: Family<RoleLabels, Gauge>,
+    selection_duration: Family<RoleLabels, Histogram, fn() -> Histogram>,
+    shortages: Shortages,
     ready_seconds: Histogram,
     rollout_duration: Histogram,
-    rollouts: Family<OfOutcome, Counter>,
+    rollouts: Family<OutcomeLabels, Counter>,
     clusters: Clusters,
     validation_errors: ValidationErrors,
 }
 
 impl Metrics {
-    /// Registers everything.
+    /// Registers all metrics.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             reconcile_duration: Family::new_with_constructor(reconcile_durations),
@@ -97,10 +97,10 @@ impl Metrics {
             configurations_deleted: Family::default(),
             kubeconfig_success: Family::default(),
             kubeconfig_errors: Family::default(),
-            kubeconfig_end: Family::default(),
+            kubeconfig_expiry: Family::default(),
             machines_selected: Family::default(),
             selection_duration: Family::new_with_constructor(selection_durations),
-            searches: Searches::default(),
+            shortages: Shortages::default(),
             ready_seconds: Histogram::new(exponential_buckets(5.0, 2.0, 10)),
             rollout_duration: Histogram::new(exponential_buckets(15.0, 2.0, 12)),
             rollouts: Family::default(),
@@ -109,47 +109,47 @@ impl Metrics {
         };
         registry.register(
             "nico_cluster_reconcile_duration_seconds",
-            "Time that one look at a cluster took",
+            "Duration of a cluster reconcile",
             metrics.reconcile_duration.clone(),
         );
         registry.register(
             "nico_cluster_reconcile_success",
-            "Looks at a cluster that went well",
+            "Number of successful cluster reconciles",
             metrics.reconcile_success.clone(),
         );
         registry.register(
             "nico_cluster_reconcile_errors",
-            "Looks at a cluster that failed",
+            "Number of failed cluster reconciles",
             metrics.reconcile_errors.clone(),
         );
         registry.register(
             "nico_nixos_configs_created",
-            "NixosConfigurations created",
+            "Number of NixosConfigurations created",
             metrics.configurations_created.clone(),
         );
         registry.register(
             "nico_nixos_configs_deleted",
-            "NixosConfigurations deleted",
+            "Number of NixosConfigurations deleted",
             metrics.configurations_deleted.clone(),
         );
         registry.register(
             "nico_kubeconfig_generation_success",
-            "Kubeconfigs published, for the first time or in the place of another",
+            "Number of kubeconfigs published, including renewals",
             metrics.kubeconfig_success.clone(),
         );
         registry.register(
             "nico_kubeconfig_generation_errors",
-            "Attempts to get a kubeconfig that failed",
+            "Number of failed attempts to retrieve a kubeconfig",
             metrics.kubeconfig_errors.clone(),
         );
         registry.register(
             "nico_kubeconfig_expiry_timestamp_seconds",
-            "When the client certificate of the published kubeconfig ends, as Unix time",
-            metrics.kubeconfig_end.clone(),
+            "Expiry of the published kubeconfig's client certificate, as Unix time",
+            metrics.kubeconfig_expiry.clone(),
         );
         registry.register(
             "nico_machines_selected",
-            "Machines that a cluster holds",
+            "Number of Machines that a cluster has claimed",
             metrics.machines_selected.clone(),
         );
         registry.register(
@@ -159,105 +159,112 @@ impl Metrics {
         );
         registry.register(
             "nico_machine_selection_duration_seconds",
-            "Time from the first look that found machines wanting until all were claimed",
+            "Time from the first reconcile that found too few Machines until all were claimed",
             metrics.selection_duration.clone(),
         );
         registry.register(
             "nico_rollout_duration_seconds",
-            "Time from the beginning of a rollout until every node ran its target",
+            "Time from the start of a rollout until every node ran the target revision",
             metrics.rollout_duration.clone(),
         );
         registry.register(
             "nico_rollouts",
-            "Rollouts that ended, by how",
+            "Number of rollouts that are no longer in progress, by outcome",
             metrics.rollouts.clone(),
         );
         registry.register_collector(Box::new(metrics.clusters.clone()));
         metrics
     }
 
-    /// Counts clusters that cannot be read in a metric that the machine layer has registered: one registry
-    /// takes a name once.
+    /// Counts invalid clusters in the metric that the machine controllers registered, because a
+    /// name can be registered only once.
     #[must_use]
     pub fn with_validation_errors(mut self, validation_errors: ValidationErrors) -> Self {
         self.validation_errors = validation_errors;
         self
     }
 
-    /// Counts a cluster that cannot be read.
+    /// Counts a cluster that cannot be deserialized.
     pub(crate) fn invalid(&self, namespace: &str) {
         self.validation_errors.count("KubernetesCluster", namespace);
     }
 
-    /// Reads gauges from `store` from now on.
+    /// Sets the watch cache from which gauges are computed.
     pub(crate) fn read_from(&self, store: Store<DeserializeGuard<KubernetesCluster>>) {
         self.clusters.read_from(store);
     }
 
-    pub(crate) fn succeeded(&self, namespace: &str, cluster: &str, took: Duration) {
-        let of = of_cluster(namespace, cluster);
+    pub(crate) fn succeeded(&self, namespace: &str, cluster: &str, duration: Duration) {
+        let labels = cluster_labels(namespace, cluster);
         self.reconcile_duration
-            .get_or_create(&of)
-            .observe(took.as_secs_f64());
-        self.reconcile_success.get_or_create(&of).inc();
+            .get_or_create(&labels)
+            .observe(duration.as_secs_f64());
+        self.reconcile_success.get_or_create(&labels).inc();
     }
 
-    /// `error_type` is the word of an error's category.
+    /// Counts a failed reconcile. `error_type` is the error's category.
     pub(crate) fn failed(&self, namespace: &str, cluster: &str, error_type: &'static str) {
-        let of = of_error(namespace, cluster, error_type);
-        self.reconcile_errors.get_or_create(&of).inc();
+        let labels = error_labels(namespace, cluster, error_type);
+        self.reconcile_errors.get_or_create(&labels).inc();
     }
 
     pub(crate) fn done(&self, namespace: &str, cluster: &str, action: &Action) {
-        let of = of_cluster(namespace, cluster);
+        let labels = cluster_labels(namespace, cluster);
         match action {
             Action::CreateConfiguration(configuration) => {
                 let label = configuration.labels().get(nico_api::labels::ROLE);
                 if let Some(role) = label.and_then(|label| Role::from_label(label)) {
-                    let of = of_role(namespace, cluster, role);
-                    self.configurations_created.get_or_create(&of).inc();
+                    let labels = role_labels(namespace, cluster, role);
+                    self.configurations_created.get_or_create(&labels).inc();
                 }
             }
             Action::DeleteConfiguration { .. } => {
-                self.configurations_deleted.get_or_create(&of).inc();
+                self.configurations_deleted.get_or_create(&labels).inc();
             }
             Action::PublishKubeconfig(_) | Action::RenewKubeconfig { .. } => {
-                self.kubeconfig_success.get_or_create(&of).inc();
+                self.kubeconfig_success.get_or_create(&labels).inc();
             }
             _ => {}
         }
     }
 
     pub(crate) fn kubeconfig_failed(&self, namespace: &str, cluster: &str) {
-        let of = of_cluster(namespace, cluster);
-        self.kubeconfig_errors.get_or_create(&of).inc();
+        let labels = cluster_labels(namespace, cluster);
+        self.kubeconfig_errors.get_or_create(&labels).inc();
     }
 
-    /// `end` is when the client certificate of the published kubeconfig ends, if it has one.
-    pub(crate) fn kubeconfig_ends(&self, namespace: &str, cluster: &str, end: Option<Timestamp>) {
-        let of = of_cluster(namespace, cluster);
-        match end {
-            Some(end) => {
-                self.kubeconfig_end.get_or_create(&of).set(end.as_second());
+    /// Records the expiry of the published kubeconfig's client certificate, if it has one.
+    pub(crate) fn set_kubeconfig_expiry(
+        &self,
+        namespace: &str,
+        cluster: &str,
+        expiry: Option<Timestamp>,
+    ) {
+        let labels = cluster_labels(namespace, cluster);
+        match expiry {
+            Some(expiry) => {
+                self.kubeconfig_expiry
+                    .get_or_create(&labels)
+                    .set(expiry.as_second());
             }
             None => {
-                self.kubeconfig_end.remove(&of);
+                self.kubeconfig_expiry.remove(&labels);
             }
         }
     }
 
     pub(crate) fn selected(&self, namespace: &str, cluster: &str, role: Role, machines: usize) {
-        let of = of_role(namespace, cluster, role);
+        let labels = role_labels(namespace, cluster, role);
         let machines = i64::try_from(machines).unwrap_or(i64::MAX);
-        self.machines_selected.get_or_create(&of).set(machines);
+        self.machines_selected.get_or_create(&labels).set(machines);
     }
 
     pub(crate) fn became_ready(&self, seconds: f64) {
         self.ready_seconds.observe(seconds);
     }
 
-    /// Notes whether a plane has all its machines, to know how long it was without.
-    pub(crate) fn searched(
+    /// Records whether each role has all its Machines, to measure how long the selection takes.
+    pub(crate) fn record_selection(
         &self,
         namespace: &str,
         cluster: &str,
@@ -276,46 +283,48 @@ impl Metrics {
                 &status.selected_data_plane_machines,
             ),
         ] {
-            let wanted = plane.as_ref().map_or(0, |plane| plane.total);
-            let is_complete = i32::try_from(selected.len()).is_ok_and(|held| held >= wanted);
-            let of = of_role(namespace, cluster, role);
-            if let Some(seconds) = self.searches.note(&of, is_complete, now) {
-                self.selection_duration.get_or_create(&of).observe(seconds);
+            let desired = plane.as_ref().map_or(0, |plane| plane.total);
+            let is_complete = i32::try_from(selected.len()).is_ok_and(|claimed| claimed >= desired);
+            let labels = role_labels(namespace, cluster, role);
+            if let Some(seconds) = self.shortages.record(&labels, is_complete, now) {
+                self.selection_duration
+                    .get_or_create(&labels)
+                    .observe(seconds);
             }
         }
     }
 
-    pub(crate) fn rollout_ended(&self, namespace: &str, cluster: &str, end: &RolloutEnd) {
-        let of = of_outcome(namespace, cluster, end.outcome.as_str());
-        self.rollouts.get_or_create(&of).inc();
-        if let Some(seconds) = end.finished_after {
+    pub(crate) fn record_rollout(&self, namespace: &str, cluster: &str, result: &RolloutResult) {
+        let labels = outcome_labels(namespace, cluster, result.outcome.as_str());
+        self.rollouts.get_or_create(&labels).inc();
+        if let Some(seconds) = result.finished_after {
             self.rollout_duration.observe(seconds);
         }
     }
 
-    /// Drops all series of a cluster that is no more.
+    /// Removes all series of a deleted cluster.
     pub(crate) fn forget(&self, namespace: &str, cluster: &str) {
-        let of = of_cluster(namespace, cluster);
-        self.reconcile_duration.remove(&of);
-        self.reconcile_success.remove(&of);
-        self.configurations_deleted.remove(&of);
-        self.kubeconfig_success.remove(&of);
-        self.kubeconfig_errors.remove(&of);
-        self.kubeconfig_end.remove(&of);
+        let labels = cluster_labels(namespace, cluster);
+        self.reconcile_duration.remove(&labels);
+        self.reconcile_success.remove(&labels);
+        self.configurations_deleted.remove(&labels);
+        self.kubeconfig_success.remove(&labels);
+        self.kubeconfig_errors.remove(&labels);
+        self.kubeconfig_expiry.remove(&labels);
         for role in [Role::ControlPlane, Role::Worker] {
-            let of = of_role(namespace, cluster, role);
-            self.configurations_created.remove(&of);
-            self.machines_selected.remove(&of);
-            self.selection_duration.remove(&of);
-            self.searches.forget(&of);
+            let labels = role_labels(namespace, cluster, role);
+            self.configurations_created.remove(&labels);
+            self.machines_selected.remove(&labels);
+            self.selection_duration.remove(&labels);
+            self.shortages.forget(&labels);
         }
         for outcome in Outcome::ALL {
-            let of = of_outcome(namespace, cluster, outcome.as_str());
-            self.rollouts.remove(&of);
+            let labels = outcome_labels(namespace, cluster, outcome.as_str());
+            self.rollouts.remove(&labels);
         }
         for error_type in ERROR_TYPES {
-            let of = of_error(namespace, cluster, error_type);
-            self.reconcile_errors.remove(&of);
+            let labels = error_labels(namespace, cluster, error_type);
+            self.reconcile_errors.remove(&labels);
         }
     }
 }
@@ -328,31 +337,31 @@ fn selection_durations() -> Histogram {
     Histogram::new(exponential_buckets(0.05, 3.0, 12))
 }
 
-fn of_cluster(namespace: &str, cluster: &str) -> OfCluster {
-    OfCluster {
+fn cluster_labels(namespace: &str, cluster: &str) -> ClusterLabels {
+    ClusterLabels {
         namespace: namespace.to_owned(),
         cluster: cluster.to_owned(),
     }
 }
 
-fn of_error(namespace: &str, cluster: &str, error_type: &'static str) -> OfError {
-    OfError {
+fn error_labels(namespace: &str, cluster: &str, error_type: &'static str) -> ErrorLabels {
+    ErrorLabels {
         namespace: namespace.to_owned(),
         cluster: cluster.to_owned(),
         error_type,
     }
 }
 
-fn of_role(namespace: &str, cluster: &str, role: Role) -> OfRole {
-    OfRole {
+fn role_labels(namespace: &str, cluster: &str, role: Role) -> RoleLabels {
+    RoleLabels {
         namespace: namespace.to_owned(),
         cluster: cluster.to_owned(),
         role: role.as_str(),
     }
 }
 
-fn of_outcome(namespace: &str, cluster: &str, outcome: &'static str) -> OfOutcome {
-    OfOutcome {
+fn outcome_labels(namespace: &str, cluster: &str, outcome: &'static str) -> OutcomeLabels {
+    OutcomeLabels {
         namespace: namespace.to_owned(),
         cluster: cluster.to_owned(),
         outcome,

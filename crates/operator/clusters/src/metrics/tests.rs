@@ -9,8 +9,9 @@ use prometheus_client::encoding::text::encode;
 use super::*;
 use crate::fixtures::{World, at};
 
-/// What a look at a cluster of every kind leaves behind, and what is left when it is gone.
-fn exported(is_gone: bool) -> String {
+/// Records a sample for every metric and returns the exported text. With `is_deleted`, the cluster is
+/// deleted first.
+fn exported(is_deleted: bool) -> String {
     let mut registry = Registry::default();
     let metrics = Metrics::register(&mut registry);
     let world = World::of_one_control_plane_and_one_worker().applied();
@@ -54,27 +55,27 @@ fn exported(is_gone: bool) -> String {
     metrics.done(namespace, name, &deleted);
     metrics
         .kubeconfig_success
-        .get_or_create(&of_cluster(namespace, name))
+        .get_or_create(&cluster_labels(namespace, name))
         .inc();
     metrics.kubeconfig_failed(namespace, name);
-    metrics.kubeconfig_ends(namespace, name, Some(at(100)));
+    metrics.set_kubeconfig_expiry(namespace, name, Some(at(100)));
     for role in [Role::ControlPlane, Role::Worker] {
         metrics.selected(namespace, name, role, 1);
     }
     let mut status = cluster.status.clone().unwrap();
-    let chosen = std::mem::take(&mut status.selected_data_plane_machines);
-    metrics.searched(namespace, name, &status, at(100));
-    status.selected_data_plane_machines = chosen;
-    metrics.searched(namespace, name, &status, at(130));
+    let selected = std::mem::take(&mut status.selected_data_plane_machines);
+    metrics.record_selection(namespace, name, &status, at(100));
+    status.selected_data_plane_machines = selected;
+    metrics.record_selection(namespace, name, &status, at(130));
     metrics.became_ready(60.0);
     for outcome in Outcome::ALL {
-        let end = RolloutEnd {
+        let result = RolloutResult {
             outcome: *outcome,
             finished_after: (*outcome == Outcome::Finished).then_some(90.0),
         };
-        metrics.rollout_ended(namespace, name, &end);
+        metrics.record_rollout(namespace, name, &result);
     }
-    if is_gone {
+    if is_deleted {
         writer.apply_watcher_event(&watcher::Event::Delete(DeserializeGuard(Ok(cluster))));
         metrics.forget(namespace, name);
     }
@@ -89,10 +90,10 @@ fn each_metric_is_described_as_it_is_exported() {
     assert_eq!(differences, [""; 0]);
 }
 
-/// The names of the reference, which dashboards use, and what the specification adds to them.
+/// Dashboards depend on these names, most of which the predecessor (homystack/NICO) also exported.
 #[test]
-fn every_name_that_was_promised_is_there() {
-    let page = nico_runtime::metrics::exported(&exported(false));
+fn every_released_metric_is_exported() {
+    let exported_metrics = nico_runtime::metrics::exported(&exported(false));
     for name in [
         "clusters_total",
         "clusters_by_phase",
@@ -113,19 +114,22 @@ fn every_name_that_was_promised_is_there() {
         "rollout_nodes",
         "rollouts_total",
     ] {
-        assert!(page.contains_key(&format!("nico_{name}")), "nico_{name}");
+        assert!(
+            exported_metrics.contains_key(&format!("nico_{name}")),
+            "nico_{name}"
+        );
     }
 }
 
 #[test]
-fn the_series_of_a_cluster_go_with_it() {
+fn deleting_a_cluster_removes_its_series() {
     assert!(exported(false).contains("cluster=\"home\""));
     let left = exported(true);
     assert!(!left.contains("cluster=\"home\""), "{left}");
 }
 
 #[test]
-fn a_search_lasts_from_the_first_look_that_finds_machines_wanting() {
+fn selection_duration_starts_at_the_first_reconcile_with_too_few_machines() {
     let text = exported(false);
     let line = "nico_machine_selection_duration_seconds_sum{namespace=\"default\",cluster=\"home\",role=\"worker\"} 30.0";
     assert!(text.contains(line), "{text}");

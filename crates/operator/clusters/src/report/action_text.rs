@@ -1,4 +1,5 @@
-//! Steps of `nico plan`: an action's description, made more exact by what was observed. Pure.
+//! Describes the steps of `nico plan`, adding details from the observed state to each action's
+//! generic description. Performs no I/O.
 
 use kube::ResourceExt;
 use nico_api::names::MachineName;
@@ -15,134 +16,128 @@ use crate::role::Role;
 use super::plan_report::{OrderReport, StepReport};
 use super::text::short;
 
-/// Says what an action does and why. `assessment` is that of a cluster that is to be, and
-/// absent for one that is being deleted.
+/// Describes an action and its reason. `assessment` is `None` if the cluster is being deleted.
 pub(super) fn of(
     observed: &Observed,
     assessment: Option<&Assessment>,
     action: &Action,
 ) -> StepReport {
-    let words = Words {
+    let explainer = Explainer {
         observed,
         assessment,
     };
     let Description { machine, what, why } = action.describe(&observed.name());
     let (what, why) = match action {
-        Action::Claim { role, .. } => (what, words.of_claim(*role)),
+        Action::Claim { role, .. } => (what, explainer.claim_reason(*role)),
         Action::Release { .. } if assessment.is_none() => {
-            let why = "the cluster is being deleted, and nothing of it is on the machine";
+            let why =
+                "the cluster is being deleted, and its configuration is no longer on the machine";
             (what, why.to_owned())
         }
         Action::DeleteSecret { .. } if assessment.is_none() => {
             (what, "the cluster is being deleted".to_owned())
         }
         Action::DeleteNode { machine, .. } | Action::DeleteConfiguration { machine, .. } => {
-            (what, words.of_removal(machine))
+            (what, explainer.removal_reason(machine))
         }
-        Action::DrainNode { machine, .. } => (what, words.of_turn(machine)),
-        Action::StageConfiguration(wanted) => (what, words.of_difference(wanted)),
-        Action::UpdateConfiguration(wanted) => words
-            .of_update(wanted)
-            .unwrap_or_else(|| (what, words.of_difference(wanted))),
-        Action::InformMachine(wanted) if words.follows_a_secret(wanted) => (
+        Action::DrainNode { machine, .. } => (what, explainer.order_reason(machine)),
+        Action::StageConfiguration(desired) => (what, explainer.describe_difference(desired)),
+        Action::UpdateConfiguration(desired) => explainer
+            .describe_update(desired)
+            .unwrap_or_else(|| (what, explainer.describe_difference(desired))),
+        Action::InformMachine(desired) if explainer.follows_a_secret(desired) => (
             format!(
-                "give {} a copy of the Secrets that it follows",
-                wanted.spec.machine_ref.name
+                "switch {} to immutable copies of the Secrets that it uses",
+                desired.spec.machine_ref.name
             ),
-            "a change of one would reach all machines at once".to_owned(),
+            "a change to a Secret would otherwise reach all machines at once".to_owned(),
         ),
         _ => (what, why),
     };
     StepReport { machine, what, why }
 }
 
-struct Words<'a> {
+struct Explainer<'a> {
     observed: &'a Observed,
     assessment: Option<&'a Assessment>,
 }
 
-impl Words<'_> {
-    fn of_claim(&self, role: Role) -> String {
+impl Explainer<'_> {
+    fn claim_reason(&self, role: Role) -> String {
         let plane = self.assessment.map(|assessment| match role {
             Role::ControlPlane => &assessment.selection.control_plane,
             Role::Worker => &assessment.selection.workers,
         });
-        let (held, wanted) = plane.map_or((0, 0), |plane| (plane.members.len(), plane.wanted));
-        match held < wanted {
-            true => format!("the {} has {held} of {wanted} machines", role.plane()),
+        let (claimed, desired) = plane.map_or((0, 0), |plane| (plane.members.len(), plane.wanted));
+        match claimed < desired {
+            true => format!("the {} has {claimed} of {desired} machines", role.plane()),
             false => format!(
-                "it takes the place of a machine of the {} that does not match machineSelector any more",
+                "it replaces a {} machine that no longer matches machineSelector",
                 role.plane()
             ),
         }
     }
 
-    fn of_removal(&self, machine: &MachineName) -> String {
+    fn removal_reason(&self, machine: &MachineName) -> String {
         if self.assessment.is_none() {
             "the cluster is being deleted".to_owned()
         } else if self.observed.machines.contains_key(machine) {
-            "the spec does not want the machine any more, and all others are well".to_owned()
+            "the spec no longer includes the machine, and all other machines are healthy".to_owned()
         } else {
-            "its Machine is no more".to_owned()
+            "its Machine no longer exists".to_owned()
         }
     }
 
-    /// Why it is the turn of a machine.
-    fn of_turn(&self, machine: &MachineName) -> String {
+    /// Explains why a machine is next.
+    fn order_reason(&self, machine: &MachineName) -> String {
         let state = self.assessment.map(|assessment| &assessment.rollout.state);
         if let Some(State::Leaving { .. }) = state {
-            return self.of_removal(machine);
+            return self.removal_reason(machine);
         }
-        let order = self.assessment.and_then(|assessment| {
-            assessment
-                .rollout
-                .order
-                .as_ref()
-                .map(|order| OrderReport::of(order).say())
-        });
-        match order {
-            Some(order) => format!("it is the turn of {machine}: {order}"),
-            None => format!("it is the turn of {machine}"),
+        let order = self.assessment.and_then(|it| it.rollout.order.as_ref());
+        match order.map(|order| OrderReport::of(order).describe()) {
+            Some(order) => format!("{machine} is next ({order})"),
+            None => format!("{machine} is next"),
         }
     }
 
-    fn follows_a_secret(&self, wanted: &NixosConfiguration) -> bool {
-        let existing = self.observed.configurations.get(&wanted.name_any());
-        existing.is_some_and(|existing| follows_a_secret(&existing.spec, &wanted.spec))
+    fn follows_a_secret(&self, desired: &NixosConfiguration) -> bool {
+        let existing = self.observed.configurations.get(&desired.name_any());
+        existing.is_some_and(|existing| follows_a_secret(&existing.spec, &desired.spec))
     }
 
-    /// An update is one of three things; which, the move tells.
-    fn of_update(&self, wanted: &NixosConfiguration) -> Option<(String, String)> {
-        let machine = &wanted.spec.machine_ref.name;
-        let revision = short(&wanted.spec.reference);
+    /// Describes an `UpdateConfiguration` action, whose meaning depends on the planned move.
+    fn describe_update(&self, desired: &NixosConfiguration) -> Option<(String, String)> {
+        let machine = &desired.spec.machine_ref.name;
+        let revision = short(&desired.spec.reference);
         let mut moves = self.assessment?.rollout.moves.iter();
         let (name, planned) = moves.rfind(|(name, _)| name.as_str() == machine)?;
         Some(match planned {
             Move::Unstage => (
-                format!("take back what waits on {machine}"),
-                format!("it runs {revision} already, which is wanted again"),
+                format!("discard the revision that is staged on {machine}"),
+                format!("it already runs {revision}, which is the desired revision again"),
             ),
             Move::Join => (
-                format!("let {machine} join with {revision}, which waits there"),
-                "those before it have joined".to_owned(),
+                format!("activate the staged {revision} on {machine} to join the cluster"),
+                "the machines before it have joined".to_owned(),
             ),
             Move::Correct => (
                 format!(
-                    "bring NixosConfiguration {} to {revision}",
-                    wanted.name_any()
+                    "update NixosConfiguration {} to {revision}",
+                    desired.name_any()
                 ),
-                format!("the first one of {machine} never worked"),
+                format!("the first configuration of {machine} was never applied successfully"),
             ),
             _ => (
                 format!("activate {revision} on {machine}"),
-                self.of_turn(name),
+                self.order_reason(name),
             ),
         })
     }
 
-    /// What is different between what a machine runs and what it is to run.
-    fn of_difference(&self, wanted: &NixosConfiguration) -> String {
-        let machine = &wanted.spec.machine_ref.name;
+    /// Describes the difference between a machine's current and desired configuration.
+    fn describe_difference(&self, desired: &NixosConfiguration) -> String {
+        let machine = &desired.spec.machine_ref.name;
         let existing = self
             .observed
             .configurations
@@ -152,38 +147,41 @@ impl Words<'_> {
             return format!("{machine} has no configuration");
         };
         let previous = Marks::of(existing).previous();
-        let runs = previous
+        let current = previous
             .as_ref()
             .filter(|_| existing.spec.hold)
             .unwrap_or(&existing.spec);
-        let differences = differences(runs, &wanted.spec);
+        let differences = differences(current, &desired.spec);
         match differences.is_empty() {
-            true => format!("what waits on {machine} is not what is wanted"),
+            true => format!("the revision staged on {machine} is not the desired one"),
             false => format!("{machine} differs in {}", differences.join(", ")),
         }
     }
 }
 
-/// In what two specs differ, for a person.
-fn differences(runs: &NixosConfigurationSpec, wanted: &NixosConfigurationSpec) -> Vec<String> {
+/// Lists the fields and files in which two specs differ.
+fn differences(current: &NixosConfigurationSpec, desired: &NixosConfigurationSpec) -> Vec<String> {
     let mut found = vec![];
-    if runs.reference != wanted.reference {
+    if current.reference != desired.reference {
         found.push(format!(
             "commit ({} to {})",
-            short(&runs.reference),
-            short(&wanted.reference)
+            short(&current.reference),
+            short(&desired.reference)
         ));
     }
-    if runs.git_repo != wanted.git_repo {
+    if current.git_repo != desired.git_repo {
         found.push("gitRepo".to_owned());
     }
-    if runs.configuration_subdir != wanted.configuration_subdir {
+    if current.configuration_subdir != desired.configuration_subdir {
         found.push("configurationSubdir".to_owned());
     }
-    if runs.credentials_ref != wanted.credentials_ref {
+    if current.credentials_ref != desired.credentials_ref {
         found.push("credentialsRef".to_owned());
     }
-    let paths = runs.additional_files.iter().chain(&wanted.additional_files);
+    let paths = current
+        .additional_files
+        .iter()
+        .chain(&desired.additional_files);
     let mut paths: Vec<&str> = paths.map(|file| file.path.as_str()).collect();
     paths.sort_unstable();
     paths.dedup();
@@ -196,7 +194,7 @@ fn differences(runs: &NixosConfigurationSpec, wanted: &NixosConfigurationSpec) -
     found.extend(
         paths
             .into_iter()
-            .filter(|path| file(runs, path) != file(wanted, path))
+            .filter(|path| file(current, path) != file(desired, path))
             .map(ToOwned::to_owned),
     );
     found

@@ -1,4 +1,4 @@
-//! Progress of applies: of one configuration, and of many in one line. Pure.
+//! Describes the progress of applying NixosConfigurations. Performs no I/O.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,35 +6,30 @@ use std::collections::BTreeMap;
 use nico_api::NixosConfiguration;
 use nico_api::nixos_configuration::{Attempt, Step};
 
-/// How many machines are at which step, the most first: "197 are being copied to, 3 built".
+/// Counts the machines at each step, largest group first: "197 copying, 3 building".
 pub(super) fn summary<'a>(
     configurations: impl Iterator<Item = &'a NixosConfiguration>,
 ) -> Option<String> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let under_way = configurations
+    let in_progress = configurations
         .filter_map(attempt)
         .filter(|it| it.outcome.is_none());
-    for step in under_way.filter_map(|attempt| attempt.step) {
+    for step in in_progress.filter_map(|attempt| attempt.step) {
         *counts.entry(participle(step)).or_default() += 1;
     }
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|(_, count)| Reverse(*count));
-    let ((most, count), others) = counts.split_first()?;
-    let verb = if *count == 1 { "is" } else { "are" };
-    let others: String = others
-        .iter()
-        .map(|(what, count)| format!(", {count} {what}"))
-        .collect();
-    Some(format!("{count} {verb} being {most}{others}"))
+    let counts = counts.iter().map(|(step, count)| format!("{count} {step}"));
+    Some(Vec::from_iter(counts).join(", ")).filter(|summary| !summary.is_empty())
 }
 
-/// The message of the condition `Ready` with the progress of the attempt, or its whole error where the
-/// condition had no room for it.
+/// Extends the message of the `Ready` condition with the attempt's progress, or replaces it with
+/// the full error if the condition's message was truncated.
 pub(super) fn details(configuration: &NixosConfiguration, message: &str) -> String {
-    let abridges = |whole: &str| {
+    let is_truncation_of = |full: &str| {
         message
             .split_once('…')
-            .is_some_and(|(head, _)| whole.starts_with(head))
+            .is_some_and(|(head, _)| full.starts_with(head))
     };
     match attempt(configuration) {
         Some(Attempt {
@@ -42,9 +37,9 @@ pub(super) fn details(configuration: &NixosConfiguration, message: &str) -> Stri
             ..
         }) => format!("{message}: {progress}"),
         Some(Attempt {
-            message: Some(whole),
+            message: Some(full),
             ..
-        }) if abridges(whole) => whole.clone(),
+        }) if is_truncation_of(full) => full.clone(),
         _ => message.to_owned(),
     }
 }
@@ -55,11 +50,11 @@ fn attempt(configuration: &NixosConfiguration) -> Option<&Attempt> {
 
 fn participle(step: Step) -> &'static str {
     match step {
-        Step::Source | Step::Files | Step::Evaluate => "evaluated",
-        Step::Build => "built",
-        Step::Install => "installed",
-        Step::Copy => "copied to",
-        Step::Activate | Step::Confirm | Step::Record => "activated",
+        Step::Source | Step::Files | Step::Evaluate => "evaluating",
+        Step::Build => "building",
+        Step::Install => "installing",
+        Step::Copy => "copying",
+        Step::Activate | Step::Confirm | Step::Record => "activating",
     }
 }
 
@@ -83,23 +78,20 @@ mod tests {
     #[test]
     fn two_hundred_machines_fit_into_one_line() {
         let [copy, build] = ["Copy", "Build"].map(|step| attempting(&json!({"step": step})));
-        let ended = attempting(&json!({"step": "Build", "outcome": "Failed"}));
+        let finished = attempting(&json!({"step": "Build", "outcome": "Failed"}));
         let all = repeat_n(&build, 3)
             .chain(repeat_n(&copy, 197))
-            .chain([&ended]);
-        assert_eq!(summary(all).unwrap(), "197 are being copied to, 3 built");
-        assert_eq!(summary([&build].into_iter()).unwrap(), "1 is being built");
-        assert_eq!(summary([&ended].into_iter()), None);
+            .chain([&finished]);
+        assert_eq!(summary(all).unwrap(), "197 copying, 3 building");
+        assert_eq!(summary([&build].into_iter()).unwrap(), "1 building");
+        assert_eq!(summary([&finished].into_iter()), None);
     }
 
     #[test]
-    fn an_error_that_a_condition_abridged_is_shown_whole() {
+    fn an_error_that_was_truncated_in_the_condition_is_shown_in_full() {
         let error = "a line of the log\n".repeat(500);
         let failed = attempting(&json!({"message": error}));
         assert_eq!(details(&failed, &abridge(error.clone(), 4096)), error);
-        assert_eq!(
-            details(&failed, "Git does not answer"),
-            "Git does not answer"
-        );
+        assert_eq!(details(&failed, "Git is unreachable"), "Git is unreachable");
     }
 }

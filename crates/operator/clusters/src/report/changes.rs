@@ -1,5 +1,5 @@
-//! Differences between two status reports, one line each, for outputs where a tree cannot be drawn
-//! again.
+//! Describes the differences between two status reports, one per line, for output that cannot be
+//! redrawn, such as a pipe.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use super::inventory::Inventory;
 use super::status::{ClusterReport, MachineReport, StatusReport};
 use super::text::short;
 
-/// What is new in `after`, one line each. Everything, when there is nothing before.
+/// Returns a line for each change from `before` to `after`. Without `before`, everything is new.
 pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<String> {
     difference(&before.map(lines_of).unwrap_or_default(), &lines_of(after))
 }
 
-/// The same for two lists of machines.
+/// Like [`between`], for two lists of machines.
 pub fn between_inventories(before: Option<&Inventory>, after: &Inventory) -> Vec<String> {
     let lines_of = |report: &Inventory| {
         let machines = report.machines.iter().map(|machine| {
@@ -46,7 +46,7 @@ fn difference(known: &BTreeMap<String, String>, now: &BTreeMap<String, String>) 
         .collect()
 }
 
-/// A line for everything that a report tells of, by what it is about.
+/// Summarizes each cluster, machine and warning of a report in one line, keyed by its subject.
 fn lines_of(report: &StatusReport) -> BTreeMap<String, String> {
     let clusters = report.clusters.iter().flat_map(|cluster| {
         let path = format!("{}/{}", cluster.namespace, cluster.name);

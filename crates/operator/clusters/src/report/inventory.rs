@@ -1,4 +1,5 @@
-//! From a snapshot to the list of `nico machines`: all Machines, in a cluster or not. Pure.
+//! Builds the list that `nico machines` prints: all Machines, whether or not they are in a cluster.
+//! Performs no I/O.
 
 use std::collections::BTreeMap;
 
@@ -15,17 +16,18 @@ use serde_json::Value;
 use super::snapshot::Snapshot;
 use super::status::{ConfigurationReport, MachineReport, StatusReport, of_configuration};
 
-/// The answer of `nico machines`.
+/// The output of `nico machines`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Inventory {
-    /// When it was read.
+    /// Time at which the state was read.
     pub observed_at: Time,
     /// The machines, by namespace and name.
     pub machines: Vec<Entry>,
-    /// What could not be read, and why, a sentence each.
+    /// One message for each kind or object that could not be read.
     pub unread: Vec<String>,
-    /// That no operator works, and what to do about it; absent when one does, or its Lease may not be read.
+    /// Warning that no operator is active, with advice. Absent if one is active, or if the user
+    /// cannot read its Lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
 }
@@ -34,28 +36,29 @@ pub struct Inventory {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Entry {
-    /// Its namespace.
+    /// Namespace of the Machine.
     pub namespace: String,
-    /// Its name.
+    /// Name of the Machine.
     pub name: String,
-    /// Its address, or its host name.
+    /// IP address or host name.
     pub address: String,
-    /// `Pending`, its state in its cluster, or the reason of the condition that matters most.
+    /// `Pending`, the machine's state in its cluster, or the reason of its most important
+    /// condition.
     pub state: String,
-    /// Whether it does its work, or is free to.
+    /// Whether the machine is healthy, either in use or available.
     pub ready: bool,
-    /// Whether it waits for a person to accept it.
+    /// Whether the machine is waiting to be accepted.
     pub pending: bool,
-    /// Why it is not ready, a sentence each.
+    /// Explanations of why the machine is not ready.
     pub reasons: Vec<String>,
-    /// The cluster that claimed it.
+    /// The cluster that has claimed the machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// Processor, memory and disks in one line.
+    /// One-line summary of the CPU, memory and disks.
     pub hardware: String,
-    /// Its labels.
+    /// Labels of the Machine.
     pub labels: BTreeMap<String, String>,
-    /// How the state is shown.
+    /// Display style of the state.
     #[serde(skip)]
     pub tone: Tone,
 }
@@ -64,8 +67,8 @@ pub struct Entry {
 pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
     let mut members = BTreeMap::new();
     for cluster in &status.clusters {
-        let at_work = cluster.machines().filter(|it| it.configuration.is_some());
-        members.extend(at_work.map(|it| ((&*cluster.namespace, &*it.name), it)));
+        let configured = cluster.machines().filter(|it| it.configuration.is_some());
+        members.extend(configured.map(|it| ((&*cluster.namespace, &*it.name), it)));
     }
     let configurations: BTreeMap<_, _> = snapshot
         .configurations
@@ -110,14 +113,16 @@ fn state(
 ) -> (String, Tone, Vec<String>) {
     let of = |state: &str, tone, reason: &str| (state.to_owned(), tone, vec![reason.to_owned()]);
     let conditions = machine.status.as_ref().map_or(&[][..], |it| &it.conditions);
-    if let Some(silent) = condition::find(conditions, REACHABLE).filter(|it| it.status == "False") {
-        return of(&silent.reason, Tone::Bad, &silent.message);
+    if let Some(unreachable) =
+        condition::find(conditions, REACHABLE).filter(|it| it.status == "False")
+    {
+        return of(&unreachable.reason, Tone::Bad, &unreachable.message);
     }
     if machine.is_pending() {
-        return of("Pending", Tone::Plain, "waits for a person to accept it");
+        return of("Pending", Tone::Plain, "waiting to be accepted");
     }
     let ready = match condition::find(conditions, READY) {
-        None => return of("Unknown", Tone::Busy, "was not probed yet"),
+        None => return of("Unknown", Tone::Busy, "not probed yet"),
         Some(ready) if ready.status == "True" => ready,
         Some(ready) if machine.spec.maintenance => {
             return of(&ready.reason, Tone::Plain, &ready.message);
@@ -147,7 +152,7 @@ fn tone_of(configuration: &ConfigurationReport) -> Tone {
     }
 }
 
-/// Processor, memory and disks of a machine: `Intel(R) N100, 15 GiB, 512 GB`.
+/// Summarizes the CPU, memory and disks of a machine: `Intel(R) N100, 15 GiB, 512 GB`.
 pub fn hardware(machine: &Machine) -> String {
     let processor = machine
         .fact("cpu.model")

@@ -1,5 +1,5 @@
-//! State of one machine of a cluster, as far as it is known without asking the machine or the new
-//! cluster. Pure.
+//! Derives the state of a cluster's machine from the objects in the management cluster. Performs no
+//! I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use nico_api::condition;
@@ -16,37 +16,37 @@ use serde::{Deserialize, Serialize};
 use crate::plan::marks::Marks;
 use crate::plan::readiness::{ConfigurationState, configuration_state};
 
-/// Where a machine stands.
+/// The state of a machine in its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum MachineState {
-    /// The spec names it and there is no such Machine.
+    /// The spec lists the Machine, but it does not exist.
     Missing,
-    /// Nothing is made for it yet.
+    /// The machine has no NixosConfiguration yet.
     Waiting,
-    /// It gets its first configuration.
+    /// The machine's first configuration is being applied.
     Joining,
-    /// A change is evaluated, built and copied to it; it runs what it ran.
+    /// A new revision is being evaluated, built and copied. The machine still runs the old one.
     Preparing,
-    /// A change is on it and waits for its turn.
+    /// A new revision is staged, and the machine is waiting for its turn in the rollout.
     Prepared,
-    /// Pods are being moved away from it.
+    /// The machine's Node is being drained.
     Draining,
-    /// A change is being activated, or it is not back since.
+    /// A new revision is being activated, or the machine has not become healthy since.
     Changing,
-    /// A rollout failed on it.
+    /// A rollout failed on the machine.
     Failed,
-    /// It runs what it was last told to, and its Node is Ready.
+    /// The machine runs its current configuration, and its Node is Ready.
     Ready,
-    /// It runs what it was last told to, and is not ready.
+    /// The machine runs its current configuration, but is not ready.
     NotReady,
-    /// Its configuration is being taken off, or it is to be given back.
+    /// The machine's configuration is being removed, or the machine is about to be released.
     Leaving,
-    /// What decides it could not be read, or the new cluster does not answer.
+    /// The required objects could not be read, or the workload cluster is unreachable.
     Unknown,
 }
 
 impl MachineState {
-    /// How the state is shown.
+    /// Returns the display style of the state.
     pub fn tone(self) -> Tone {
         use MachineState::{
             Changing, Draining, Failed, Joining, Leaving, Missing, NotReady, Prepared, Preparing,
@@ -61,99 +61,104 @@ impl MachineState {
     }
 }
 
-/// Everything that tells where a machine stands.
+/// The inputs from which a machine's state is derived.
 #[derive(Clone, Copy, Debug)]
-pub struct Evidence<'a> {
+pub struct MachineInputs<'a> {
     /// The name of the machine.
     pub name: &'a str,
-    /// What the cluster says.
+    /// The cluster's status.
     pub cluster: &'a KubernetesClusterStatus,
-    /// Whether the cluster wants the machine.
-    pub is_wanted: bool,
-    /// The Machine; `None` when it is not there or could not be read.
+    /// Whether the machine should remain in the cluster.
+    pub is_desired: bool,
+    /// The Machine, or `None` if it does not exist or could not be read.
     pub machine: Option<&'a Machine>,
-    /// Whether the Machine is known not to be there.
+    /// Whether the Machine is known not to exist.
     pub is_missing: bool,
-    /// Its NixosConfiguration; `None` when it is not there or could not be read.
+    /// The machine's NixosConfiguration, or `None` if it does not exist or could not be read.
     pub configuration: Option<&'a NixosConfiguration>,
     /// Whether the NixosConfigurations could be read.
     pub configurations_are_read: bool,
 }
 
-/// Where a machine stands, since when, and what it waits for.
+/// A machine's state, with its start time and explanations.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Standing {
-    /// Where.
+pub struct StateSummary {
+    /// The machine's state.
     pub state: MachineState,
-    /// Since when, if that can be told.
+    /// Time at which the machine entered the state, if known.
     pub since: Option<Time>,
-    /// What it waits for, a sentence each.
+    /// Explanations of what the machine is waiting for.
     pub waits_for: Vec<String>,
 }
 
-/// Tells where a machine stands.
-pub fn of(evidence: &Evidence<'_>) -> Standing {
-    let (state, since) = state_of(evidence);
+/// Derives the state of a machine.
+pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
+    let (state, since) = state_of(inputs);
     let mut waits_for = vec![];
-    if let Some(failure) = failure_of(evidence).filter(|_| state == MachineState::Failed) {
-        waits_for.push(format!("failed at {failure}"));
+    if let Some(failure) = failure_of(inputs).filter(|_| state == MachineState::Failed) {
+        waits_for.push(format!("failed at step {failure}"));
     }
-    if let Some(machine) = evidence.machine {
-        waits_for.extend(silence_of(machine));
+    if let Some(machine) = inputs.machine {
+        waits_for.extend(unreachable_message(machine));
         if machine.spec.maintenance {
-            waits_for.push("is in maintenance (spec.maintenance)".to_owned());
+            waits_for.push("in maintenance mode (spec.maintenance)".to_owned());
         }
     }
     match state {
-        MachineState::Missing => waits_for.push("there is no Machine of that name".to_owned()),
-        MachineState::Waiting => waits_for.push("nothing is made for it yet".to_owned()),
+        MachineState::Missing => waits_for.push("the Machine does not exist".to_owned()),
+        MachineState::Waiting => {
+            waits_for.push("no NixosConfiguration has been created yet".to_owned())
+        }
         MachineState::NotReady if waits_for.is_empty() => {
-            let mut servers = evidence.cluster.api_servers.iter();
-            let own = servers.find(|server| server.machine == evidence.name);
+            let mut servers = inputs.cluster.api_servers.iter();
+            let own = servers.find(|server| server.machine == inputs.name);
             waits_for.push(match own.and_then(|server| server.message.as_ref()) {
                 Some(cause) => format!("its API server is not ready: {cause}"),
-                None => "its Node is not Ready in the new cluster".to_owned(),
+                None => "its Node is not Ready".to_owned(),
             });
         }
-        MachineState::Unknown if is_silent(evidence.cluster) => {
-            waits_for.push("the new cluster does not say how its Node is".to_owned());
+        MachineState::Unknown if is_unreachable(inputs.cluster) => {
+            waits_for.push(
+                "the status of its Node is unknown: the workload cluster is unreachable".to_owned(),
+            );
         }
         _ => {}
     }
-    Standing {
+    StateSummary {
         state,
         since,
         waits_for,
     }
 }
 
-fn state_of(evidence: &Evidence<'_>) -> (MachineState, Option<Time>) {
-    let is_ready = is_ready(evidence);
-    let is_in_hand = evidence
+fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
+    let is_ready = is_ready(inputs);
+    let is_in_progress = inputs
         .cluster
         .rollout
         .as_ref()
-        .is_some_and(|rollout| rollout.current.iter().any(|name| name == evidence.name));
-    let Some(configuration) = evidence.configuration else {
-        let state = match evidence.configurations_are_read {
-            _ if evidence.is_missing => MachineState::Missing,
-            true if !evidence.is_wanted => MachineState::Leaving,
+        .is_some_and(|rollout| rollout.current.iter().any(|name| name == inputs.name));
+    let Some(configuration) = inputs.configuration else {
+        let state = match inputs.configurations_are_read {
+            _ if inputs.is_missing => MachineState::Missing,
+            true if !inputs.is_desired => MachineState::Leaving,
             true => MachineState::Waiting,
-            false if is_in_hand => MachineState::Changing,
-            false if is_ready && !is_silent(evidence.cluster) => MachineState::Ready,
+            false if is_in_progress => MachineState::Changing,
+            false if is_ready && !is_unreachable(inputs.cluster) => MachineState::Ready,
             false => MachineState::Unknown,
         };
         return (state, None);
     };
     let marks = Marks::of(configuration);
-    let said_at = ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
+    let transitioned_at =
+        ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
     if let Some(deleted) = &configuration.metadata.deletion_timestamp {
         return (MachineState::Leaving, Some(deleted.clone()));
     }
-    if evidence.is_missing {
+    if inputs.is_missing {
         return (MachineState::Missing, None);
     }
-    if !evidence.is_wanted {
+    if !inputs.is_desired {
         return (MachineState::Leaving, None);
     }
     if marks.failure.is_some() {
@@ -166,67 +171,60 @@ fn state_of(evidence: &Evidence<'_>) -> (MachineState, Option<Time>) {
         ConfigurationState::Absent | ConfigurationState::New(_) => MachineState::Joining,
         ConfigurationState::Removing => MachineState::Leaving,
         ConfigurationState::Staging(_) => MachineState::Preparing,
-        ConfigurationState::Staged(_) if is_in_hand => MachineState::Draining,
+        ConfigurationState::Staged(_) if is_in_progress => MachineState::Draining,
         ConfigurationState::Staged(_) => MachineState::Prepared,
         ConfigurationState::Behind(_) => MachineState::Changing,
-        ConfigurationState::Applied if is_ready => match is_silent(evidence.cluster) {
+        ConfigurationState::Applied if is_ready => match is_unreachable(inputs.cluster) {
             true => MachineState::Unknown,
             false => MachineState::Ready,
         },
         ConfigurationState::Applied => {
-            let silent_since = evidence.machine.and_then(unreachable);
-            let since = silent_since.map(|condition| condition.last_transition_time.clone());
+            let unreachable_condition = inputs.machine.and_then(unreachable);
+            let since =
+                unreachable_condition.map(|condition| condition.last_transition_time.clone());
             return (MachineState::NotReady, since);
         }
     };
-    (state, said_at)
+    (state, transitioned_at)
 }
 
-/// Whether the new cluster does not answer, or has only begun to again: then it is not known how
-/// its Nodes are.
-pub fn is_silent(cluster: &KubernetesClusterStatus) -> bool {
+/// Whether the workload cluster is unreachable, or has only just become reachable again. The status
+/// of its Nodes is then unknown.
+pub fn is_unreachable(cluster: &KubernetesClusterStatus) -> bool {
     condition::find(&cluster.conditions, NODES_HEALTHY).is_some_and(|nodes| {
         nodes.status == "Unknown" && nodes.reason == ClusterReason::ClusterUnreachable.as_str()
     })
 }
 
-fn is_ready(evidence: &Evidence<'_>) -> bool {
-    [
-        &evidence.cluster.control_plane,
-        &evidence.cluster.data_plane,
-    ]
-    .into_iter()
-    .flatten()
-    .any(|plane| {
-        plane
-            .ready_machines
-            .iter()
-            .any(|name| name == evidence.name)
-    })
+fn is_ready(inputs: &MachineInputs<'_>) -> bool {
+    [&inputs.cluster.control_plane, &inputs.cluster.data_plane]
+        .into_iter()
+        .flatten()
+        .any(|plane| plane.ready_machines.iter().any(|name| name == inputs.name))
 }
 
-fn failure_of(evidence: &Evidence<'_>) -> Option<String> {
-    let failure = Marks::of(evidence.configuration?).failure?;
+fn failure_of(inputs: &MachineInputs<'_>) -> Option<String> {
+    let failure = Marks::of(inputs.configuration?).failure?;
     Some(format!("{}: {}", failure.step, failure.message))
 }
 
-/// The condition `Ready` of a configuration, if it is about its present spec.
+/// Returns a configuration's `Ready` condition, if the status describes the current generation.
 pub fn ready_condition(configuration: &NixosConfiguration) -> Option<&Condition> {
     let status = configuration.status.as_ref()?;
     condition::find(&status.conditions, READY)
         .filter(|_| status.observed_generation == configuration.metadata.generation)
 }
 
-/// The condition `Reachable` of a machine that does not answer.
+/// Returns a Machine's `Reachable` condition, if it is `False`.
 fn unreachable(machine: &Machine) -> Option<&Condition> {
     let conditions = &machine.status.as_ref()?.conditions;
     condition::find(conditions, REACHABLE).filter(|reachable| reachable.status == "False")
 }
 
-fn silence_of(machine: &Machine) -> Option<String> {
+fn unreachable_message(machine: &Machine) -> Option<String> {
     let condition = unreachable(machine)?;
     Some(format!(
-        "does not answer over SSH: {}: {}",
+        "unreachable over SSH: {}: {}",
         condition.reason, condition.message
     ))
 }

@@ -1,12 +1,12 @@
-//! Reports of `nico status` and `nico plan`.
+//! The reports that `nico status` and `nico plan` print.
 //!
-//! - [`snapshot`]: clusters, machines and configurations, as far as they may be read
-//! - [`status`]: from a snapshot to a [`status::StatusReport`]; [`machine_state`]: the state of one machine
+//! - [`snapshot`]: reads the clusters, Machines and configurations that the user has access to
+//! - [`status`]: builds a [`status::StatusReport`]; [`machine_state`]: the state of one machine
 //! - [`activity`]: progress of applies; [`inventory`]: all machines, for `nico machines`
 //! - [`changes`]: differences between two status reports
-//! - [`read`]: the controller's observation without a controller; [`plan_report`]: the plan for it;
+//! - [`read`]: observes a cluster as the controller does; [`plan_report`]: the resulting plan;
 //!   [`action_text`]: descriptions of its actions
-//! - [`text`]: reports as lines of text
+//! - [`text`]: renders reports as text
 //!
 //! Nothing here writes to any API.
 

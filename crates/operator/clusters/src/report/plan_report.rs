@@ -1,5 +1,5 @@
-//! From what the controller sees to what it would do next. Pure, and made of the same
-//! decisions that the controller acts by: [`plan::plan`] and [`plan::assess`].
+//! Builds the report of `nico plan`. Performs no I/O, and calls the same functions as the
+//! controller: [`plan::plan`] and [`plan::assess`].
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -25,82 +25,83 @@ use crate::role::Role;
 
 use super::action_text;
 
-/// What `nico plan` tells.
+/// The output of `nico plan`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanReport {
-    /// When the world was read.
+    /// Time at which the state was read.
     pub observed_at: Time,
     /// Namespace of the cluster.
     pub namespace: String,
     /// Name of the cluster.
     pub name: String,
-    /// What every node is to run; absent while the source is not resolved.
+    /// The desired revision. Absent while the Git source is unresolved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Revision>,
-    /// Which role goes first; absent until that is decided.
+    /// The order in which the roles are updated. Absent until the order has been determined.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub order: Option<OrderReport>,
-    /// Where the cluster stands.
+    /// The state of the rollout.
     pub state: PlanState,
-    /// What the controller would do now, in this order. The first that fails stops the rest.
+    /// The actions that the controller would perform now, in order. If one fails, the rest are
+    /// skipped.
     pub steps: Vec<StepReport>,
-    /// What it waits for, a sentence each.
+    /// Explanations of what the controller is waiting for.
     pub waits_for: Vec<String>,
-    /// The typed reasons for which changes wait, as in the cluster's `status.blockers`.
+    /// Blockers that delay changes, as in the cluster's `status.blockers`.
     #[serde(default)]
     pub blockers: Vec<BlockerStatus>,
-    /// Machines that are still to be changed when the steps are done, in their order.
+    /// Machines that remain to be updated after these steps, in order.
     pub later: Vec<String>,
-    /// What else a person should know, a sentence each.
+    /// Additional notes.
     pub remarks: Vec<String>,
-    /// After how many seconds the controller looks again, if it hears of nothing before.
+    /// Requeue interval in seconds. A watch event can trigger a reconcile earlier.
     pub look_again_seconds: u64,
 }
 
-/// Which role goes first.
+/// The order in which the roles are updated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct OrderReport {
     /// `WorkersFirst` or `ControlPlaneFirst`.
     pub first: RolloutOrder,
-    /// Why.
+    /// Explanation of the order.
     pub why: String,
 }
 
-/// One thing that the controller would do.
+/// One action that the controller would perform.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StepReport {
-    /// The machine that it is about.
+    /// The machine that the action affects.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine: Option<String>,
-    /// What is done.
+    /// Description of the action.
     pub what: String,
-    /// Why.
+    /// Explanation of why the action is needed.
     pub why: String,
 }
 
-/// Where a cluster stands.
+/// The state of a cluster's rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum PlanState {
-    /// Every machine runs what is wanted, or is about to for the first time.
+    /// Every machine runs the desired revision, or is joining with it.
     Settled,
-    /// A change is copied to the machines; none is touched yet.
+    /// A new revision is being staged. No machine has been changed yet.
     Staging,
-    /// Machines are changed, one after the other.
+    /// Machines are being updated in turn.
     Changing,
-    /// The cluster could not bear that the next machine goes down.
+    /// The cluster cannot tolerate the disruption of the next machine.
     Unhealthy,
-    /// Pods cannot be moved away from the machine in hand.
+    /// Pods cannot be evicted from the node that is being drained.
     DrainBlocked,
-    /// Every machine runs what is wanted, and others are on their way out.
+    /// The remaining machines run the desired revision, and others are being removed.
     Leaving,
-    /// Nothing is begun because the spec says so.
+    /// `spec.paused` is set, so no update is started.
     Paused,
     /// A machine failed, and the rollout stopped.
     Failed,
-    /// The change is not one that rolls out by itself.
+    /// The change of the Kubernetes version is refused.
     Refused,
     /// The cluster is being deleted.
     Deleting,
@@ -114,7 +115,7 @@ impl PlanReport {
 }
 
 impl OrderReport {
-    /// The order that a rollout follows.
+    /// Converts the planner's order.
     pub(super) fn of(order: &Order) -> Self {
         Self {
             first: order.first,
@@ -122,34 +123,34 @@ impl OrderReport {
         }
     }
 
-    /// The order in words.
-    pub fn say(&self) -> String {
-        let who = match self.first {
-            RolloutOrder::ControlPlaneFirst => "control planes go first",
-            RolloutOrder::WorkersFirst | RolloutOrder::Auto => "workers go first",
+    /// Describes the order and its reason.
+    pub fn describe(&self) -> String {
+        let order = match self.first {
+            RolloutOrder::ControlPlaneFirst => "the control plane is updated first",
+            RolloutOrder::WorkersFirst | RolloutOrder::Auto => "workers are updated first",
         };
-        format!("{who}, because {}", self.why)
+        format!("{order}, because {}", self.why)
     }
 }
 
 impl PlanState {
-    /// The state in words.
-    pub fn say(self) -> &'static str {
+    /// Describes the state.
+    pub fn describe(self) -> &'static str {
         match self {
-            Self::Settled => "no change is being rolled out",
-            Self::Staging => "a change is being prepared on every machine; none is touched yet",
-            Self::Changing => "a change is being rolled out",
-            Self::Unhealthy => "the cluster could not bear that another machine goes down",
-            Self::DrainBlocked => "Pods cannot be moved away from the machine in hand",
-            Self::Leaving => "machines leave the cluster, one after the other",
-            Self::Paused => "nothing is changed, because spec.paused is true",
+            Self::Settled => "no rollout is in progress",
+            Self::Staging => "the new revision is being staged; no machine has been changed yet",
+            Self::Changing => "a rollout is in progress",
+            Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
+            Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
+            Self::Leaving => "machines are being removed from the cluster in turn",
+            Self::Paused => "the rollout is paused (spec.paused)",
             Self::Failed => "the rollout stopped because a machine failed",
-            Self::Refused => "the change is refused",
+            Self::Refused => "the Kubernetes version change is refused",
             Self::Deleting => "the cluster is being deleted",
         }
     }
 
-    /// How it is meant.
+    /// Returns the display style of the state.
     pub(super) fn tone(self) -> Tone {
         match self {
             Self::Settled => Tone::Good,
@@ -161,7 +162,7 @@ impl PlanState {
     }
 }
 
-/// Tells what the controller would do next about a cluster, and why.
+/// Reports what the controller would do next for a cluster, and why.
 pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanReport {
     let plan = plan::plan(observed, intervals, now);
     let is_deleted = observed.cluster.metadata.deletion_timestamp.is_some();
@@ -203,7 +204,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .map(plan::configuration::Wanted::revision);
     report.order = assessment.rollout.order.as_ref().map(OrderReport::of);
     if plan.actions.contains(&Action::AddFinalizer) {
-        let first = "everything else is decided after that";
+        let first = "further steps are planned once the finalizer has been added";
         report.remarks.push(first.to_owned());
     }
     steps.extend(kubeconfig_step(observed, &assessment, now));
@@ -218,13 +219,13 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
     let kept = assessment.selection.kept();
     report.remarks.extend(kept.map(Kept::sentence));
     if observed.cluster.spec.paused && report.state != PlanState::Paused {
-        let paused = "spec.paused is true: no other machine is taken in hand";
+        let paused = "spec.paused is set: no further update is started";
         report.remarks.push(paused.to_owned());
     }
     if let State::Failed { machine, failure } = &assessment.rollout.state {
         report.remarks.push(failure.sentence(machine));
     }
-    report.remarks.extend(doubts(observed));
+    report.remarks.extend(caveats(observed));
     report.steps = steps;
     report
 }
@@ -246,7 +247,8 @@ fn state_of(assessment: &Assessment) -> PlanState {
     }
 }
 
-/// The kubeconfig is read from a machine while the controller looks, which a preview does not.
+/// Describes the retrieval of the kubeconfig. The controller does this while observing, so it is
+/// not a planned action, and a preview skips it.
 fn kubeconfig_step(
     observed: &Observed,
     assessment: &Assessment,
@@ -257,7 +259,7 @@ fn kubeconfig_step(
     let (sources, why) = match &observed.kubeconfig {
         KubeconfigState::Missing(None) => {
             let why = format!(
-                "there is none, and {} runs its configuration",
+                "there is no kubeconfig yet, and {} is configured",
                 sources.first()?
             );
             (sources, why)
@@ -272,12 +274,12 @@ fn kubeconfig_step(
     let first = sources.first()?;
     let others: Vec<String> = sources[1..]
         .iter()
-        .map(|other| format!(", else from {other}"))
+        .map(|other| format!(", falling back to {other}"))
         .collect();
     Some(StepReport {
         machine: Some(first.to_string()),
         what: format!(
-            "read the kubeconfig over SSH from {first}{}, try it, and put it into Secret {}",
+            "read the kubeconfig over SSH from {first}{}, verify it, and store it in Secret {}",
             others.concat(),
             naming::kubeconfig(&observed.name())
         ),
@@ -285,13 +287,13 @@ fn kubeconfig_step(
     })
 }
 
-/// Machines that no step is about and that are not current yet, in the order of the rollout.
+/// Returns the outdated machines that no current step affects, in rollout order.
 fn later(
     assessment: &Assessment,
     steps: &[StepReport],
     etcd: Option<&EtcdClusterStatus>,
 ) -> Vec<String> {
-    let is_now = |member: &&MachineState| {
+    let has_step = |member: &&MachineState| {
         steps
             .iter()
             .any(|step| step.machine.as_deref() == Some(member.machine.as_str()))
@@ -318,7 +320,7 @@ fn later(
             members
         })
         .filter(|member| is_changing && step.order.is_some() && !member.is_current())
-        .filter(|member| !is_now(member) && !step.in_progress.contains(&member.machine))
+        .filter(|member| !has_step(member) && !step.in_progress.contains(&member.machine))
         .map(|member| member.machine.to_string())
         .collect()
 }
@@ -326,7 +328,7 @@ fn later(
 fn waits(observed: &Observed, assessment: &Assessment) -> Vec<String> {
     let mut waits = vec![];
     if let Source::Unresolved(problem) = &observed.source {
-        waits.push(format!("the source: {}", problem.message));
+        waits.push(format!("the Git source: {}", problem.message));
     }
     match &assessment.rollout.state {
         State::Failed { .. } => waits.push(rollout::WAY_ON.to_owned()),
@@ -344,7 +346,7 @@ fn waits(observed: &Observed, assessment: &Assessment) -> Vec<String> {
     let lost = etcd.filter(|it| {
         it.type_ == kind::ETCD_HEALTHY && it.reason == ClusterReason::EtcdQuorumLost.as_str()
     });
-    waits.extend(lost.map(|lost| format!("a recovery by hand: {}", lost.message)));
+    waits.extend(lost.map(|lost| format!("manual recovery: {}", lost.message)));
     if let Workload::Unreachable { message, .. } = &observed.workload {
         waits.push(message.clone());
     }
@@ -355,30 +357,30 @@ fn waits(observed: &Observed, assessment: &Assessment) -> Vec<String> {
     if matches!(assessment.rollout.state, State::Finished | State::Joining) {
         waits.extend(assessment.members.iter().filter_map(|member| {
             let why = member.waits_for()?;
-            let is_told = assessment.blocked.contains_key(&member.machine);
-            (!is_told).then(|| format!("{} {why}", member.machine))
+            let is_reported = assessment.blocked.contains_key(&member.machine);
+            (!is_reported).then(|| format!("{} {why}", member.machine))
         }));
     }
     waits
 }
 
-/// Where the controller may see more than a preview does.
-fn doubts(observed: &Observed) -> Vec<String> {
-    let mut doubts = vec![];
+/// Returns notes on where the controller's view can differ from that of this preview.
+fn caveats(observed: &Observed) -> Vec<String> {
+    let mut caveats = vec![];
     let before = observed.cluster.status.as_ref();
     let was_resolved =
         before.is_some_and(|status| condition::is_true(&status.conditions, kind::SOURCE_RESOLVED));
     if was_resolved && matches!(observed.source, Source::Unresolved(_)) {
-        doubts.push(
-            "the operator could resolve the source when it last looked; from here it is resolved with the settings and the network of this command"
+        caveats.push(
+            "the operator resolved the Git source in its last reconcile; this preview uses the \
+             settings and network of this command instead"
                 .to_owned(),
         );
     }
     if matches!(observed.workload, Workload::Unreachable { .. }) {
-        doubts.push(
-            "if the operator reaches the API of the new cluster, it may decide otherwise"
-                .to_owned(),
+        caveats.push(
+            "the operator may decide differently if it can reach the workload cluster".to_owned(),
         );
     }
-    doubts
+    caveats
 }

@@ -1,4 +1,4 @@
-//! Reads once what the controller observes, without a controller.
+//! Observes a cluster once, as the controller would, without running a controller.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
@@ -15,11 +15,11 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::workload::Workloads;
 
-/// Reads everything that decides what becomes of a cluster; `None` when there is none of that
-/// name. Machines are not reached: what only they know stays unknown.
+/// Reads all state that the plan for a cluster depends on. Returns `None` if the cluster does not
+/// exist. Machines are not contacted, so anything that requires SSH remains unknown.
 ///
 /// # Errors
-/// When the Kubernetes API refuses something, or does not answer.
+/// Fails if the Kubernetes API rejects a request or does not respond.
 pub async fn read(
     client: &Client,
     settings: &Settings,
@@ -46,7 +46,7 @@ pub async fn read(
     observer.observe(namespace, cluster, now).await
 }
 
-/// All objects of a kind, as a cache would have them.
+/// Lists all objects of a kind into a store, in place of a watch cache.
 async fn all<K>(
     client: &Client,
     namespace: &str,
@@ -61,7 +61,7 @@ where
         Err(kube::Error::Api(status)) if status.code == 404 => {
             return Err(ObserveError::NotInstalled { kinds });
         }
-        other => other.map_err(reading(format!("the {kinds} of {namespace}")))?,
+        other => other.map_err(reading(format!("the {kinds} in namespace {namespace}")))?,
     };
     let (store, mut writer) = reflector::store();
     writer.apply_watcher_event(&Event::Init);

@@ -1,6 +1,7 @@
-//! Clusters, machines and configurations, as far as they may be read.
+//! Reads the clusters, Machines and NixosConfigurations that the user has access to.
 //!
-//! Missing rights are no error: the report names what could not be read, and shows the rest.
+//! A missing permission is not an error: the report lists what could not be read, and shows the
+//! rest.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -20,33 +21,33 @@ use serde_json::{Value, json};
 use nico_runtime::causes::chain;
 use nico_runtime::paging::small_pages;
 
-/// What is said of a kind that the API does not know.
-const NOT_INSTALLED: &str =
-    "the API does not know this kind; to install it: nico crds | kubectl apply -f -";
+/// The message for a kind whose CRD is not installed.
+const NOT_INSTALLED: &str = "the CRD is not installed; run: nico crds | kubectl apply -f -";
 
-/// Which clusters a person asks about.
+/// The clusters to report on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// The namespace; all of them when it is absent.
+    /// The namespace, or `None` for all namespaces.
     pub namespace: Option<String>,
-    /// The cluster; all of them when it is absent.
+    /// The name of the cluster, or `None` for all clusters.
     pub cluster: Option<String>,
 }
 
-/// All that a status report is made from.
+/// The objects from which a status report is built.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// The clusters that were asked for.
+    /// The clusters in the scope.
     pub clusters: Known<KubernetesCluster>,
     /// All Machines of the scope.
     pub machines: Known<Machine>,
     /// All NixosConfigurations of the scope.
     pub configurations: Known<NixosConfiguration>,
-    /// The Leases of operators, in all namespaces. Few people may read them, and nobody has to.
+    /// The operators' Leases in all namespaces. Optional, because few users have permission to read
+    /// them.
     pub leases: Known<Lease>,
 }
 
-/// What is known of the objects of one kind.
+/// The objects of one kind, or the error from listing them.
 #[derive(Clone, Debug)]
 pub struct Known<K> {
     objects: Option<Objects<K>>,
@@ -54,21 +55,21 @@ pub struct Known<K> {
     problem: Option<String>,
 }
 
-/// Namespace and name; shared, because a snapshot is cloned at each change.
+/// Namespace and name. Reference-counted, because a snapshot is cloned on every change.
 type Key = Arc<(String, String)>;
 
-/// Each object, or why it cannot be understood.
+/// Each object, or the error from deserializing it.
 type Objects<K> = BTreeMap<Key, Result<Arc<K>, String>>;
 
-/// What a watch says.
-type Heard<K> = Result<watcher::Event<DeserializeGuard<K>>, watcher::Error>;
+/// One item of a watch stream.
+type WatchItem<K> = Result<watcher::Event<DeserializeGuard<K>>, watcher::Error>;
 
-/// Something that was heard of one of the kinds.
-enum News {
-    Cluster(Box<Heard<KubernetesCluster>>),
-    Machine(Box<Heard<Machine>>),
-    Configuration(Box<Heard<NixosConfiguration>>),
-    Lease(Box<Heard<Lease>>),
+/// A watch item for one of the kinds in a snapshot.
+enum Update {
+    Cluster(Box<WatchItem<KubernetesCluster>>),
+    Machine(Box<WatchItem<Machine>>),
+    Configuration(Box<WatchItem<NixosConfiguration>>),
+    Lease(Box<WatchItem<Lease>>),
 }
 
 impl<K> Default for Known<K> {
@@ -82,15 +83,15 @@ impl<K> Default for Known<K> {
 }
 
 impl Snapshot {
-    /// Reads everything once.
+    /// Reads a snapshot once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
         let (clusters, machines, configurations, leases) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
-            Known::read_some(
+            Known::list_matching(
                 Api::all(client.clone()),
-                ListParams::default().fields(&of_operators())
+                ListParams::default().fields(&operator_lease_selector())
             ),
         );
         Self {
@@ -101,65 +102,67 @@ impl Snapshot {
         }
     }
 
-    /// Reads everything, and again whenever something changes. The first item comes when it is
-    /// known of each kind what is there, or that it may not be read.
+    /// Returns a stream that yields a snapshot after every change. The first one is yielded once
+    /// each kind has either been listed or failed to list.
     pub fn follow(client: &Client, scope: &Scope) -> impl Stream<Item = Self> + use<> {
         let every = watcher::Config::default();
-        let of_clusters = match &scope.cluster {
+        let clusters_config = match &scope.cluster {
             Some(name) => every.clone().fields(&format!("metadata.name={name}")),
             None => every.clone(),
         };
-        let clusters = watcher(api(client, scope), of_clusters).default_backoff();
+        let clusters = watcher(api(client, scope), clusters_config).default_backoff();
         let machines = watcher(api(client, scope), small_pages())
             .default_backoff()
-            .modify(slim);
+            .modify(strip_unused_facts);
         let leases = watcher(
             Api::all(client.clone()),
-            every.clone().fields(&of_operators()),
+            every.clone().fields(&operator_lease_selector()),
         )
         .default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
-        let news = stream::select_all([
-            clusters.map(Box::new).map(News::Cluster).boxed(),
-            machines.map(Box::new).map(News::Machine).boxed(),
+        let updates = stream::select_all([
+            clusters.map(Box::new).map(Update::Cluster).boxed(),
+            machines.map(Box::new).map(Update::Machine).boxed(),
             configurations
                 .map(Box::new)
-                .map(News::Configuration)
+                .map(Update::Configuration)
                 .boxed(),
-            leases.map(Box::new).map(News::Lease).boxed(),
+            leases.map(Box::new).map(Update::Lease).boxed(),
         ]);
-        news.scan(Self::default(), |snapshot, news| {
-            snapshot.hear(news);
-            let told = snapshot.is_complete().then(|| snapshot.clone());
-            std::future::ready(Some(told))
-        })
-        .filter_map(std::future::ready)
+        updates
+            .scan(Self::default(), |snapshot, update| {
+                snapshot.apply(update);
+                let complete = snapshot.is_complete().then(|| snapshot.clone());
+                std::future::ready(Some(complete))
+            })
+            .filter_map(std::future::ready)
     }
 
-    fn hear(&mut self, news: News) {
-        match news {
-            News::Cluster(heard) => self.clusters.hear(*heard),
-            News::Machine(heard) => self.machines.hear(*heard),
-            News::Configuration(heard) => self.configurations.hear(*heard),
-            News::Lease(heard) => self.leases.hear(*heard),
+    fn apply(&mut self, update: Update) {
+        match update {
+            Update::Cluster(item) => self.clusters.apply(*item),
+            Update::Machine(item) => self.machines.apply(*item),
+            Update::Configuration(item) => self.configurations.apply(*item),
+            Update::Lease(item) => self.leases.apply(*item),
         }
     }
 
     fn is_complete(&self) -> bool {
-        self.clusters.is_answered()
-            && self.machines.is_answered()
-            && self.configurations.is_answered()
-            && self.leases.is_answered()
+        self.clusters.is_loaded()
+            && self.machines.is_loaded()
+            && self.configurations.is_loaded()
+            && self.leases.is_loaded()
     }
 
-    /// That no operator works, and what to do; `None` when one does, or it is not known.
+    /// Returns a warning with advice if no operator is active. Returns `None` if one is, or if the
+    /// Leases cannot be read.
     pub fn operator_absence(&self, now: Timestamp) -> Option<String> {
         let is_known = self.leases.is_read() && self.leases.problem.is_none();
         let absence = operator::absence(self.leases.iter(), now).filter(|_| is_known)?;
         Some(format!("{absence}: {}", absence.remedy()))
     }
 
-    /// What could not be read, a sentence each.
+    /// Returns a message for each kind or object that could not be read.
     pub fn unread(&self) -> Vec<String> {
         let mut unread = self.clusters.unread("KubernetesCluster");
         unread.extend(self.machines.unread("Machine"));
@@ -169,35 +172,35 @@ impl Snapshot {
 }
 
 impl<K> Known<K> {
-    /// Whether it is known which objects there are.
+    /// Whether the objects have been listed.
     pub fn is_read(&self) -> bool {
         self.objects.is_some()
     }
 
-    /// Why the kind could not be read.
+    /// Returns the error from listing or watching the kind.
     pub fn problem(&self) -> Option<&str> {
         self.problem.as_deref()
     }
 
-    /// The objects that can be understood, by namespace and name.
+    /// Returns the valid objects, ordered by namespace and name.
     pub fn iter(&self) -> impl Iterator<Item = &K> {
         let objects = self.objects.iter().flat_map(BTreeMap::values);
         objects.filter_map(|object| object.as_deref().ok())
     }
 
-    /// An object, if it is there and can be understood.
+    /// Returns an object if it exists and is valid.
     pub fn get(&self, namespace: &str, name: &str) -> Option<&K> {
         let key = (namespace.to_owned(), name.to_owned());
         self.objects.as_ref()?.get(&key)?.as_deref().ok()
     }
 
-    /// Whether an object is there, whatever is in it; `None` when it is not known.
+    /// Whether an object exists, valid or not. Returns `None` if the kind has not been listed.
     pub fn exists(&self, namespace: &str, name: &str) -> Option<bool> {
         let key = (namespace.to_owned(), name.to_owned());
         Some(self.objects.as_ref()?.contains_key(&key))
     }
 
-    fn is_answered(&self) -> bool {
+    fn is_loaded(&self) -> bool {
         self.is_read() || self.problem.is_some()
     }
 
@@ -207,9 +210,7 @@ impl<K> Known<K> {
         let invalid = objects.filter_map(|(key, object)| {
             let (namespace, name) = &**key;
             let why = object.as_ref().err()?;
-            Some(format!(
-                "{kind} {namespace}/{name} cannot be understood: {why}"
-            ))
+            Some(format!("cannot parse {kind} {namespace}/{name}: {why}"))
         });
         problem.chain(invalid).collect()
     }
@@ -219,7 +220,7 @@ impl<K> Known<K>
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + 'static,
 {
-    /// What is known when exactly these objects are there.
+    /// Creates a collection with exactly these objects.
     pub fn of(objects: impl IntoIterator<Item = K>) -> Self {
         let guards = objects
             .into_iter()
@@ -230,7 +231,7 @@ where
         }
     }
 
-    /// What is known when nothing could be read, for that reason.
+    /// Creates a collection for a kind that could not be listed.
     pub fn unreadable(why: impl Into<String>) -> Self {
         Self {
             problem: Some(why.into()),
@@ -239,24 +240,24 @@ where
     }
 
     async fn read_all(api: Api<DeserializeGuard<K>>) -> Self {
-        Self::read_some(api, ListParams::default()).await
+        Self::list_matching(api, ListParams::default()).await
     }
 
-    async fn read_some(api: Api<DeserializeGuard<K>>, which: ListParams) -> Self {
-        match api.list(&which).await {
+    async fn list_matching(api: Api<DeserializeGuard<K>>, parameters: ListParams) -> Self {
+        match api.list(&parameters).await {
             Ok(list) => Self {
                 objects: Some(list.items.into_iter().map(keyed).collect()),
                 ..Self::default()
             },
-            Err(error) => Self::unreadable(unlisted(&error)),
+            Err(error) => Self::unreadable(list_error(&error)),
         }
     }
 
-    fn hear(&mut self, heard: Heard<K>) {
-        let event = match heard {
+    fn apply(&mut self, item: WatchItem<K>) {
+        let event = match item {
             Ok(event) => event,
             Err(watcher::Error::InitialListFailed(error)) => {
-                self.problem = Some(unlisted(&error));
+                self.problem = Some(list_error(&error));
                 return;
             }
             Err(error) => {
@@ -286,12 +287,12 @@ where
     }
 }
 
-fn of_operators() -> String {
+fn operator_lease_selector() -> String {
     format!("metadata.name={}", operator::LEASE)
 }
 
-/// Drops what no report shows of a Machine, which is most of it.
-fn slim(guard: &mut DeserializeGuard<Machine>) {
+/// Strips the hardware facts that no report shows, which make up most of a Machine.
+fn strip_unused_facts(guard: &mut DeserializeGuard<Machine>) {
     let Ok(machine) = &mut guard.0 else {
         return;
     };
@@ -317,7 +318,7 @@ async fn read_clusters(client: &Client, scope: &Scope) -> Known<KubernetesCluste
     let Some(name) = &scope.cluster else {
         return Known::read_all(clusters).await;
     };
-    // The right to get one object is often all that a person has.
+    // Use `get`, because many users can read one cluster but not list all of them.
     match clusters.get_opt(name).await {
         Ok(found) => Known {
             objects: Some(found.into_iter().map(keyed).collect()),
@@ -346,8 +347,8 @@ where
     (key, guard.0.map(Arc::new).map_err(|invalid| invalid.error))
 }
 
-/// Why all objects of a kind could not be read.
-fn unlisted(error: &kube::Error) -> String {
+/// Describes an error from listing a kind.
+fn list_error(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) if status.code == 404 => NOT_INSTALLED.to_owned(),
         other => chain(other),

@@ -1,4 +1,4 @@
-//! From a snapshot to what `nico status` tells. Pure: the same snapshot gives the same report.
+//! Builds the report of `nico status` from a snapshot. Performs no I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
@@ -19,20 +19,22 @@ use crate::ownership::is_owned_by;
 use crate::role::Role;
 
 use super::activity;
-use super::machine_state::{self, Evidence, MachineState};
+use super::machine_state::{self, MachineInputs, MachineState};
 use super::snapshot::Snapshot;
 
-/// What `nico status` tells.
+/// The output of `nico status`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StatusReport {
-    /// When it was read.
+    /// Time at which the state was read.
     pub observed_at: Time,
     /// The clusters, by namespace and name.
     pub clusters: Vec<ClusterReport>,
-    /// What could not be read, and why, a sentence each. What hangs on it is missing below.
+    /// One message for each kind or object that could not be read. Information that depends on it
+    /// is missing from the report.
     pub unread: Vec<String>,
-    /// That no operator works, and what to do about it; absent when one does, or its Lease may not be read.
+    /// Warning that no operator is active, with advice. Absent if one is active, or if the user
+    /// cannot read its Lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
 }
@@ -41,27 +43,27 @@ pub struct StatusReport {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterReport {
-    /// Its namespace.
+    /// Namespace of the cluster.
     pub namespace: String,
-    /// Its name.
+    /// Name of the cluster.
     pub name: String,
-    /// Where it is in its life; absent until the operator has seen it.
+    /// Lifecycle phase. Absent until the operator has reconciled the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
-    /// Whether its condition `Ready` is `True` for the present spec.
+    /// Whether the `Ready` condition is `True` for the current generation.
     pub ready: bool,
-    /// Whether the new cluster does not answer, so that it is not known how it is.
+    /// Whether the workload cluster is unreachable, so that its state is unknown.
     pub silent: bool,
-    /// Since when its condition `Ready` is what it is.
+    /// Last transition time of the `Ready` condition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// What every node runs, or last ran.
+    /// The most recent revision that every node ran.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
-    /// The rollout that is under way, or stopped.
+    /// The rollout that is in progress or has stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
-    /// The typed reasons for which changes wait.
+    /// Blockers that currently delay changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,
     /// The Kubernetes distribution, once it is detected.
@@ -70,30 +72,31 @@ pub struct ClusterReport {
     /// The etcd members, if NICO can observe them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd: Option<EtcdClusterStatus>,
-    /// How many machines are at which step of an apply; absent when none is under way.
+    /// Number of machines at each step of applying a configuration. Absent if no apply is in
+    /// progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity: Option<String>,
-    /// Conditions that are not as they are in a cluster that is well.
+    /// Conditions that differ from those of a healthy, idle cluster.
     pub waits_for: Vec<Concern>,
     /// The control plane.
     pub control_plane: PlaneReport,
     /// The workers.
     pub data_plane: PlaneReport,
-    /// Machines that the cluster holds and does not want any more.
+    /// Machines that are still claimed, but are being removed from the cluster.
     pub leaving: Vec<MachineReport>,
 }
 
-/// A condition that is not as it is in a cluster that is well.
+/// A condition that differs from that of a healthy, idle cluster.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Concern {
     /// Type of the condition.
     pub condition: String,
-    /// Its reason.
+    /// Reason of the condition.
     pub reason: String,
-    /// Its message.
+    /// Message of the condition.
     pub message: String,
-    /// Since when it is so.
+    /// Last transition time of the condition.
     pub since: Time,
 }
 
@@ -101,13 +104,13 @@ pub struct Concern {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlaneReport {
-    /// How many are ready.
+    /// Number of ready machines.
     pub ready: i32,
-    /// How many are at the wanted revision.
+    /// Number of machines that run the desired revision.
     pub updated: i32,
-    /// How many are wanted.
+    /// Desired number of machines.
     pub total: i32,
-    /// The machines, in the order in which they were chosen.
+    /// The machines, in order of selection.
     pub machines: Vec<MachineReport>,
 }
 
@@ -115,19 +118,19 @@ pub struct PlaneReport {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MachineReport {
-    /// Its name.
+    /// Name of the Machine.
     pub name: String,
-    /// Where it stands.
+    /// State of the machine.
     pub state: MachineState,
-    /// Since when, if that can be told.
+    /// Time at which the machine entered the state, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// Git commit that is on it.
+    /// Git commit that is applied to the machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<String>,
-    /// What it waits for, a sentence each.
+    /// Explanations of what the machine is waiting for.
     pub waits_for: Vec<String>,
-    /// Its NixosConfiguration; absent when there is none or it could not be read.
+    /// The machine's NixosConfiguration. Absent if there is none, or if it could not be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub configuration: Option<ConfigurationReport>,
 }
@@ -136,24 +139,25 @@ pub struct MachineReport {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigurationReport {
-    /// Its name.
+    /// Name of the NixosConfiguration.
     pub name: String,
-    /// Reason of its condition `Ready`; `Pending` until the operator has seen the present spec.
+    /// Reason of the `Ready` condition, or `Pending` until the operator has observed the current
+    /// generation.
     pub state: String,
-    /// Since when its condition `Ready` is what it is.
+    /// Last transition time of the `Ready` condition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// Git commit that it asks for.
+    /// Git commit in the spec.
     pub revision: String,
-    /// Whether it is copied to the machine and waits there.
+    /// Whether the configuration is only staged, not activated (`spec.hold`).
     pub hold: bool,
-    /// What it waits for: the message of its condition `Ready` while that is not `True`.
+    /// Message of the `Ready` condition, if that is not `True`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
 }
 
 impl ClusterReport {
-    /// Its machines: control planes, workers, and those that leave.
+    /// Returns all machines: control plane nodes, workers, and machines that are being removed.
     pub fn machines(&self) -> impl Iterator<Item = &MachineReport> {
         let planes = [
             &self.control_plane.machines,
@@ -163,9 +167,9 @@ impl ClusterReport {
         planes.into_iter().flatten()
     }
 
-    /// Where the cluster stands, in a word: its phase, but for one that is Ready as far as its
-    /// phase goes and is being changed or is to be when it is paused no more, and for one of which
-    /// nothing is known.
+    /// Returns the cluster's state in one word. This is its phase, with these exceptions: `Pending`
+    /// if there is no status yet, `Unknown` if the workload cluster is unreachable, and `Paused` or
+    /// `Changing` if the phase is `Ready` but a change is paused or in progress.
     pub fn state(&self) -> String {
         let is_paused = |concern: &Concern| {
             concern.condition == kind::ROLLING_OUT
@@ -181,7 +185,7 @@ impl ClusterReport {
     }
 }
 
-/// Tells how the clusters of a snapshot are.
+/// Builds the status report for the clusters in a snapshot.
 pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
     StatusReport {
         observed_at: Time(now),
@@ -199,14 +203,14 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
     let status = cluster.status.clone().unwrap_or_default();
     let ready = condition::find(&status.conditions, kind::READY);
     let is_current = status.observed_generation == cluster.metadata.generation;
-    let parts = Parts {
+    let inputs = ClusterInputs {
         snapshot,
         cluster,
         status: &status,
     };
     let (control_plane, data_plane) = (
-        parts.plane(Role::ControlPlane, &status.selected_control_plane_machines),
-        parts.plane(Role::Worker, &status.selected_data_plane_machines),
+        inputs.plane(Role::ControlPlane, &status.selected_control_plane_machines),
+        inputs.plane(Role::Worker, &status.selected_data_plane_machines),
     );
     let shown: Vec<String> = [&control_plane, &data_plane]
         .into_iter()
@@ -220,22 +224,22 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
             None => status.phase,
         },
         ready: is_current && ready.is_some_and(|ready| ready.status == "True"),
-        silent: machine_state::is_silent(&status),
+        silent: machine_state::is_unreachable(&status),
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
         blockers: status.blockers.clone(),
         distribution: status.distribution.clone(),
         etcd: status.etcd.clone(),
-        activity: activity::summary(parts.configurations()),
+        activity: activity::summary(inputs.configurations()),
         waits_for: concerns(&status),
-        leaving: parts.leaving(&shown),
+        leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,
     }
 }
 
-/// Whether a rollout is under way, or stopped before its end.
+/// Whether a rollout is in progress, or stopped before it finished.
 fn is_rolling_out(status: &KubernetesClusterStatus) -> bool {
     condition::find(&status.conditions, kind::ROLLING_OUT).is_some_and(|rolling| {
         !matches!(
@@ -245,38 +249,38 @@ fn is_rolling_out(status: &KubernetesClusterStatus) -> bool {
     })
 }
 
-/// The conditions that are not as in a cluster that is well. What only repeats another one is
-/// left out, as is what waits for a control plane of which another one says what it waits for, and
-/// what is no longer wanted of a cluster that is being deleted.
+/// Returns the conditions that differ from those of a healthy, idle cluster. Omits conditions that
+/// repeat another one's message, and those that only wait for the control plane, which
+/// `ControlPlaneReady` already explains. For a cluster that is being deleted, only `Ready` is kept.
 fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     let control_plane = condition::find(&status.conditions, kind::CONTROL_PLANE_READY);
     let control_plane_is_ready = control_plane.is_some_and(|plane| plane.status == "True");
     let is_deleted = status.phase == Some(Phase::Deleting);
-    let only_waits_for_it = |condition: &Condition| {
+    let waits_for_control_plane = |condition: &Condition| {
         !control_plane_is_ready
             && condition.type_ != kind::CONTROL_PLANE_READY
             && condition.reason == ClusterReason::WaitingForControlPlane.as_str()
     };
-    let is_well = |condition: &Condition| match condition.type_.as_str() {
+    let is_healthy = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
         kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",
     };
     let mut concerns: Vec<Concern> = vec![];
-    let unwell = status
+    let unhealthy = status
         .conditions
         .iter()
-        .filter(|condition| !is_well(condition) && !only_waits_for_it(condition))
+        .filter(|condition| !is_healthy(condition) && !waits_for_control_plane(condition))
         .filter(|condition| !is_deleted || condition.type_ == kind::READY);
-    // `Ready` says the same as the first condition that it hangs on.
+    // `Ready` repeats the message of the first failing condition, so it is considered last.
     let (ready, others): (Vec<_>, Vec<_>) =
-        unwell.partition(|condition| condition.type_ == kind::READY);
+        unhealthy.partition(|condition| condition.type_ == kind::READY);
     for condition in others.into_iter().chain(ready) {
-        let is_told = concerns
+        let is_duplicate = concerns
             .iter()
-            .any(|told| told.message == condition.message);
-        if !is_told {
+            .any(|concern| concern.message == condition.message);
+        if !is_duplicate {
             concerns.push(Concern {
                 condition: condition.type_.clone(),
                 reason: condition.reason.clone(),
@@ -288,37 +292,37 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     concerns
 }
 
-/// All that the report of a cluster is made from.
-struct Parts<'a> {
+/// The inputs of one cluster's report.
+struct ClusterInputs<'a> {
     snapshot: &'a Snapshot,
     cluster: &'a KubernetesCluster,
     status: &'a KubernetesClusterStatus,
 }
 
-impl Parts<'_> {
+impl ClusterInputs<'_> {
     fn plane(&self, role: Role, selected: &[String]) -> PlaneReport {
         let counts = match role {
             Role::ControlPlane => &self.status.control_plane,
             Role::Worker => &self.status.data_plane,
         };
-        let counts = counts.clone().unwrap_or_else(|| self.not_counted(role));
+        let counts = counts.clone().unwrap_or_else(|| self.initial_counts(role));
         let named = match role {
             Role::ControlPlane => self.cluster.spec.control_plane.clone(),
             Role::Worker => self.cluster.spec.data_plane(),
         };
-        // Machines that the status does not have yet are wanted all the same.
-        let mut coming = match named.named_machines() {
+        // Also show the desired machines that are not in the status yet.
+        let mut pending = match named.named_machines() {
             Some(names) => names.to_vec(),
             None => self.just_claimed(role, selected, named.size()),
         };
-        coming.retain(|name| !selected.contains(name));
+        pending.retain(|name| !selected.contains(name));
         PlaneReport {
             ready: counts.ready,
             updated: counts.updated,
             total: counts.total,
             machines: selected
                 .iter()
-                .chain(&coming)
+                .chain(&pending)
                 .map(|name| {
                     let mut machine = self.machine(name, true);
                     let is_first = role == Role::ControlPlane && selected.first() == Some(name);
@@ -331,7 +335,7 @@ impl Parts<'_> {
         }
     }
 
-    /// That a machine matches the selector of its plane no more.
+    /// Returns a note if a machine no longer matches the selector of its role.
     fn mismatch(&self, plane: &Plane, name: &str, is_first: bool) -> Option<String> {
         let selector = plane.machine_selector.clone();
         let selector = selector.filter(|_| plane.named_machines().is_none())?;
@@ -339,15 +343,15 @@ impl Parts<'_> {
         let namespace = self.cluster.namespace().unwrap_or_default();
         let machine = self.snapshot.machines.get(&namespace, name)?;
         let why_it_stays = match is_first {
-            true => "because it is the first control plane",
-            false => "until another Machine can take its place",
+            true => "because it is the first control plane node",
+            false => "until another Machine can replace it",
         };
         (!selector.matches(machine.labels()))
-            .then(|| format!("does not match machineSelector any more, and stays {why_it_stays}"))
+            .then(|| format!("no longer matches machineSelector, but stays {why_it_stays}"))
     }
 
-    /// The counts of a plane while the operator has not counted.
-    fn not_counted(&self, role: Role) -> PlaneStatus {
+    /// Returns the counts of a role for a cluster that has no status yet.
+    fn initial_counts(&self, role: Role) -> PlaneStatus {
         let size = match role {
             Role::ControlPlane => self.cluster.spec.control_plane.size(),
             Role::Worker => self.cluster.spec.data_plane().size(),
@@ -358,7 +362,8 @@ impl Parts<'_> {
         }
     }
 
-    /// Machines with a claim or a configuration of the cluster that are not `shown` yet.
+    /// Returns the machines that the cluster has claimed or configured, but that are not in
+    /// `shown`.
     fn leaving(&self, shown: &[String]) -> Vec<MachineReport> {
         let claimed = self.claimed().map(ResourceExt::name_any);
         let configured = self
@@ -380,7 +385,8 @@ impl Parts<'_> {
             .filter(move |machine| machine.label(labels::CLUSTER) == Some(&label))
     }
 
-    /// Machines that fill the free places of a plane: a claim is written before the status that tells of it.
+    /// Returns newly claimed Machines that are not in the status yet. A claim is written before the
+    /// status.
     fn just_claimed(&self, role: Role, selected: &[String], size: usize) -> Vec<String> {
         self.claimed()
             .filter(|machine| machine.label(labels::ROLE) == Some(&role.to_string()))
@@ -390,14 +396,14 @@ impl Parts<'_> {
             .collect()
     }
 
-    fn machine(&self, name: &str, is_wanted: bool) -> MachineReport {
+    fn machine(&self, name: &str, is_desired: bool) -> MachineReport {
         let namespace = self.cluster.namespace().unwrap_or_default();
         let machine = self.snapshot.machines.get(&namespace, name);
         let configuration = self.configuration_of(name);
-        let standing = machine_state::of(&Evidence {
+        let summary = machine_state::of(&MachineInputs {
             name,
             cluster: self.status,
-            is_wanted: is_wanted && self.cluster.meta().deletion_timestamp.is_none(),
+            is_desired: is_desired && self.cluster.meta().deletion_timestamp.is_none(),
             machine,
             is_missing: self.snapshot.machines.exists(&namespace, name) == Some(false),
             configuration,
@@ -405,10 +411,10 @@ impl Parts<'_> {
         });
         MachineReport {
             name: name.to_owned(),
-            state: standing.state,
-            since: standing.since,
+            state: summary.state,
+            since: summary.since,
             revision: revision_on(machine, configuration),
-            waits_for: standing.waits_for,
+            waits_for: summary.waits_for,
             configuration: configuration.map(of_configuration),
         }
     }
@@ -426,7 +432,7 @@ impl Parts<'_> {
     }
 }
 
-/// The commit that is on a machine, by its configuration or else by itself.
+/// Returns the applied commit from the configuration's status, or else from the Machine's.
 fn revision_on(
     machine: Option<&Machine>,
     configuration: Option<&NixosConfiguration>,
@@ -448,7 +454,7 @@ pub(super) fn of_configuration(configuration: &NixosConfiguration) -> Configurat
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: configuration.spec.reference.clone(),
         hold: configuration.spec.hold,
-        // That a change waits for its turn is said by its state, and in a line less.
+        // The state `Staged` is self-explanatory, so its message is omitted to save a line.
         waits_for: ready
             .filter(|ready| {
                 ready.status != "True" && ready.reason != ConfigurationReason::Staged.as_str()

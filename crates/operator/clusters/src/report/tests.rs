@@ -1,5 +1,5 @@
-//! Output of the commands, compared with the files in `golden/`. With `NICO_WRITE_GOLDEN=1` the files
-//! are written anew, to be read in the diff.
+//! Compares the output of the commands with the files in `golden/`. Set `NICO_WRITE_GOLDEN=1` to
+//! rewrite the files, and review the diff.
 
 use std::path::Path;
 
@@ -36,7 +36,7 @@ fn compare(file: &str, lines: &[Line]) {
     );
 }
 
-/// Three control planes and two workers that all run commit `aaaa…`.
+/// Three control plane nodes and two workers that all run commit `aaaa…`.
 fn five() -> World {
     let machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
     let mut world = World::new(
@@ -61,21 +61,21 @@ fn node(name: &str) -> Node {
     }
 }
 
-/// What the cluster says of itself.
+/// Returns the observed state of the workload cluster.
 fn view(world: &mut World) -> &mut View {
     match &mut world.observed.workload {
         Workload::Answers(view) => view,
-        other => panic!("the cluster answers, and not {other:?}"),
+        other => panic!("expected a reachable cluster, found {other:?}"),
     }
 }
 
-/// What it says of one of its Nodes.
-fn seen<'a>(world: &'a mut World, name: &str) -> &'a mut Node {
+/// Returns the observed state of one Node.
+fn observed_node<'a>(world: &'a mut World, name: &str) -> &'a mut Node {
     let mut nodes = view(world).nodes.iter_mut();
     nodes.find(|node| node.name == name).unwrap()
 }
 
-/// A push of commit `bbbb…`.
+/// Simulates a push of commit `bbbb…`.
 fn push(world: &mut World) {
     world.observed.source = Source::Resolved {
         repository: "https://git.example/clusters.git".parse().unwrap(),
@@ -98,7 +98,7 @@ fn draining(held_by: Option<&str>) -> World {
             _ => None,
         })
         .unwrap();
-    let node = seen(&mut world, "w-01");
+    let node = observed_node(&mut world, "w-01");
     node.unschedulable = true;
     node.drain = Some(Drain {
         since: at(980),
@@ -120,7 +120,7 @@ fn draining(held_by: Option<&str>) -> World {
     world
 }
 
-/// What the API has after the operator wrote what it plans to say.
+/// Returns the objects as they are after the operator has written the planned status.
 fn snapshot(world: &World) -> Snapshot {
     let mut cluster = world.observed.cluster.clone();
     cluster.status = Some(world.plan().status);
@@ -160,14 +160,14 @@ fn preview(world: &World) -> PlanReport {
 }
 
 #[test]
-fn status_of_a_cluster_that_is_well() {
+fn status_of_a_healthy_cluster() {
     let report = report(&five());
     assert!(report.clusters[0].ready);
     compare("status-ready.txt", &text::of_status(&report, WIDTH));
 }
 
 #[test]
-fn status_of_a_cluster_that_starts() {
+fn status_of_a_starting_cluster() {
     let mut world = World::new(
         named(&["cp-01", "cp-09"]),
         Some(named(&["w-01"])),
@@ -180,7 +180,7 @@ fn status_of_a_cluster_that_starts() {
 }
 
 #[test]
-fn status_while_a_drain_is_held_up() {
+fn status_while_a_drain_is_blocked() {
     let report = report(&draining(Some("db")));
     assert_eq!(state_of(&report, "w-01"), MachineState::Draining);
     assert_eq!(state_of(&report, "cp-01"), MachineState::Prepared);
@@ -194,7 +194,7 @@ fn status_after_a_bad_commit() {
     compare("status-failed.txt", &text::of_status(&report, WIDTH));
 }
 
-/// The worker w-01 did not activate the new commit and was put back.
+/// The worker w-01 failed to activate the new commit and was rolled back.
 fn failed() -> World {
     let mut world = five();
     world.observed.workload = Workload::NotAsked;
@@ -205,7 +205,7 @@ fn failed() -> World {
     world.say(
         "w-01",
         "RolledBack",
-        "switch-to-configuration ended with status 4: k3s.service did not start",
+        "switch-to-configuration exited with code 4: k3s.service did not start",
     );
     world.step();
     world.apply("w-01");
@@ -221,14 +221,14 @@ fn status_while_a_machine_is_off_and_another_leaves() {
         nico_api::condition::set(
             &mut status.conditions,
             nico_api::machine::conditions::REACHABLE,
-            nico_api::condition::Truth::False,
+            nico_api::condition::ConditionStatus::False,
             "TimedOut",
-            "no answer from 10.0.0.4 port 22 within 5 s",
+            "no response from 10.0.0.4 port 22 within 5 s",
             None,
             at(700),
         );
     });
-    let node = seen(&mut world, "w-01");
+    let node = observed_node(&mut world, "w-01");
     node.ready = false;
     node.message = "Kubelet stopped posting node status.".to_owned();
     world.start_removal("w-02");
@@ -239,7 +239,7 @@ fn status_while_a_machine_is_off_and_another_leaves() {
 }
 
 #[test]
-fn a_worker_that_is_claimed_and_not_yet_in_the_status_does_not_leave() {
+fn a_claimed_worker_that_is_not_in_the_status_yet_is_not_shown_as_leaving() {
     let mut snapshot = snapshot(&five());
     let mut cluster = snapshot.clusters.iter().next().unwrap().clone();
     cluster.spec.data_plane =
@@ -259,7 +259,7 @@ fn a_worker_that_is_claimed_and_not_yet_in_the_status_does_not_leave() {
 }
 
 #[test]
-fn status_with_the_right_to_read_the_cluster_alone() {
+fn status_with_permission_to_read_only_the_cluster() {
     let forbidden = |what: &str| {
         format!(
             "{what}.nio.homystack.com is forbidden: User \"guest\" cannot list resource \"{what}\" in API group \"nio.homystack.com\" in the namespace \"default\""
@@ -277,17 +277,17 @@ fn status_with_the_right_to_read_the_cluster_alone() {
 }
 
 #[test]
-fn only_what_changed_is_told_where_nothing_can_be_drawn() {
+fn the_line_output_reports_only_changes() {
     let before = report(&five());
     let after = report(&draining(Some("db")));
     let all = changes::between(None, &before);
     assert_eq!(all.len(), 6, "{all:?}");
     assert_eq!(changes::between(Some(&before), &before), [""; 0]);
-    let told = changes::between(Some(&before), &after);
-    let of_worker = told
+    let lines = changes::between(Some(&before), &after);
+    let of_worker = lines
         .iter()
         .find(|line| line.starts_with("default/home w-01: "));
-    assert!(of_worker.unwrap().contains("Draining aaaaaaa"), "{told:?}");
+    assert!(of_worker.unwrap().contains("Draining aaaaaaa"), "{lines:?}");
     let gone = changes::between(
         Some(&before),
         &StatusReport {
@@ -299,7 +299,7 @@ fn only_what_changed_is_told_where_nothing_can_be_drawn() {
 }
 
 #[test]
-fn what_is_printed_as_json_is_read_back() {
+fn reports_round_trip_through_json() {
     let report = report(&draining(Some("db")));
     let json = serde_json::to_string(&report).unwrap();
     assert_eq!(serde_json::from_str::<StatusReport>(&json).unwrap(), report);
@@ -309,7 +309,7 @@ fn what_is_printed_as_json_is_read_back() {
 }
 
 #[test]
-fn plan_of_a_cluster_that_is_well() {
+fn plan_of_a_healthy_cluster() {
     let report = preview(&five());
     assert!(report.is_settled(), "{report:?}");
     compare("plan-settled.txt", &text::of_plan(&report, WIDTH));
@@ -364,14 +364,14 @@ fn plan_after_a_bad_commit() {
 }
 
 #[test]
-fn plan_on_doubt() {
+fn plan_with_an_unreachable_cluster_or_source() {
     let mut world = five();
     push(&mut world);
     world.observed.workload = Workload::Unreachable {
         is_refusal: false,
         since: at(1000),
         last_nodes: None,
-        message: "the API of the new cluster does not answer: no route to host".to_owned(),
+        message: "the workload cluster is unreachable: no route to host".to_owned(),
     };
     compare(
         "plan-unreachable.txt",
@@ -379,7 +379,7 @@ fn plan_on_doubt() {
     );
     world.observed.source = Source::Unresolved(Problem {
         reason: nico_api::reason::ClusterReason::GitUnreachable,
-        message: "git.example does not answer".to_owned(),
+        message: "git.example did not respond".to_owned(),
         needs_change: false,
     });
     world.observed.kubeconfig = KubeconfigState::Missing(None);

@@ -1,4 +1,4 @@
-//! Reports as lines of text. Pure.
+//! Renders reports as lines of text. Performs no I/O.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -11,12 +11,12 @@ use super::plan_report::{PlanReport, StepReport};
 use super::status::{ClusterReport, Concern, ConfigurationReport, MachineReport, StatusReport};
 pub use crate::naming::short;
 
-/// The time since `since`, in one unit.
+/// Formats the time since `since` in a single unit, such as `9m`.
 pub fn age(since: Timestamp, now: Timestamp) -> String {
     nico_terminal::age::of(now.duration_since(since).as_secs())
 }
 
-/// What `nico status` prints.
+/// Renders the output of `nico status`.
 pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
     let now = report.observed_at.0;
     let roots: Vec<Branch> = report
@@ -33,7 +33,7 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
     lines
 }
 
-/// The table of `nico machines`.
+/// Renders the table of `nico machines`.
 pub fn of_inventory(report: &Inventory, with_namespaces: bool, width: usize) -> Vec<Line> {
     let rows: Vec<Branch> = report
         .machines
@@ -87,7 +87,7 @@ fn unread(unread: &[String], width: usize) -> Vec<Line> {
     lines
 }
 
-/// How the state of a cluster is shown.
+/// Returns the display style of a cluster's state.
 pub fn cluster_tone(cluster: &ClusterReport) -> Tone {
     match cluster.phase {
         Some(Phase::Ready) if cluster.ready => Tone::Good,
@@ -107,11 +107,11 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
         let since = rollout
             .started_at
             .as_ref()
-            .map(|started| format!(", begun {} ago", age(started.0, now)));
+            .map(|started| format!(", started {} ago", age(started.0, now)));
         notes.push(Span::new(
             Tone::Plain,
             format!(
-                "rollout of {}: {} of {} nodes{}",
+                "rollout of {}: {} of {} nodes updated{}",
                 short(&rollout.target_commit),
                 rollout.updated,
                 rollout.total,
@@ -121,7 +121,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
     notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
     notes.extend(cluster.waits_for.iter().map(|concern| note(concern, now)));
-    // The conditions' messages have the blockers of a rollout, but not those of a reboot.
+    // The condition messages include the blockers of a rollout, but not those of a reboot.
     let reboots = cluster
         .blockers
         .iter()
@@ -138,17 +138,17 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     .into_iter()
     .filter(|(_, plane, _)| plane.total > 0 || !plane.machines.is_empty())
     .map(|(name, plane, note)| {
-        let is_well = plane.ready == plane.total;
+        let is_healthy = plane.ready == plane.total;
         Branch {
             name: name.into(),
             cells: vec![
                 Span::new(
-                    if is_well { Tone::Good } else { Tone::Busy },
+                    if is_healthy { Tone::Good } else { Tone::Busy },
                     format!("{}/{} ready", plane.ready, plane.total),
                 ),
                 Span::new(
                     Tone::Plain,
-                    format!("{}/{} new", plane.updated, plane.total),
+                    format!("{}/{} updated", plane.updated, plane.total),
                 ),
             ],
             notes: faint(note.as_slice()),
@@ -178,7 +178,7 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
 }
 
-/// The distribution, and a summary of its etcd.
+/// Describes the distribution and the health of its etcd.
 fn distribution(cluster: &ClusterReport) -> Option<String> {
     let mut text = match cluster.distribution.as_deref()? {
         "unknown" => "unknown distribution".to_owned(),
@@ -212,7 +212,8 @@ fn note(concern: &Concern, now: Timestamp) -> Span {
     let Concern {
         condition, reason, ..
     } = concern;
-    // As one paragraph, which is kept short: the whole output of a program is below its configuration.
+    // Join the lines to keep the note short. The full output of a failed tool is shown under its
+    // NixosConfiguration.
     let text = format!(
         "{condition} {reason} for {}: {}",
         age(concern.since.0, now),
@@ -268,27 +269,27 @@ fn since(since: Option<&Time>, now: Timestamp) -> Span {
     }
 }
 
-/// What `nico plan` prints.
+/// Renders the output of `nico plan`.
 pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
     let mut lines = vec![];
-    let mut say = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
-    say(
+    let mut print = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
+    print(
         Tone::Strong,
         format!("{}/{}", report.namespace, report.name),
     );
     if let Some(target) = &report.target {
         let hash: String = target.configuration_hash.chars().take(14).collect();
-        say(
+        print(
             Tone::Plain,
-            format!("Every node is to run {} ({hash}).", short(&target.commit)),
+            format!("Desired revision: {} ({hash}).", short(&target.commit)),
         );
     }
     if let Some(order) = &report.order {
-        say(Tone::Plain, sentence(&order.say()));
+        print(Tone::Plain, sentence(&order.describe()));
     }
-    say(report.state.tone(), sentence(report.state.say()));
+    print(report.state.tone(), sentence(report.state.describe()));
     if !report.waits_for.is_empty() {
-        say(Tone::Plain, "It waits for:".to_owned());
+        print(Tone::Plain, "Waiting for:".to_owned());
         let with_reason =
             |text: &String| match report.blockers.iter().find(|it| it.message == *text) {
                 Some(blocker) => format!("{text} ({})", blocker.reason),
@@ -297,15 +298,15 @@ pub fn of_plan(report: &PlanReport, width: usize) -> Vec<Line> {
         let waits = Vec::from_iter(report.waits_for.iter().map(with_reason));
         lines.extend(list("  ", &plain(&waits), width));
     }
-    let mut say = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
+    let mut print = |tone, text: String| lines.extend(list("", &[Span::new(tone, text)], width));
     if report.steps.is_empty() {
-        say(Tone::Good, "Next: nothing.".to_owned());
+        print(Tone::Good, "Next steps: none.".to_owned());
     } else {
-        say(Tone::Strong, "Next:".to_owned());
+        print(Tone::Strong, "Next steps:".to_owned());
         lines.extend(steps(&report.steps, width));
     }
     for (title, sentences) in [
-        ("After that, in this order:", &report.later),
+        ("Updated afterwards, in this order:", &report.later),
         ("Notes:", &report.remarks),
     ] {
         if !sentences.is_empty() {
@@ -339,9 +340,9 @@ fn steps(steps: &[StepReport], width: usize) -> Vec<Line> {
         .collect()
 }
 
-/// The words as a sentence of their own.
-pub fn sentence(words: &str) -> String {
-    let mut letters = words.chars();
+/// Turns a phrase into a sentence by capitalizing it and adding a period.
+pub fn sentence(phrase: &str) -> String {
+    let mut letters = phrase.chars();
     let first: String = letters
         .next()
         .into_iter()

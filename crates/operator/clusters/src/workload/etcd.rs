@@ -1,5 +1,5 @@
-//! Infers the etcd members from Nodes and Pods. The planner falls back on this where it cannot read
-//! the member list on the hosts.
+//! Infers the etcd members from Nodes and Pods. The planner uses this as a fallback when the member
+//! list cannot be read on the hosts.
 
 use std::collections::BTreeMap;
 
@@ -15,38 +15,38 @@ use crate::observed::{Etcd, EtcdMember};
 
 use super::view::{condition, is_up};
 
-/// The condition in which k3s and RKE2 show the etcd member of a Node.
+/// The Node condition in which k3s and RKE2 report the state of the Node's etcd member.
 const ETCD_IS_VOTER: &str = "EtcdIsVoter";
 /// The label that k3s and RKE2 put on a Node with an etcd member.
 const ETCD_ROLE: &str = "node-role.kubernetes.io/etcd";
 /// The label that kubeadm puts on a Node of the control plane.
 const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
 
-/// The etcd members, wherever the distribution shows them: k3s and RKE2 on their Nodes, kubeadm
-/// as Pods, k0s as objects of its own.
+/// Reads the etcd members from where the distribution reports them: Node conditions for k3s and
+/// RKE2, Pods for kubeadm, and `EtcdMember` objects for k0s.
 pub(super) async fn read(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> {
     let on_nodes = members_on_nodes(nodes);
     if !on_nodes.is_empty() {
         return Ok(Etcd::Members(on_nodes));
     }
     let pods: Api<Pod> = Api::namespaced(client.clone(), "kube-system");
-    let of_etcd = ListParams::default().labels("component=etcd");
-    let in_pods = members_in_pods(nodes, &pods.list(&of_etcd).await?.items);
+    let etcd_pods = ListParams::default().labels("component=etcd");
+    let in_pods = members_in_pods(nodes, &pods.list(&etcd_pods).await?.items);
     if !in_pods.is_empty() {
         return Ok(Etcd::Members(in_pods));
     }
     k0s_etcd(client, nodes).await
 }
 
-/// The members that k3s and RKE2 show in a condition of their Nodes. A Node has the role before
-/// its member has the condition, which the leader of etcd writes every few seconds.
+/// Returns the members that k3s and RKE2 report in Node conditions. A joining Node gets the role
+/// label first; the etcd leader writes the condition a few seconds later.
 fn members_on_nodes(nodes: &[Node]) -> BTreeMap<String, EtcdMember> {
-    let is_shown = |node: &Node| condition(node, ETCD_IS_VOTER).is_some();
-    if !nodes.iter().any(is_shown) {
+    let has_condition = |node: &Node| condition(node, ETCD_IS_VOTER).is_some();
+    if !nodes.iter().any(has_condition) {
         return BTreeMap::new();
     }
-    let has_role = |node: &&Node| is_shown(node) || node.labels().contains_key(ETCD_ROLE);
-    let how = |node| match condition(node, ETCD_IS_VOTER) {
+    let has_role = |node: &&Node| has_condition(node) || node.labels().contains_key(ETCD_ROLE);
+    let state = |node| match condition(node, ETCD_IS_VOTER) {
         None => EtcdMember::Joining,
         Some(voter) if voter.status == "True" => healthy_if(is_up(node)),
         Some(voter) => match voter.reason.as_deref() {
@@ -55,10 +55,10 @@ fn members_on_nodes(nodes: &[Node]) -> BTreeMap<String, EtcdMember> {
         },
     };
     let members = nodes.iter().filter(has_role);
-    members.map(|node| (node.name_any(), how(node))).collect()
+    members.map(|node| (node.name_any(), state(node))).collect()
 }
 
-/// When a member got its vote last, as k3s and RKE2 show it.
+/// Returns the most recent time at which a k3s or RKE2 member became a voter.
 pub(super) fn voted(nodes: &[Node]) -> Option<Timestamp> {
     let voters = nodes
         .iter()
@@ -68,9 +68,10 @@ pub(super) fn voted(nodes: &[Node]) -> Option<Timestamp> {
     since.map(|since| since.0).max()
 }
 
-/// The members that kubeadm runs as Pods. A Node has the role before its Pod is shown.
+/// Returns the members that kubeadm runs as Pods. A joining Node gets the role label before its
+/// etcd Pod appears.
 fn members_in_pods(nodes: &[Node], pods: &[Pod]) -> BTreeMap<String, EtcdMember> {
-    let of_pods: BTreeMap<String, EtcdMember> = pods
+    let from_pods: BTreeMap<String, EtcdMember> = pods
         .iter()
         .filter_map(|pod| {
             let node = pod.spec.as_ref()?.node_name.clone()?;
@@ -78,8 +79,8 @@ fn members_in_pods(nodes: &[Node], pods: &[Pod]) -> BTreeMap<String, EtcdMember>
             Some((node, healthy_if(is_ready(pod) && is_up)))
         })
         .collect();
-    if of_pods.is_empty() {
-        return of_pods;
+    if from_pods.is_empty() {
+        return from_pods;
     }
     let has_role = |node: &&Node| node.labels().contains_key(CONTROL_PLANE_ROLE);
     let mut members: BTreeMap<String, EtcdMember> = nodes
@@ -87,11 +88,12 @@ fn members_in_pods(nodes: &[Node], pods: &[Pod]) -> BTreeMap<String, EtcdMember>
         .filter(has_role)
         .map(|node| (node.name_any(), EtcdMember::Joining))
         .collect();
-    members.extend(of_pods);
+    members.extend(from_pods);
     members
 }
 
-/// A controller of k0s need not be a Node: one that is none is judged by its member alone.
+/// Reads the members of k0s. A k0s controller need not be a Node; in that case only its
+/// `EtcdMember` object is considered.
 async fn k0s_etcd(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> {
     let kind = GroupVersionKind::gvk("etcd.k0sproject.io", "v1beta1", "EtcdMember");
     let resource = ApiResource::from_gvk_with_plural(&kind, "etcdmembers");
@@ -105,11 +107,11 @@ async fn k0s_etcd(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> 
     }
     let members = list.items.iter().map(|member| {
         let name = member.name_any();
-        let how = match has_joined(&member.data) {
+        let state = match has_joined(&member.data) {
             true => healthy_if(!is_known_to_be_down(nodes, &name)),
             false => EtcdMember::Joining,
         };
-        (name, how)
+        (name, state)
     });
     Ok(Etcd::Members(members.collect()))
 }
@@ -153,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_does_not_vote_yet_is_told_from_one_that_is_lost() {
-        let how = |voter, ready| {
+    fn a_joining_member_is_distinguished_from_an_unhealthy_one() {
+        let state = |voter, ready| {
             let others = with_condition("cp-01", Some(("True", "MemberNotLearner")), "True");
             let nodes = [others, with_condition("cp-02", voter, ready)];
             members_on_nodes(&nodes)["cp-02"]
@@ -179,13 +181,13 @@ mod tests {
             (Some(("False", "NotAMember")), "True", EtcdMember::Joining),
             (None, "True", EtcdMember::Joining),
         ] {
-            assert_eq!(how(voter, ready), expected, "{voter:?} {ready}");
+            assert_eq!(state(voter, ready), expected, "{voter:?} {ready}");
         }
         let unseen = [with_condition("cp-01", None, "True")];
         assert_eq!(
             members_on_nodes(&unseen),
             BTreeMap::new(),
-            "of an older k3s"
+            "older k3s versions do not set the condition"
         );
         let worker = node_without_roles("w-01");
         let nodes = [with_condition("cp-01", Some(("True", "")), "True"), worker];
@@ -193,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_plane_of_kubeadm_joins_until_its_etcd_runs() {
+    fn a_kubeadm_member_is_joining_until_its_etcd_pod_exists() {
         let nodes = ["cp-01", "cp-02"].map(|name| with_condition(name, None, "True"));
         let etcd = |name: &str, ready: &str| {
             let pod = json!({"metadata": {"name": format!("etcd-{name}")},
@@ -218,8 +220,7 @@ mod tests {
 
     #[test]
     fn a_member_of_k0s_counts_when_it_has_joined() {
-        let member =
-            |truth: &str| json!({"status": {"conditions": [{"type": "Joined", "status": truth}]}});
+        let member = |status: &str| json!({"status": {"conditions": [{"type": "Joined", "status": status}]}});
         assert!(has_joined(&member("True")));
         assert!(!has_joined(&member("False")));
         assert!(!has_joined(&json!({})));

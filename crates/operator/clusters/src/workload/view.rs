@@ -1,4 +1,4 @@
-//! A read of a cluster's API: its Nodes, its readiness, and the Pods that a drain has to move.
+//! Reads a workload cluster's Nodes, its API readiness, and the Pods that a drain must evict.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,17 @@ use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, Question, etcd};
+use super::{Detail, Query, etcd};
 
-/// Reads what the question asks for.
-pub(super) async fn read(client: &Client, question: &Question<'_>) -> Result<View, kube::Error> {
+/// Reads the state that `query` requests.
+pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kube::Error> {
     let nodes: Api<KubernetesNode> = Api::all(client.clone());
     let list = nodes.list(&ListParams::default()).await?.items;
     let mut view = View {
         nodes: list.iter().map(summary).collect(),
         ..View::default()
     };
-    if question.detail == Detail::Rollout {
+    if query.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;
         view.voted = etcd::voted(&list);
@@ -31,7 +31,7 @@ pub(super) async fn read(client: &Client, question: &Question<'_>) -> Result<Vie
         for node in &mut view.nodes {
             node.lease = leases.get(&node.name).copied();
         }
-        if let Some(suffix) = question
+        if let Some(suffix) = query
             .distribution
             .and_then(Distribution::node_password_suffix)
         {
@@ -45,7 +45,7 @@ pub(super) async fn read(client: &Client, question: &Question<'_>) -> Result<Vie
     Ok(view)
 }
 
-/// The `renewTime` of each kubelet's Lease, by the name of its Node.
+/// Returns the `renewTime` of each kubelet's Lease, by Node name.
 async fn leases(client: &Client) -> Result<BTreeMap<String, Timestamp>, kube::Error> {
     let leases: Api<Lease> = Api::namespaced(client.clone(), "kube-node-lease");
     let leases = leases.list(&ListParams::default()).await?.into_iter();
@@ -53,7 +53,7 @@ async fn leases(client: &Client) -> Result<BTreeMap<String, Timestamp>, kube::Er
     Ok(leases.filter_map(renewal).collect())
 }
 
-/// The uids of the Secrets with node passwords, by name. Their content is not read.
+/// Returns the UIDs of the node password Secrets, by name. Their content is not read.
 async fn node_passwords(
     client: &Client,
     suffix: &str,
@@ -76,8 +76,8 @@ fn summary(node: &KubernetesNode) -> Node {
         .flatten()
         .map(|address| address.address.clone());
     let repels = |effect: &str| matches!(effect, "NoSchedule" | "NoExecute");
-    // A Node that is cordoned or down repels Pods too, for that reason and no longer.
-    let is_lasting = |key: &str| !key.starts_with("node.kubernetes.io/");
+    // Kubernetes taints a Node while it is cordoned or down. Those taints are temporary.
+    let is_permanent = |key: &str| !key.starts_with("node.kubernetes.io/");
     let drain = node.annotations().get(DRAINING_SINCE);
     Node {
         name: node.name_any(),
@@ -86,13 +86,13 @@ fn summary(node: &KubernetesNode) -> Node {
         ready: is_up(node),
         message: condition(node, "Ready")
             .and_then(|ready| ready.message.clone().or_else(|| ready.reason.clone()))
-            .unwrap_or_else(|| "it has no condition Ready".to_owned()),
+            .unwrap_or_else(|| "the Node has no Ready condition".to_owned()),
         unschedulable: spec.and_then(|spec| spec.unschedulable) == Some(true),
         repels_pods: spec
             .and_then(|spec| spec.taints.as_ref())
             .into_iter()
             .flatten()
-            .any(|taint| repels(&taint.effect) && is_lasting(&taint.key)),
+            .any(|taint| repels(&taint.effect) && is_permanent(&taint.key)),
         kubelet_version: status
             .and_then(|status| status.node_info.as_ref())
             .map(|info| info.kubelet_version.clone())
@@ -117,7 +117,7 @@ fn summary(node: &KubernetesNode) -> Node {
     }
 }
 
-/// A condition of a Node.
+/// Returns a Node's condition of type `kind`.
 pub(super) fn condition<'a>(node: &'a KubernetesNode, kind: &str) -> Option<&'a NodeCondition> {
     let conditions = node.status.as_ref()?.conditions.as_ref()?;
     conditions.iter().find(|condition| condition.type_ == kind)
@@ -128,7 +128,7 @@ pub(super) fn is_up(node: &KubernetesNode) -> bool {
     condition(node, "Ready").is_some_and(|ready| ready.status == "True")
 }
 
-/// Why the API says that it is not ready.
+/// Returns the API server's explanation if `/readyz` fails.
 async fn not_ready(client: &Client) -> Result<Option<String>, kube::Error> {
     let request = Request::get("/readyz")
         .body(vec![])
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_lasting_taint_keeps_pods_away() {
+    fn only_a_permanent_taint_repels_pods() {
         let with = |key: &str, effect: &str| {
             node(json!({"metadata": {"name": "cp-01"},
                 "spec": {"taints": [{"key": key, "effect": effect}]}}))
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_of_ours_is_told_from_a_cordon_of_somebody_else() {
+    fn a_drain_by_nico_is_distinguished_from_a_cordon_by_someone_else() {
         let with = |annotations: Value| {
             node(
                 json!({"metadata": {"name": "w-01", "annotations": annotations},

@@ -1,7 +1,8 @@
-//! The operator is stopped dead after its 1st, 2nd, … nth write to each API, and another one
-//! takes over: every run ends in the same state as the undisturbed one.
+//! Crashes the operator after its 1st, 2nd, … nth write to each API server, and starts another one.
+//! Every run must reach the same final state as a run without a crash.
 //!
-//! One write in seven is tried, another one in each scenario; with `NICO_CRASH_EVERY=1`, all are.
+//! By default every seventh write is a crash point, with a different offset in each scenario. Set
+//! `NICO_CRASH_EVERY=1` to test all writes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -22,36 +23,36 @@ use tokio::time::Instant;
 use crate::lab::{COMMIT, Lab};
 use crate::writes::{CrashPoint, Side, Writes};
 
-/// A run takes some seconds alone, and many beside the other tests.
-const DEADLINE: Duration = Duration::from_secs(240);
+/// A run takes a few seconds on its own, but much longer alongside the other tests.
+const TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Runs that go on at the same time. Most of a run is waiting.
-const AT_ONCE: usize = 8;
+/// Number of concurrent runs. A run spends most of its time waiting.
+const CONCURRENT_RUNS: usize = 8;
 
-/// One write in so many is tried.
+/// Distance between the writes that are tested as crash points.
 const EVERY: u64 = 7;
 
-/// How often it is looked whether a run has ended.
+/// Interval between checks of whether a run has finished.
 const POLL: Duration = Duration::from_millis(300);
 
-/// How often an operator looks by itself. A look costs much more than the wait for it, for others
-/// go on in the meantime.
+/// The operator's requeue intervals. They are longer than in other tests, because reconciles cost
+/// CPU time, whereas other runs make progress during a wait.
 const INTERVALS: Intervals = Intervals {
     starting: Duration::from_millis(300),
     unready: Duration::from_secs(1),
     ready: Duration::from_secs(1),
 };
 
-/// Another commit than that of [`Lab::create`].
+/// A different commit from the one that [`Lab::create`] uses.
 const NEXT: &str = "2222222222222222222222222222222222222222";
 
-/// Something that happens to a cluster, and the machines that it has in the end.
+/// A change to a cluster, with the machines that the cluster has before and after.
 struct Scenario {
     name: &'static str,
     machines: &'static [&'static str],
     spec: Value,
     change: Change,
-    /// The machines that are claimed, control planes first, before and after.
+    /// The claimed machines before the change, control plane nodes first.
     before: &'static [&'static str],
     after: &'static [&'static str],
 }
@@ -135,18 +136,18 @@ fn scenarios() -> Vec<Scenario> {
     ]
 }
 
-/// What each configuration asks for, and what is noted on it.
+/// The spec and annotations of each NixosConfiguration.
 type Configurations = BTreeMap<String, (NixosConfigurationSpec, BTreeMap<String, String>)>;
 
-/// What a run ends in, without what is different each time.
+/// The final state of a run, without the values that differ between runs.
 #[derive(Debug, PartialEq)]
-struct End {
+struct FinalState {
     claims: BTreeMap<String, (String, String)>,
     configurations: Configurations,
     secrets: Vec<String>,
     phase: Option<Phase>,
     selected: Vec<String>,
-    /// Whether each Node is cordoned, and what is noted on it.
+    /// Whether each Node is cordoned, and its annotations.
     nodes: BTreeMap<String, (bool, BTreeMap<String, String>)>,
     pods: Vec<String>,
 }
@@ -158,41 +159,41 @@ async fn configurations(lab: &Lab) -> Configurations {
         .items
         .into_iter()
         .map(|mut configuration| {
-            // The join target stays, and the spec has it too.
-            let mut notes = configuration.annotations().clone();
-            notes.remove(nico_api::labels::JOIN_TARGET);
+            // The join target annotation is permanent, and the spec contains the same information.
+            let mut annotations = configuration.annotations().clone();
+            annotations.remove(nico_api::labels::JOIN_TARGET);
             for file in &mut configuration.spec.additional_files {
                 if let Some(reference) = &mut file.secret_ref {
-                    reference.name = without_content(&reference.name);
+                    reference.name = without_hash(&reference.name);
                 }
             }
-            (configuration.name_any(), (configuration.spec, notes))
+            (configuration.name_any(), (configuration.spec, annotations))
         })
         .collect()
 }
 
-/// The name of a Secret without what it says of its content: each run has a join token of its own.
-fn without_content(secret: &str) -> String {
+/// Strips the content hash from the name of a Secret copy, because each run has its own join token.
+fn without_hash(secret: &str) -> String {
     match secret.split_once(".home.") {
         Some((of, _)) => format!("{of}.home"),
         None => secret.to_owned(),
     }
 }
 
-async fn end(lab: &Lab) -> End {
+async fn final_state(lab: &Lab) -> FinalState {
     let status = lab.status("home").await;
     let is_deleted = lab.names::<KubernetesCluster>().await.is_empty();
     let nodes = lab.nodes().list(&ListParams::default()).await.unwrap();
-    let pods: Api<Pod> = Api::all(lab.new_client.clone());
+    let pods: Api<Pod> = Api::all(lab.workload_client.clone());
     let pods = pods.list(&ListParams::default()).await.unwrap();
-    End {
+    FinalState {
         claims: lab.claims().await,
         configurations: configurations(lab).await,
         secrets: lab
             .names::<Secret>()
             .await
             .iter()
-            .map(|name| without_content(name))
+            .map(|name| without_hash(name))
             .collect(),
         phase: status.phase,
         selected: [
@@ -200,15 +201,15 @@ async fn end(lab: &Lab) -> End {
             status.selected_data_plane_machines,
         ]
         .concat(),
-        // What is on the machines of a cluster that is no more is nobody's.
+        // Nodes and Pods are irrelevant once the cluster has been deleted.
         nodes: nodes
             .items
             .into_iter()
             .filter(|_| !is_deleted)
             .map(|node: Node| {
                 let is_cordoned = node.spec.as_ref().and_then(|spec| spec.unschedulable);
-                let notes = node.annotations().clone();
-                (node.name_any(), (is_cordoned == Some(true), notes))
+                let annotations = node.annotations().clone();
+                (node.name_any(), (is_cordoned == Some(true), annotations))
             })
             .collect(),
         pods: pods
@@ -220,30 +221,30 @@ async fn end(lab: &Lab) -> End {
     }
 }
 
-/// Whether what takes long to become like `wanted` is so, in two requests.
-async fn may_have_ended(lab: &Lab, wanted: &End) -> bool {
-    lab.status("home").await.phase == wanted.phase
-        && configurations(lab).await == wanted.configurations
+/// Compares, in only two requests, the parts of the state that take longest to converge.
+async fn may_have_converged(lab: &Lab, desired: &FinalState) -> bool {
+    lab.status("home").await.phase == desired.phase
+        && configurations(lab).await == desired.configurations
 }
 
 impl Scenario {
-    /// Lets it happen under an operator that stops at `at`, and under its successor. Gives the
-    /// writes of the first, whether it stopped at all, and the end: that of the undisturbed
-    /// run, if it ever comes to that, else whatever it came to.
-    async fn run(&self, at: CrashPoint, undisturbed: Option<&End>) -> Run {
+    /// Runs the scenario with an operator that crashes at `at`, and then with its successor.
+    /// Returns the first operator's writes, whether it crashed, and the final state. If the run
+    /// never converges to `baseline`, that is the state at the timeout.
+    async fn run(&self, at: CrashPoint, baseline: Option<&FinalState>) -> Run {
         let mut lab = Lab::start_embedded(self.machines).await;
         lab.intervals = INTERVALS;
         if !self.before.is_empty() {
             let operator = lab.operator().await;
             lab.create("home", self.spec.clone()).await;
-            let has_begun = self.settled(&lab, self.before, None).await;
-            assert!(has_begun, "{}: {:#?}", self.name, end(&lab).await);
+            let is_ready = self.settled(&lab, self.before, None).await;
+            assert!(is_ready, "{}: {:#?}", self.name, final_state(&lab).await);
             drop(operator);
         }
-        let (first, writes) = lab.operator_that_stops(at).await;
+        let (first, writes) = lab.operator_that_crashes(at).await;
         self.change(&lab).await;
         let stopped = {
-            let settled = self.settled(&lab, self.after, undisturbed);
+            let settled = self.settled(&lab, self.after, baseline);
             tokio::pin!(settled);
             tokio::select! {
                 _ = &mut settled => false,
@@ -256,13 +257,13 @@ impl Scenario {
                 }
             }
         };
-        lab.layer.assert_no_rule_was_broken();
-        if undisturbed.is_none() {
+        lab.layer.assert_no_violations();
+        if baseline.is_none() {
             let is_settled = self.settled(&lab, self.after, None).await;
-            assert!(is_settled, "{}: {:#?}", self.name, end(&lab).await);
+            assert!(is_settled, "{}: {:#?}", self.name, final_state(&lab).await);
         }
         Run {
-            end: end(&lab).await,
+            final_state: final_state(&lab).await,
             stopped,
             writes,
         }
@@ -286,22 +287,22 @@ impl Scenario {
         }
     }
 
-    /// Waits until nothing is left to do, with `machines` in the cluster, or until the run ends
-    /// like the undisturbed one. Whether that ever came.
-    async fn settled(&self, lab: &Lab, machines: &[&str], undisturbed: Option<&End>) -> bool {
-        let deadline = Instant::now() + DEADLINE;
+    /// Waits until the state equals `baseline`, or, without a baseline, until the cluster has
+    /// settled with `machines`. Returns `false` on timeout.
+    async fn settled(&self, lab: &Lab, machines: &[&str], baseline: Option<&FinalState>) -> bool {
+        let deadline = Instant::now() + TIMEOUT;
         let mut interval = tokio::time::interval(POLL);
         loop {
             interval.tick().await;
-            let is_there = match undisturbed {
-                Some(undisturbed) => {
-                    // What costs one request says no most of the time.
-                    may_have_ended(lab, undisturbed).await && end(lab).await == *undisturbed
+            let is_done = match baseline {
+                Some(baseline) => {
+                    // The cheap check fails on most polls, which saves the full comparison.
+                    may_have_converged(lab, baseline).await && final_state(lab).await == *baseline
                 }
                 None => self.is_settled(lab, machines).await,
             };
-            if is_there || Instant::now() > deadline {
-                return is_there;
+            if is_done || Instant::now() > deadline {
+                return is_done;
             }
         }
     }
@@ -319,62 +320,62 @@ impl Scenario {
         }
         let rolls = condition::is_true(&status.conditions, kind::ROLLING_OUT);
         let runs = status.revision.map(|revision| revision.commit);
-        let end = end(lab).await;
-        let configured: Vec<String> = end
+        let final_state = final_state(lab).await;
+        let configured: Vec<String> = final_state
             .configurations
             .values()
             .map(|(spec, _)| spec.machine_ref.name.clone())
             .collect();
-        let is_of_the_spec =
-            |(spec, notes): &(NixosConfigurationSpec, BTreeMap<String, String>)| {
-                let wanted = cluster.spec.reference.as_deref().unwrap_or(COMMIT);
-                spec.reference == wanted && !spec.hold && notes.is_empty()
+        let matches_spec =
+            |(spec, annotations): &(NixosConfigurationSpec, BTreeMap<String, String>)| {
+                let desired = cluster.spec.reference.as_deref().unwrap_or(COMMIT);
+                spec.reference == desired && !spec.hold && annotations.is_empty()
             };
         runs == cluster.spec.reference
             && !rolls
-            && end.claims.keys().eq(machines)
+            && final_state.claims.keys().eq(machines)
             && configured == machines
-            && end.nodes.keys().eq(machines)
-            && end.configurations.values().all(is_of_the_spec)
+            && final_state.nodes.keys().eq(machines)
+            && final_state.configurations.values().all(matches_spec)
     }
 }
 
 struct Run {
-    end: End,
+    final_state: FinalState,
     stopped: bool,
     writes: Writes,
 }
 
-/// A line of the table: how often the operator was stopped, and the runs that ended otherwise.
-struct Line {
+/// A row of the summary table: the number of crashes, and the runs that did not converge.
+struct Row {
     name: &'static str,
     stops: BTreeMap<&'static str, u64>,
-    different: Vec<String>,
+    diverged: Vec<String>,
 }
 
-/// Runs a scenario with one crash point in `every`, from number `first`.
+/// Runs a scenario with a crash at every `every`th write, starting at `first`.
 async fn crash_at_writes(
     scenario: &Scenario,
     (first, every): (u64, u64),
     permits: &Semaphore,
-) -> Line {
-    let run = async |at, undisturbed| {
+) -> Row {
+    let run = async |at, baseline| {
         let _permit = permits.acquire().await.unwrap();
-        scenario.run(at, undisturbed).await
+        scenario.run(at, baseline).await
     };
-    let undisturbed = run(CrashPoint::NEVER, None).await;
-    let mut line = Line {
+    let baseline = run(CrashPoint::NEVER, None).await;
+    let mut row = Row {
         name: scenario.name,
         stops: BTreeMap::new(),
-        different: vec![],
+        diverged: vec![],
     };
     let sides = [
         (Side::Management, "management cluster"),
-        (Side::NewCluster, "new cluster"),
+        (Side::WorkloadCluster, "workload cluster"),
     ];
-    for (side, called) in sides {
-        let seen = undisturbed.writes.seen(side);
-        let at = |write| run(CrashPoint { side, write }, Some(&undisturbed.end));
+    for (side, label) in sides {
+        let seen = baseline.writes.seen(side);
+        let at = |write| run(CrashPoint { side, write }, Some(&baseline.final_state));
         let mut runs: FuturesUnordered<_> = (1..=seen)
             .filter(|write| write % every == first % every)
             .map(|write| {
@@ -385,16 +386,16 @@ async fn crash_at_writes(
         let mut stops = 0;
         let mut count = |write, run: &Run| {
             stops += u64::from(run.stopped);
-            if run.end != undisturbed.end {
-                let differs = format!("{called}, write {write}: {:#?}", run.end);
-                line.different.push(differs);
+            if run.final_state != baseline.final_state {
+                let differs = format!("{label}, write {write}: {:#?}", run.final_state);
+                row.diverged.push(differs);
             }
         };
         while let Some((write, run)) = runs.next().await {
             count(write, &run);
         }
         drop(runs);
-        // Not every run makes as many writes: until one is not reached any more.
+        // Some runs write more than the baseline, so continue until a crash point is not reached.
         for write in (seen + 1..).take_while(|_| every == 1) {
             let run = at(write).await;
             count(write, &run);
@@ -402,52 +403,50 @@ async fn crash_at_writes(
                 break;
             }
         }
-        line.stops.insert(called, stops);
+        row.stops.insert(label, stops);
     }
-    if !line.different.is_empty() {
-        line.different
-            .insert(0, format!("undisturbed: {:#?}", undisturbed.end));
+    if !row.diverged.is_empty() {
+        row.diverged
+            .insert(0, format!("baseline: {:#?}", baseline.final_state));
     }
-    line
+    row
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_disturbed_at_any_write_ends_like_the_undisturbed() {
+async fn a_crash_at_any_write_converges_to_the_same_state() {
     let scenarios = scenarios();
-    let permits = Semaphore::new(AT_ONCE);
+    let permits = Semaphore::new(CONCURRENT_RUNS);
     let every = std::env::var("NICO_CRASH_EVERY").map_or(EVERY, |text| text.parse().unwrap());
-    let lines = (1..)
+    let rows = (1..)
         .zip(&scenarios)
         .map(|(number, scenario)| crash_at_writes(scenario, (number, every), &permits));
-    let lines = futures::future::join_all(lines).await;
+    let rows = futures::future::join_all(rows).await;
     let mut table = format!(
-        "of the writes, one in {every}: operator stopped after those to\n\
-         {:36} | management cluster | new cluster | ended otherwise\n",
+        "crash points tested (1 write in {every}), by API server\n\
+         {:36} | management cluster | workload cluster | diverged\n",
         ""
     );
-    for Line {
+    for Row {
         name,
         stops,
-        different,
-    } in &lines
+        diverged,
+    } in &rows
     {
-        let stops = |called| stops[called];
+        let stops = |label| stops[label];
         writeln!(
             table,
-            "{name:36} | {:18} | {:11} | {}",
+            "{name:36} | {:18} | {:16} | {}",
             stops("management cluster"),
-            stops("new cluster"),
-            different.len().saturating_sub(1)
+            stops("workload cluster"),
+            diverged.len().saturating_sub(1)
         )
         .unwrap();
     }
     println!("{table}");
-    let different: Vec<&String> = lines.iter().flat_map(|line| &line.different).collect();
-    assert!(different.is_empty(), "{table}\n{different:#?}");
+    let diverged: Vec<&String> = rows.iter().flat_map(|row| &row.diverged).collect();
+    assert!(diverged.is_empty(), "{table}\n{diverged:#?}");
     assert!(
-        lines
-            .iter()
-            .all(|line| line.stops["management cluster"] > 0),
+        rows.iter().all(|row| row.stops["management cluster"] > 0),
         "{table}"
     );
 }

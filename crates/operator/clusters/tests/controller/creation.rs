@@ -1,4 +1,4 @@
-//! From a spec to a cluster that is Ready, and through a change.
+//! Tests the creation of a cluster, from its spec until it is Ready.
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::ListParams;
@@ -22,7 +22,7 @@ pub(crate) fn home() -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_spec_becomes_a_cluster_that_is_ready_with_a_kubeconfig_that_works() {
+async fn a_new_cluster_becomes_ready_with_a_working_kubeconfig() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
@@ -68,7 +68,7 @@ async fn a_spec_becomes_a_cluster_that_is_ready_with_a_kubeconfig_that_works() {
         (owner.controller, owner.block_owner_deletion),
         (Some(true), Some(true))
     );
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,8 +81,8 @@ async fn an_unchanged_cluster_is_not_written_to() {
     operator.stop().await;
     let clusters: Api<KubernetesCluster> = lab.api();
     let before = clusters.get("solo").await.unwrap().resource_version();
-    let (_operator, writes) = lab.operator_that_stops(CrashPoint::NEVER).await;
-    // It is known to look again when the node goes and comes.
+    let (_operator, writes) = lab.operator_that_crashes(CrashPoint::NEVER).await;
+    // A Node that becomes NotReady forces a reconcile with a visible result.
     set_node_ready(&lab.nodes(), "cp-01", false).await.unwrap();
     lab.condition("solo", kind::NODES_HEALTHY, "False").await;
     let seen = writes.seen(Side::Management);
@@ -90,11 +90,11 @@ async fn an_unchanged_cluster_is_not_written_to() {
         clusters.get("solo").await.unwrap().resource_version(),
         before
     );
-    assert_eq!(seen, 1, "the status, once");
+    assert_eq!(seen, 1, "only the status is written, once");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_goes_not_ready_is_noticed_and_so_is_its_return() {
+async fn a_node_that_becomes_not_ready_and_recovers_is_reported() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
@@ -111,11 +111,11 @@ async fn a_node_that_goes_not_ready_is_noticed_and_so_is_its_return() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_starts_without_the_workers_that_are_missing_and_takes_them_when_they_come() {
+async fn a_cluster_starts_without_missing_workers_and_claims_them_later() {
     let lab = Lab::start(&FIVE[..4]).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
-    eventually("the shortage is said", async || {
+    eventually("the shortage is reported", async || {
         let conditions = lab.status("home").await.conditions;
         let selected = nico_api::condition::find(&conditions, kind::MACHINES_SELECTED)?;
         selected
@@ -128,7 +128,7 @@ async fn a_cluster_starts_without_the_workers_that_are_missing_and_takes_them_wh
         .await;
     lab.add_machine("w-02").await;
     lab.condition("home", kind::READY, "True").await;
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! From a cluster to free machines.
+//! Tests that deleting a cluster releases its machines.
 
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -35,13 +35,13 @@ async fn a_cluster_that_is_deleted_before_it_is_ready_leaves_nothing_behind() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_holds_a_deletion_up_is_said_and_the_control_plane_waits_for_the_workers() {
+async fn a_blocked_deletion_is_reported_and_the_control_plane_waits_for_the_workers() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
     lab.condition("home", kind::READY, "True").await;
     let configurations: Api<NixosConfiguration> = lab.api();
-    let hold = |finalizers: serde_json::Value| {
+    let set_finalizers = |finalizers: serde_json::Value| {
         let patch = Patch::Merge(json!({"metadata": {"finalizers": finalizers}}));
         let configurations = configurations.clone();
         async move {
@@ -51,14 +51,14 @@ async fn what_holds_a_deletion_up_is_said_and_the_control_plane_waits_for_the_wo
                 .unwrap();
         }
     };
-    hold(json!(["test/hold", "nio.homystack.com/remove"])).await;
+    set_finalizers(json!(["test/hold", "nio.homystack.com/remove"])).await;
     lab.delete("home").await;
     let message = lab.reason("home", kind::READY, "Deleting").await;
     assert!(message.contains("w-01"), "{message}");
     assert_eq!(lab.status("home").await.phase, Some(Phase::Deleting));
     let left = lab.names::<NixosConfiguration>().await;
     assert!(left.contains(&"home-cp-01".to_owned()), "{left:?}");
-    hold(json!([])).await;
+    set_finalizers(json!([])).await;
     lab.gone("home").await;
     lab.assert_nothing_is_left().await;
 }

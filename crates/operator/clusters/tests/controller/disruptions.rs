@@ -1,4 +1,4 @@
-//! The controller with control planes that it can inspect, and with requests to reboot.
+//! Tests disruption checks: inspections of control plane nodes, and reboot requests.
 
 use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};
@@ -100,7 +100,7 @@ async fn a_second_control_plane_reboots_only_after_the_first_has_proven_healthy(
     assert!(!is_approved("cp-02").await);
 
     eventually("cp-02 may reboot", async || {
-        renew_lease(&lab.new_client, "cp-01").await.unwrap();
+        renew_lease(&lab.workload_client, "cp-01").await.unwrap();
         is_approved("cp-02").await.then_some(())
     })
     .await;

@@ -1,4 +1,4 @@
-//! Events of a cluster: one for each time, with the machine that it is about.
+//! Tests that each Event of a cluster is published once and names its machine.
 
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, PostParams};
@@ -10,7 +10,8 @@ use crate::creation::{FIVE, home};
 use crate::lab::{Lab, eventually};
 use crate::versions::{change, commit, rolled};
 
-/// Waits for `count` Events, and gives their notes; one that was counted twice is there twice.
+/// Waits for `count` Events and returns their notes. An aggregated Event is repeated according to
+/// its count.
 pub(crate) async fn notes(lab: &Lab, reason: &str, count: usize) -> Vec<String> {
     eventually(&format!("{count} times {reason}"), async || {
         let events = lab
@@ -18,10 +19,10 @@ pub(crate) async fn notes(lab: &Lab, reason: &str, count: usize) -> Vec<String> 
             .list(&ListParams::default())
             .await
             .unwrap();
-        let wanted = events
+        let matching = events
             .into_iter()
             .filter(|it| it.reason.as_deref() == Some(reason));
-        let notes = wanted.flat_map(|it| {
+        let notes = matching.flat_map(|it| {
             vec![
                 it.note.unwrap();
                 it.series
@@ -35,7 +36,7 @@ pub(crate) async fn notes(lab: &Lab, reason: &str, count: usize) -> Vec<String> 
     .await
 }
 
-async fn are_told(lab: &Lab, once: &[&str], for_each_machine: &[&str]) {
+async fn assert_published(lab: &Lab, once: &[&str], for_each_machine: &[&str]) {
     for reason in once {
         let notes = notes(lab, reason, 1).await;
         assert_eq!(notes.len(), 1, "{reason}: {notes:#?}");
@@ -48,18 +49,18 @@ async fn are_told(lab: &Lab, once: &[&str], for_each_machine: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_life_of_a_cluster_is_told_once_and_by_machine() {
+async fn each_lifecycle_event_is_published_once_per_machine() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
     lab.condition("home", kind::READY, "True").await;
-    are_told(
+    assert_published(
         &lab,
         &["KubeconfigCreated", "ControlPlaneReady", "ClusterReady"],
         &["MachineClaimed", "ConfigurationCreated"],
     )
     .await;
-    // The founder is ready once more when it has got another server to join.
+    // The init node becomes ready a second time, after it has been given a join target.
     let mut ready = notes(&lab, "NodeReady", 5).await;
     ready.retain(|note| !note.contains("cp-01"));
     ready.sort();
@@ -67,7 +68,7 @@ async fn the_life_of_a_cluster_is_told_once_and_by_machine() {
 
     change(&lab, json!({"ref": commit('2')})).await;
     rolled(&lab, &commit('2')).await;
-    are_told(
+    assert_published(
         &lab,
         &["RolloutStarted", "RolloutFinished"],
         &["NodeDraining", "NodeUpdated"],
@@ -79,7 +80,7 @@ async fn the_life_of_a_cluster_is_told_once_and_by_machine() {
     let updates = notes(&lab, "NodeUpdating", 10).await;
     for machine in FIVE {
         for commit in ['2', '3'].map(commit) {
-            let note = format!("bringing Machine {machine} to {commit}");
+            let note = format!("updating Machine {machine} to {commit}");
             assert_eq!(
                 updates.iter().filter(|it| **it == note).count(),
                 1,
@@ -90,11 +91,11 @@ async fn the_life_of_a_cluster_is_told_once_and_by_machine() {
 
     lab.delete("home").await;
     lab.gone("home").await;
-    are_told(&lab, &[], &["MachineReleased"]).await;
+    assert_published(&lab, &[], &["MachineReleased"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_configuration_of_somebody_else_with_the_same_name_is_told() {
+async fn a_name_conflict_with_a_foreign_configuration_is_reported() {
     let lab = Lab::start(&["cp-01", "other"]).await;
     let taken = json!({"metadata": {"name": "home-cp-01"},
         "spec": {"gitRepo": "https://git.example/other.git", "flake": "#other", "machineRef": {"name": "other"}}});

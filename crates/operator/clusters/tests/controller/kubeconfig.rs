@@ -1,4 +1,4 @@
-//! From what a machine has to a kubeconfig that works from elsewhere.
+//! Tests that the kubeconfig from a machine is rewritten to work from other hosts.
 
 use kube::config::Kubeconfig;
 use nico_api::Machine;
@@ -16,7 +16,7 @@ fn machine(address: &str) -> (MachineName, Machine) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_that_does_not_name_the_machine_is_checked_by_a_name_that_it_has() {
+async fn a_certificate_without_the_machine_address_is_verified_by_another_of_its_names() {
     let server = ControlPlane::start_everywhere().await.unwrap();
     let hosts = Kubeconfigs::new(server.kubeconfig().to_owned());
     let (name, machine) = machine("127.0.0.2");
@@ -31,7 +31,7 @@ async fn a_certificate_that_does_not_name_the_machine_is_checked_by_a_name_that_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kubeconfig_of_another_cluster_is_never_taken() {
+async fn a_kubeconfig_of_another_cluster_is_rejected() {
     let server = ControlPlane::start().await.unwrap();
     let other = ControlPlane::start().await.unwrap();
     let misleading = other.kubeconfig().replace(other.url(), server.url());

@@ -1,4 +1,5 @@
-//! A management cluster, machines, a machine layer, a new cluster, and an operator.
+//! The test environment: a management cluster, Machines, fake machine controllers, a workload
+//! cluster, and the operator.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -29,31 +30,31 @@ use tokio_util::sync::CancellationToken;
 use crate::machine_layer::MachineLayer;
 use crate::writes::{CrashPoint, Side, USER, Writes};
 
-/// Waits no longer than this for anything.
-pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
+/// Timeout for every wait.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A commit that needs no repository to be resolved.
+/// A commit hash, which resolves without a repository.
 pub(crate) const COMMIT: &str = "1111111111111111111111111111111111111111";
 
-/// Whoever may do everything.
+/// The group with full access to the API.
 const MASTERS: [&str; 1] = ["system:masters"];
 
 pub(crate) struct Lab {
     management: ControlPlane,
-    new_cluster: ControlPlane,
+    workload_cluster: ControlPlane,
     pub(crate) client: Client,
-    pub(crate) new_client: Client,
+    pub(crate) workload_client: Client,
     pub(crate) layer: MachineLayer,
-    /// What the machines have: the kubeconfig of a user that the rules of [`Writes`] can tell
-    /// from the machine layer.
+    /// The kubeconfig on the machines. It has its own user, so that [`Writes`] can distinguish the
+    /// operator's requests from those of the fake machine controllers.
     pub(crate) kubeconfigs: Arc<Kubeconfigs>,
-    /// How often an operator looks at a cluster of which it hears nothing.
+    /// The operator's requeue intervals.
     pub(crate) intervals: Intervals,
-    /// How often an operator looks whether the kubeconfig changed.
+    /// Interval at which the operator checks the kubeconfig for changes.
     pub(crate) kubeconfig_interval: Duration,
 }
 
-/// An operator that runs. Dropping it is like killing the process.
+/// A running operator. Dropping it simulates killing the process.
 pub(crate) struct Operator {
     task: JoinHandle<()>,
     shutdown: CancellationToken,
@@ -61,13 +62,14 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    /// Ends it in order. A write of one that is killed can still arrive afterwards.
+    /// Shuts the operator down gracefully. If it is dropped instead, a write can still arrive
+    /// afterwards.
     pub(crate) async fn stop(mut self) {
         self.shutdown.cancel();
         (&mut self.task).await.unwrap();
     }
 
-    /// What it would answer a request for its metrics.
+    /// Returns the operator's `/metrics` output.
     pub(crate) fn metrics(&self) -> String {
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &self.registry).unwrap();
@@ -81,7 +83,7 @@ impl Drop for Operator {
     }
 }
 
-/// Every machine has the kubeconfig of the new cluster, as k3s writes it.
+/// Fake hosts that all have the workload cluster's kubeconfig, at the path that k3s uses.
 pub(crate) struct Kubeconfigs {
     text: Mutex<String>,
     /// The output of the inspection on a machine.
@@ -99,12 +101,12 @@ impl Kubeconfigs {
         }
     }
 
-    /// From now on the machines have this one.
+    /// Replaces the kubeconfig on all machines.
     pub(crate) fn replace(&self, text: String) {
         *self.text.lock().unwrap() = text;
     }
 
-    /// From now on the inspection of a machine has this output.
+    /// Sets the function that produces each machine's inspection output.
     pub(crate) fn inspect_with(&self, output: impl Fn(&str) -> String + Send + 'static) {
         *self.inspection.lock().unwrap() = Box::new(output);
     }
@@ -126,26 +128,26 @@ impl Hosts for Kubeconfigs {
 }
 
 impl Lab {
-    /// Starts everything but the operator, with `machines` that answer and run NixOS.
+    /// Starts everything except the operator. The `machines` are reachable and run NixOS.
     pub(crate) async fn start(machines: &[&str]) -> Self {
         let planes = tokio::try_join!(ControlPlane::start(), ControlPlane::start());
         Self::on(planes.unwrap(), machines).await
     }
 
-    /// The same on the embedded API server, whose faults a test needs, always.
+    /// Like [`Lab::start`], but always uses the embedded API server, for tests that inject faults.
     pub(crate) async fn start_embedded(machines: &[&str]) -> Self {
         let start = ControlPlane::start_embedded;
         Self::on(tokio::try_join!(start(), start()).unwrap(), machines).await
     }
 
     async fn on(planes: (ControlPlane, ControlPlane), machines: &[&str]) -> Self {
-        let (management, new_cluster) = planes;
+        let (management, workload_cluster) = planes;
         let client = client(management.kubeconfig()).await;
-        let new_client = self::client(new_cluster.kubeconfig()).await;
+        let workload_client = self::client(workload_cluster.kubeconfig()).await;
         install(&client).await;
-        let kubeconfig = match new_cluster.embedded() {
+        let kubeconfig = match workload_cluster.embedded() {
             Some(server) => server.kubeconfig_for(USER, &MASTERS).unwrap(),
-            None => new_cluster.kubeconfig().to_owned(),
+            None => workload_cluster.kubeconfig().to_owned(),
         };
         let lab = Self {
             kubeconfigs: Arc::new(Kubeconfigs::new(kubeconfig)),
@@ -155,11 +157,11 @@ impl Lab {
                 ready: Duration::from_millis(500),
             },
             kubeconfig_interval: Duration::from_secs(600),
-            layer: MachineLayer::start(client.clone(), new_client.clone()),
+            layer: MachineLayer::start(client.clone(), workload_client.clone()),
             management,
-            new_cluster,
+            workload_cluster,
             client,
-            new_client,
+            workload_client,
         };
         for machine in machines {
             lab.add_machine(machine).await;
@@ -172,9 +174,9 @@ impl Lab {
         self.operator_with(client(self.management.kubeconfig()).await)
     }
 
-    /// Starts an operator that is stopped dead after a number of writes to one of the embedded
+    /// Starts an operator that hangs, as if killed, after a number of writes to one of the embedded
     /// API servers.
-    pub(crate) async fn operator_that_stops(&self, at: CrashPoint) -> (Operator, Writes) {
+    pub(crate) async fn operator_that_crashes(&self, at: CrashPoint) -> (Operator, Writes) {
         let writes = Writes::until(at, |side| self.server(side));
         let management = self.server(Side::Management);
         let kubeconfig = management.kubeconfig_for(USER, &MASTERS).unwrap();
@@ -184,12 +186,12 @@ impl Lab {
     pub(crate) fn server(&self, side: Side) -> &Server {
         let plane = match side {
             Side::Management => &self.management,
-            Side::NewCluster => &self.new_cluster,
+            Side::WorkloadCluster => &self.workload_cluster,
         };
         plane.embedded().unwrap()
     }
 
-    /// A client whose writes are counted, by the embedded API servers.
+    /// Returns a client whose writes the embedded API servers count.
     pub(crate) async fn counted(&self) -> (Client, Writes) {
         let writes = Writes::until(CrashPoint::NEVER, |side| self.server(side));
         let kubeconfig = self.server(Side::Management).kubeconfig_for(USER, &MASTERS);
@@ -235,7 +237,7 @@ impl Lab {
     }
 
     pub(crate) fn nodes(&self) -> Api<Node> {
-        Api::all(self.new_client.clone())
+        Api::all(self.workload_client.clone())
     }
 
     pub(crate) async fn add_machine(&self, name: &str) {
@@ -261,7 +263,7 @@ impl Lab {
             .unwrap();
     }
 
-    /// Creates a cluster with a spec in the form of the API.
+    /// Creates a cluster from a JSON spec.
     pub(crate) async fn create(&self, name: &str, spec: Value) {
         let mut spec = spec;
         let fields = spec.as_object_mut().unwrap();
@@ -290,7 +292,7 @@ impl Lab {
             .unwrap_or_default()
     }
 
-    /// Waits until a condition of a cluster has `status`; gives its reason and message.
+    /// Waits until a cluster's condition has `status`. Returns its reason and message.
     pub(crate) async fn condition(
         &self,
         cluster: &str,
@@ -305,7 +307,7 @@ impl Lab {
         .await
     }
 
-    /// Waits until a condition of a cluster has `reason`; gives its message.
+    /// Waits until a cluster's condition has `reason`. Returns its message.
     pub(crate) async fn reason(&self, cluster: &str, kind: &str, reason: &str) -> String {
         eventually(
             &format!("{cluster} {kind} because of {reason}"),
@@ -318,7 +320,7 @@ impl Lab {
         .await
     }
 
-    /// Who holds each machine: cluster and role.
+    /// Returns the cluster and role of each claimed Machine.
     pub(crate) async fn claims(&self) -> BTreeMap<String, (String, String)> {
         let machines: Api<Machine> = self.api();
         let machines = machines.list(&ListParams::default()).await.unwrap();
@@ -363,22 +365,22 @@ impl Lab {
         .await;
     }
 
-    /// Checks that nothing of any cluster is left.
+    /// Asserts that no cluster has left any object or claim behind.
     pub(crate) async fn assert_nothing_is_left(&self) {
         assert_eq!(self.names::<KubernetesCluster>().await, [""; 0]);
         assert_eq!(self.names::<NixosConfiguration>().await, [""; 0]);
         assert_eq!(self.names::<Secret>().await, [""; 0]);
         assert_eq!(self.claims().await, BTreeMap::new());
-        self.layer.assert_no_rule_was_broken();
+        self.layer.assert_no_violations();
     }
 }
 
-/// Waits until `probe` gives something.
+/// Waits until `probe` returns `Some`.
 pub(crate) async fn eventually<T>(what: &str, probe: impl AsyncFnMut() -> Option<T>) -> T {
-    eventually_within(DEADLINE, what, probe).await
+    eventually_within(TIMEOUT, what, probe).await
 }
 
-/// The same with a deadline of its own.
+/// Like [`eventually`], with a custom timeout.
 pub(crate) async fn eventually_within<T>(
     deadline: Duration,
     what: &str,

@@ -1,5 +1,5 @@
-//! A stand-in for the machine layer: it applies every configuration at once, starts a Node in
-//! the new cluster, and notes when a rule was broken.
+//! A fake of the machine controllers. It applies every NixosConfiguration immediately, registers a
+//! Node in the workload cluster, and records invariant violations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -16,25 +16,25 @@ use nico_api::{Machine, NixosConfiguration, labels};
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 
-/// What a machine runs from which its configuration was taken.
+/// The log entry for a machine that was switched to its reset configuration.
 pub(crate) const MINIMAL: &str = "minimal";
 
 /// Applies configurations until it is dropped.
 pub(crate) struct MachineLayer {
     worker: Worker,
-    behaviour: Arc<Behaviour>,
+    behavior: Arc<Behavior>,
     task: Mutex<JoinHandle<()>>,
 }
 
 #[derive(Default)]
-struct Behaviour {
-    broken: Mutex<Vec<String>>,
-    /// Machines whose configurations fail, with what they say.
+struct Behavior {
+    violations: Mutex<Vec<String>>,
+    /// Machines whose configurations fail, with the error message.
     failing: Mutex<BTreeMap<String, String>>,
-    /// The version of Kubernetes in each commit, where that can be told.
+    /// The Kubernetes version of each commit, where known.
     versions: Mutex<BTreeMap<String, String>>,
-    /// Which configuration each machine carries.
-    carries: Mutex<BTreeMap<String, String>>,
+    /// The name of the configuration that is applied to each machine.
+    applied: Mutex<BTreeMap<String, String>>,
     /// The Nodes that have a Lease.
     leased: Mutex<BTreeSet<String>>,
     /// Machines in the order in which they were changed: name and commit, or [`MINIMAL`].
@@ -42,61 +42,61 @@ struct Behaviour {
 }
 
 impl MachineLayer {
-    pub(crate) fn start(client: Client, new_cluster: Client) -> Self {
-        let behaviour = Arc::new(Behaviour::default());
+    pub(crate) fn start(client: Client, workload_cluster: Client) -> Self {
+        let behavior = Arc::new(Behavior::default());
         let worker = Worker {
             client,
-            new_cluster,
-            behaviour: behaviour.clone(),
+            workload_cluster,
+            behavior: behavior.clone(),
         };
         Self {
-            behaviour,
+            behavior,
             task: Mutex::new(tokio::spawn(worker.clone().run())),
             worker,
         }
     }
 
-    /// Does nothing while something happens.
-    pub(crate) async fn rest_during(&self, what: impl Future<Output = ()>) {
+    /// Pauses the fake while `what` runs.
+    pub(crate) async fn pause_during(&self, what: impl Future<Output = ()>) {
         self.task.lock().unwrap().abort();
         what.await;
         *self.task.lock().unwrap() = tokio::spawn(self.worker.clone().run());
     }
 
-    /// From now on configurations of `machine` fail, and nothing more is tried.
+    /// Makes the configurations of `machine` fail without retries.
     pub(crate) fn fail(&self, machine: &str, message: &str) {
-        let mut failing = self.behaviour.failing.lock().unwrap();
+        let mut failing = self.behavior.failing.lock().unwrap();
         failing.insert(machine.to_owned(), message.to_owned());
     }
 
-    /// From now on configurations of `machine` are applied.
+    /// Makes the configurations of `machine` succeed again.
     pub(crate) fn succeed(&self, machine: &str) {
-        self.behaviour.failing.lock().unwrap().remove(machine);
+        self.behavior.failing.lock().unwrap().remove(machine);
     }
 
-    /// What is of `commit` runs this version of Kubernetes.
-    pub(crate) fn is_of_version(&self, commit: &str, version: &str) {
-        let mut versions = self.behaviour.versions.lock().unwrap();
+    /// Sets the Kubernetes version that `commit` runs.
+    pub(crate) fn set_version(&self, commit: &str, version: &str) {
+        let mut versions = self.behavior.versions.lock().unwrap();
         versions.insert(commit.to_owned(), version.to_owned());
     }
 
     /// Machines and commits, or [`MINIMAL`], in the order in which they were applied.
     pub(crate) fn log(&self) -> Vec<(String, String)> {
-        self.behaviour.log.lock().unwrap().clone()
+        self.behavior.log.lock().unwrap().clone()
     }
 
-    /// A function that tells the commit that a machine runs.
+    /// Returns a function that gives the commit that a machine currently runs.
     pub(crate) fn commits(&self) -> impl Fn(&str) -> Option<String> + Send + use<> {
-        let behaviour = self.behaviour.clone();
+        let behavior = self.behavior.clone();
         move |machine| {
-            let log = behaviour.log.lock().unwrap();
+            let log = behavior.log.lock().unwrap();
             let last = log.iter().rfind(|(name, _)| name == machine);
             last.map(|(_, commit)| commit.clone())
         }
     }
 
-    pub(crate) fn assert_no_rule_was_broken(&self) {
-        assert_eq!(*self.behaviour.broken.lock().unwrap(), [""; 0]);
+    pub(crate) fn assert_no_violations(&self) {
+        assert_eq!(*self.behavior.violations.lock().unwrap(), [""; 0]);
     }
 }
 
@@ -109,8 +109,8 @@ impl Drop for MachineLayer {
 #[derive(Clone)]
 struct Worker {
     client: Client,
-    new_cluster: Client,
-    behaviour: Arc<Behaviour>,
+    workload_cluster: Client,
+    behavior: Arc<Behavior>,
 }
 
 impl Worker {
@@ -143,7 +143,7 @@ impl Worker {
             .iter()
             .any(|finalizer| finalizer == labels::CONFIGURATION_FINALIZER)
         {
-            // From here on the configuration cannot vanish under our hands.
+            // The finalizer keeps the configuration from being deleted while it is applied.
             let version = configuration.resource_version();
             self.set_finalizers(name, version, &[labels::CONFIGURATION_FINALIZER])
                 .await?;
@@ -162,21 +162,18 @@ impl Worker {
     ) -> Result<(), kube::Error> {
         let health_check = configuration.annotations().get(labels::HEALTH_CHECK);
         if health_check.is_some_and(|check| check.contains("AwaitingLease")) {
-            self.behaviour
-                .leased
-                .lock()
-                .unwrap()
-                .insert(node.to_owned());
-            return renew_lease(&self.new_cluster, node).await;
+            self.behavior.leased.lock().unwrap().insert(node.to_owned());
+            return renew_lease(&self.workload_cluster, node).await;
         }
-        if health_check.is_none() && self.behaviour.leased.lock().unwrap().remove(node) {
-            let leases: Api<Lease> = Api::namespaced(self.new_cluster.clone(), "kube-node-lease");
+        if health_check.is_none() && self.behavior.leased.lock().unwrap().remove(node) {
+            let leases: Api<Lease> =
+                Api::namespaced(self.workload_cluster.clone(), "kube-node-lease");
             leases.delete(node, &DeleteParams::default()).await?;
         }
         Ok(())
     }
 
-    /// A machine carries one configuration, of the cluster that claimed it.
+    /// Checks the invariant that a machine has one configuration, from the cluster that claimed it.
     async fn check(
         &self,
         configuration: &NixosConfiguration,
@@ -192,18 +189,18 @@ impl Worker {
             .labels()
             .get(labels::CLUSTER)
             .map(String::as_str);
-        let mut broken = self.behaviour.broken.lock().unwrap();
+        let mut violations = self.behavior.violations.lock().unwrap();
         if found.is_some() && claimed != cluster {
-            broken.push(format!(
-                "{name} is of {cluster:?}, and {machine} is claimed by {claimed:?}"
+            violations.push(format!(
+                "{name} belongs to {cluster:?}, but {machine} is claimed by {claimed:?}"
             ));
         }
-        let mut carries = self.behaviour.carries.lock().unwrap();
-        let first = carries
+        let mut applied = self.behavior.applied.lock().unwrap();
+        let first = applied
             .entry(machine.to_owned())
             .or_insert_with(|| name.clone());
         if *first != name {
-            broken.push(format!("{machine} has {first} and {name}"));
+            violations.push(format!("{machine} has {first} and {name}"));
         }
         Ok(())
     }
@@ -216,20 +213,14 @@ impl Worker {
     ) -> Result<(), kube::Error> {
         let generation = configuration.metadata.generation;
         let status = configuration.status.as_ref();
-        let failure = self.behaviour.failing.lock().unwrap().get(machine).cloned();
+        let failure = self.behavior.failing.lock().unwrap().get(machine).cloned();
         if status.and_then(|status| status.observed_generation) == generation && failure.is_none() {
             return Ok(());
         }
         let commit = configuration.spec.reference.clone();
-        let version = self
-            .behaviour
-            .versions
-            .lock()
-            .unwrap()
-            .get(&commit)
-            .cloned();
-        let condition = |kind: &str, truth: &str, reason: &str, message: &str| {
-            json!({"type": kind, "status": truth, "reason": reason, "message": message,
+        let version = self.behavior.versions.lock().unwrap().get(&commit).cloned();
+        let condition = |kind: &str, status: &str, reason: &str, message: &str| {
+            json!({"type": kind, "status": status, "reason": reason, "message": message,
                 "lastTransitionTime": "2026-01-01T00:00:00Z", "observedGeneration": generation})
         };
         let status = match failure {
@@ -243,18 +234,18 @@ impl Worker {
             ]}),
             None => {
                 self.start_node(machine, version).await?;
-                self.note_on_machine(
+                self.patch_machine_status(
                     machine,
                     json!({"hasConfiguration": true, "appliedConfiguration": name}),
                 )
                 .await?;
-                self.behaviour
+                self.behavior
                     .log
                     .lock()
                     .unwrap()
                     .push((machine.to_owned(), commit.clone()));
                 json!({"observedGeneration": generation, "appliedCommit": commit, "conditions": [
-                    condition("Ready", "True", "Applied", "runs what is wanted"),
+                    condition("Ready", "True", "Applied", "the desired configuration is applied"),
                 ]})
             }
         };
@@ -273,24 +264,25 @@ impl Worker {
         let name = configuration.name_any();
         let status = configuration.status.as_ref();
         if status.is_none_or(|status| status.applied_commit.is_none()) {
-            // It never touched its host, as far as anybody knows (`removal::plan` of `nico-machines`).
+            // The configuration was never applied, so there is nothing to remove (see
+            // `removal::plan` in `nico-machines`).
             let version = configuration.resource_version();
             return self.set_finalizers(&name, version, &[]).await;
         }
-        // Without its Machine nobody gets to a host, which goes on with what it runs.
+        // Without its Machine, the host cannot be reached and keeps running its configuration.
         let machines: Api<Machine> = Api::namespaced(self.client.clone(), "default");
         if machines.get_opt(machine).await?.is_some() {
-            let nodes: Api<Node> = Api::all(self.new_cluster.clone());
+            let nodes: Api<Node> = Api::all(self.workload_cluster.clone());
             match set_node_ready(&nodes, machine, false).await {
                 Err(kube::Error::Api(status)) if status.code == 404 => {}
                 other => other?,
             }
         }
         let cleared = json!({"hasConfiguration": false, "appliedConfiguration": null});
-        self.note_on_machine(machine, cleared).await?;
-        self.behaviour.carries.lock().unwrap().remove(machine);
+        self.patch_machine_status(machine, cleared).await?;
+        self.behavior.applied.lock().unwrap().remove(machine);
         let entry = (machine.to_owned(), MINIMAL.to_owned());
-        self.behaviour.log.lock().unwrap().push(entry);
+        self.behavior.log.lock().unwrap().push(entry);
         let others: Vec<&str> = configuration
             .finalizers()
             .iter()
@@ -305,7 +297,7 @@ impl Worker {
         .await
     }
 
-    async fn note_on_machine(&self, machine: &str, status: Value) -> Result<(), kube::Error> {
+    async fn patch_machine_status(&self, machine: &str, status: Value) -> Result<(), kube::Error> {
         let machines: Api<Machine> = Api::namespaced(self.client.clone(), "default");
         let patch = Patch::Merge(json!({"status": status}));
         match machines
@@ -333,7 +325,7 @@ impl Worker {
     }
 
     async fn start_node(&self, machine: &str, version: Option<String>) -> Result<(), kube::Error> {
-        let nodes: Api<Node> = Api::all(self.new_cluster.clone());
+        let nodes: Api<Node> = Api::all(self.workload_cluster.clone());
         let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": machine}});
         let node = serde_json::from_value(node).unwrap();
         match nodes.create(&PostParams::default(), &node).await {
@@ -354,10 +346,10 @@ impl Worker {
         set_node_ready(&nodes, machine, true).await
     }
 
-    /// A Pod that a drain has to move, and that ends at once.
+    /// Starts a Pod that a drain must evict, and that terminates immediately.
     async fn start_pod(&self, machine: &str) -> Result<(), kube::Error> {
-        let pods: Api<Pod> = Api::namespaced(self.new_cluster.clone(), "default");
-        let nodes: Api<Node> = Api::all(self.new_cluster.clone());
+        let pods: Api<Pod> = Api::namespaced(self.workload_cluster.clone(), "default");
+        let nodes: Api<Node> = Api::all(self.workload_cluster.clone());
         let owner = json!({"apiVersion": "v1", "kind": "Node", "name": machine, "controller": true,
             "uid": nodes.get(machine).await?.metadata.uid});
         let pod = json!({"apiVersion": "v1", "kind": "Pod",
@@ -388,9 +380,9 @@ pub(crate) async fn set_node_ready(
     name: &str,
     ready: bool,
 ) -> Result<(), kube::Error> {
-    let truth = if ready { "True" } else { "Unknown" };
+    let status = if ready { "True" } else { "Unknown" };
     let status = json!({"status": {"conditions": [
-        {"type": "Ready", "status": truth, "reason": "Test", "message": "kubelet stopped posting status"},
+        {"type": "Ready", "status": status, "reason": "Test", "message": "kubelet stopped posting status"},
     ]}});
     nodes
         .patch_status(name, &PatchParams::default(), &Patch::Merge(status))

@@ -1,10 +1,10 @@
-//! The cluster controller against an embedded API server, with a stand-in for the machine layer
-//! and a second server as the new cluster.
+//! Tests the cluster controller against an embedded API server, with fake machine controllers and a
+//! second API server as the workload cluster.
 
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,
-    reason = "helpers of tests fail tests by panicking, and say what they covered"
+    reason = "test helpers fail by panicking, and print what they covered"
 )]
 
 mod crashes;
@@ -12,10 +12,11 @@ mod creation;
 mod deletion;
 mod disruptions;
 mod events;
+mod invalid_input;
 mod kubeconfig;
 mod lab;
 mod machine_layer;
-mod mistakes;
+mod outages;
 mod races;
 mod reference_defects;
 mod renewal;
@@ -23,7 +24,6 @@ mod reports;
 mod restore;
 mod secrets;
 mod selectors;
-mod silence;
 mod sizes;
 mod versions;
 mod writes;

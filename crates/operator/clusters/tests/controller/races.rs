@@ -1,4 +1,4 @@
-//! Clusters that want the same machines.
+//! Tests clusters that compete for the same machines.
 
 use nico_api::kubernetes_cluster::conditions as kind;
 use serde_json::json;
@@ -7,8 +7,7 @@ use crate::creation::{FIVE, home};
 use crate::lab::{Lab, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_clusters_that_want_the_same_machines_one_gets_them_and_the_other_says_what_is_missing()
- {
+async fn one_of_two_competing_clusters_claims_the_machines_and_the_other_reports_it() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     tokio::join!(lab.create("home", home()), lab.create("away", home()));
@@ -49,7 +48,7 @@ async fn of_two_clusters_that_want_the_same_machines_one_gets_them_and_the_other
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn twenty_clusters_that_start_together_share_no_machine_and_as_many_as_can_start() {
+async fn twenty_competing_clusters_share_no_machine_and_as_many_as_possible_start() {
     let machines: Vec<String> = (0..12).map(|number| format!("m-{number:02}")).collect();
     let lab = Lab::start(&machines.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let spec =
@@ -84,5 +83,5 @@ async fn twenty_clusters_that_start_together_share_no_machine_and_as_many_as_can
             .all(|chunk| chunk.iter().all(|holder| *holder == chunk[0])),
         "{holders:?}"
     );
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 }

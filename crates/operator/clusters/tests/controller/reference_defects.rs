@@ -1,5 +1,6 @@
-//! Defects of this layer's public predecessor (homystack/NICO). Each test has the number of its defect
-//! and shows that the defect is not here.
+//! Regression tests for defects of this controller's public predecessor (homystack/NICO). Each
+//! numbered comment describes a defect, and the test below it shows that this controller does not
+//! have it.
 
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -20,7 +21,7 @@ fn solo() -> Value {
     json!({"controlPlane": {"machines": ["cp-01"]}})
 }
 
-/// One control plane, and `count` workers by a selector.
+/// One control plane node, and `count` workers selected by label.
 fn with_workers(count: usize) -> Value {
     json!({
         "controlPlane": {"machines": ["cp-01"]},
@@ -43,8 +44,8 @@ async fn change_machine(lab: &Lab, machine: &str, status: Value) {
     patched.await.unwrap();
 }
 
-/// Waits until the cluster holds exactly these machines.
-async fn holds(lab: &Lab, expected: &[&str]) {
+/// Waits until exactly these machines are claimed.
+async fn wait_for_claims(lab: &Lab, expected: &[&str]) {
     eventually(&format!("{expected:?} are claimed"), async || {
         lab.claims().await.keys().eq(expected).then_some(())
     })
@@ -56,7 +57,7 @@ async fn configuration(lab: &Lab, name: &str) -> NixosConfiguration {
     eventually(name, async || configurations.get_opt(name).await.unwrap()).await
 }
 
-/// Starts an operator, and has it make a cluster that is Ready.
+/// Starts an operator, creates a cluster, and waits until it is Ready.
 async fn ready(lab: &Lab, name: &str, spec: Value) -> Operator {
     let operator = lab.operator().await;
     lab.create(name, spec).await;
@@ -64,10 +65,10 @@ async fn ready(lab: &Lab, name: &str, spec: Value) -> Operator {
     operator
 }
 
-// 1. Any change is patched into all nodes in one pass, control plane first, nothing is waited for.
+// 1. A change is applied to all nodes in one pass, control plane first, without waiting.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_01_a_change_reaches_one_machine_after_the_other() {
+async fn defect_01_a_change_is_rolled_out_one_machine_at_a_time() {
     let lab = Lab::start(&FIVE).await;
     let _operator = ready(&lab, "home", home()).await;
     let created = lab.layer.log().len();
@@ -91,21 +92,21 @@ async fn defect_01_a_change_reaches_one_machine_after_the_other() {
 //    from the list stay configured.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_02_count_and_list_count_at_any_time() {
+async fn defect_02_changes_to_count_and_machines_take_effect_at_any_time() {
     let lab = Lab::start(&["cp-01", "cp-02", "w-01", "w-02"]).await;
     let _operator = ready(&lab, "home", with_workers(2)).await;
     change(&lab, "home", json!({"spec": {"dataPlane": {"count": 1}}})).await;
-    holds(&lab, &["cp-01", "w-01"]).await;
+    wait_for_claims(&lab, &["cp-01", "w-01"]).await;
     let configurations = lab.names::<NixosConfiguration>().await;
     assert_eq!(configurations, ["home-cp-01", "home-w-01"]);
     let both = json!({"spec": {"controlPlane": {"machines": ["cp-01", "cp-02"]}}});
     change(&lab, "home", both).await;
-    holds(&lab, &["cp-01", "cp-02", "w-01"]).await;
+    wait_for_claims(&lab, &["cp-01", "cp-02", "w-01"]).await;
     lab.condition("home", kind::READY, "True").await;
     let one = json!({"spec": {"controlPlane": {"machines": ["cp-01"]}}});
     change(&lab, "home", one).await;
-    holds(&lab, &["cp-01", "w-01"]).await;
-    lab.layer.assert_no_rule_was_broken();
+    wait_for_claims(&lab, &["cp-01", "w-01"]).await;
+    lab.layer.assert_no_violations();
 }
 
 // 3. No claims: two clusters created together take the same machines.
@@ -128,17 +129,17 @@ async fn defect_03_clusters_that_are_created_together_share_no_machine() {
     lab.reason(loser, kind::MACHINES_SELECTED, "MachineInUse")
         .await;
     assert_eq!(lab.names::<NixosConfiguration>().await.len(), 1);
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 }
 
-// 4. `discoverable` is not looked at.
+// 4. `discoverable` is ignored.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_04_a_machine_that_does_not_answer_is_not_chosen() {
+async fn defect_04_an_unreachable_machine_is_not_selected() {
     let lab = Lab::start(&["cp-01", "w-01", "w-02"]).await;
     change_machine(&lab, "w-01", json!({"discoverable": false})).await;
     let _operator = ready(&lab, "home", with_workers(1)).await;
-    holds(&lab, &["cp-01", "w-02"]).await;
+    wait_for_claims(&lab, &["cp-01", "w-02"]).await;
 }
 
 // 5. The join token is the string `join-token-for-<name>`.
@@ -157,7 +158,7 @@ async fn defect_05_a_join_token_cannot_be_guessed() {
     };
     let (one, two) = (token("one-join-token").await, token("two-join-token").await);
     assert_ne!(one, two);
-    // A server of k3s refuses one with a full stop.
+    // A k3s server rejects a token that contains a dot.
     let is_plain = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit();
     assert_eq!(one.len(), 48);
     assert!(one.chars().all(is_plain));
@@ -217,7 +218,7 @@ async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
     let clusters: Api<KubernetesCluster> = lab.api();
     let version = clusters.get("home").await.unwrap().resource_version();
     let _operator = lab.operator().await;
-    // Two changes that are known to be noticed one after the other.
+    // Two status changes that the operator is known to process in order.
     set_node_ready(&lab.nodes(), "w-01", false).await.unwrap();
     lab.condition("home", kind::NODES_HEALTHY, "False").await;
     set_node_ready(&lab.nodes(), "w-01", true).await.unwrap();
@@ -241,7 +242,7 @@ async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
 //    blocking subprocess in the event loop. (Host keys: the tests of `nico-ssh`.)
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_09_a_kubeconfig_leads_to_the_machine_and_not_to_the_loopback() {
+async fn defect_09_a_kubeconfig_points_to_the_machine_instead_of_loopback() {
     let server = ControlPlane::start_everywhere().await.unwrap();
     let mut machine = Machine::default();
     machine.spec.ip_address = Some("127.0.0.2".to_owned());
@@ -285,7 +286,7 @@ async fn defect_10_a_deletion_needs_no_status() {
 // 11. `lastTransitionTime` changes every 30 s; conditions are overwritten rather than merged.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_11_a_condition_that_stays_keeps_its_time_and_those_of_others_stay() {
+async fn defect_11_unchanged_conditions_keep_their_time_and_foreign_conditions_are_preserved() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     let operator = ready(&lab, "home", with_workers(1)).await;
     operator.stop().await;
@@ -323,11 +324,11 @@ async fn defect_12_a_cluster_is_counted_once_in_its_phase() {
     let lab = Lab::start(&["cp-01"]).await;
     let operator = ready(&lab, "solo", solo()).await;
     for is_ready in [false, true] {
-        let truth = if is_ready { "True" } else { "False" };
+        let status = if is_ready { "True" } else { "False" };
         set_node_ready(&lab.nodes(), "cp-01", is_ready)
             .await
             .unwrap();
-        lab.condition("solo", kind::NODES_HEALTHY, truth).await;
+        lab.condition("solo", kind::NODES_HEALTHY, status).await;
     }
     let line = r#"nico_clusters_by_phase{namespace="default",phase="Ready"} 1"#;
     eventually(line, async || {
@@ -354,13 +355,13 @@ async fn defect_13_only_a_machine_that_runs_an_installer_is_wiped_and_only_once(
     let configurations: Api<NixosConfiguration> = lab.api();
     let done = Patch::Merge(json!({"status": {"fullDiskInstallCompleted": true}}));
     let parameters = PatchParams::default();
-    let told = configurations.patch_status("home-w-01", &parameters, &done);
-    told.await.unwrap();
+    let patched = configurations.patch_status("home-w-01", &parameters, &done);
+    patched.await.unwrap();
     let machines: Api<Machine> = lab.api();
-    eventually("the installation is noted on the Machine", async || {
+    eventually("the installation is recorded on the Machine", async || {
         let machine = machines.get("w-01").await.unwrap();
-        let notes = machine.annotations();
-        notes
+        let annotations = machine.annotations();
+        annotations
             .contains_key(nico_api::labels::FULL_INSTALLATION_APPLIED)
             .then_some(())
     })
@@ -374,10 +375,10 @@ async fn defect_13_only_a_machine_that_runs_an_installer_is_wiped_and_only_once(
     .await;
 }
 
-// 14. `gitRepo` optional in the PRD, required in the code.
+// 14. `gitRepo` is documented as optional, but the code requires it.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_14_a_cluster_without_a_repository_is_accepted_and_told_what_is_missing() {
+async fn defect_14_a_cluster_without_a_repository_is_accepted_and_reports_it() {
     let lab = Lab::start(&["cp-01"]).await;
     let _operator = lab.operator().await;
     lab.create("solo", solo()).await;
@@ -392,7 +393,7 @@ async fn defect_14_a_cluster_without_a_repository_is_accepted_and_told_what_is_m
 //     with fewer nodes.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_15_a_cluster_that_lost_a_machine_is_not_ready_and_says_which() {
+async fn defect_15_a_cluster_that_lost_a_machine_is_not_ready_and_names_it() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     let _operator = lab.operator().await;
     let spec =
@@ -411,5 +412,5 @@ async fn defect_15_a_cluster_that_lost_a_machine_is_not_ready_and_says_which() {
     assert_eq!(status.data_plane_ready.as_deref(), Some("0/1"));
     assert_ne!(status.phase, Some(Phase::Ready));
     let list = lab.nodes().list(&ListParams::default()).await.unwrap();
-    assert_eq!(list.items.len(), 2, "nobody was told to let it go");
+    assert_eq!(list.items.len(), 2, "the Node must not be deleted");
 }

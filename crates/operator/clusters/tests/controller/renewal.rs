@@ -1,5 +1,5 @@
-//! The published kubeconfig is replaced when the one on its machine changes, ends or works no
-//! more, and there is never a moment without one that works.
+//! Tests that the published kubeconfig is replaced when it changes on its machine, nears expiry or
+//! stops working, and that a working kubeconfig is published at all times.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -24,8 +24,8 @@ use crate::writes::Side;
 const SECRET: &str = "home-kubeconfig";
 const MASTERS: [&str; 1] = ["system:masters"];
 
-/// A cluster of one machine that is ready, and an operator that looks at the kubeconfig on the
-/// machine all the time. At first the machine has the one that `first` makes.
+/// Returns a Ready single-node cluster and an operator that checks the machine's kubeconfig
+/// frequently. `first` can supply the initial kubeconfig.
 async fn ready(first: impl FnOnce(&Lab) -> Option<String>) -> (Lab, Operator) {
     let mut lab = Lab::start_embedded(&["cp-01"]).await;
     lab.kubeconfig_interval = Duration::from_millis(100);
@@ -39,15 +39,16 @@ async fn ready(first: impl FnOnce(&Lab) -> Option<String>) -> (Lab, Operator) {
     (lab, operator)
 }
 
-/// The kubeconfig of another administrator of the new cluster.
-fn of_somebody_else(lab: &Lab) -> String {
-    let server = lab.server(Side::NewCluster);
+/// Returns the kubeconfig of another administrator of the workload cluster.
+fn other_admin_kubeconfig(lab: &Lab) -> String {
+    let server = lab.server(Side::WorkloadCluster);
     server.kubeconfig_for("somebody-else", &MASTERS).unwrap()
 }
 
-/// One with a client certificate that is good from so many days ago, for so many days from now.
-fn good_for_days(lab: &Lab, ago: i64, left: i64) -> String {
-    let server = lab.server(Side::NewCluster);
+/// Returns a kubeconfig whose client certificate became valid `ago` days ago and expires in `left`
+/// days.
+fn valid_for_days(lab: &Lab, ago: i64, left: i64) -> String {
+    let server = lab.server(Side::WorkloadCluster);
     let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
     let days: Range<Date> = today.saturating_sub(ago.days())..today.saturating_add(left.days());
     server
@@ -95,7 +96,7 @@ async fn damage(lab: &Lab, text: &str) {
         .unwrap();
 }
 
-/// Every state that the Secret has from now on.
+/// Watches all subsequent changes to the Secret.
 async fn states(client: Client) -> impl futures::Stream<Item = WatchEvent<Secret>> {
     let secrets: Api<Secret> = Api::namespaced(client, "default");
     let now = secrets.get(SECRET).await.unwrap();
@@ -108,19 +109,19 @@ async fn states(client: Client) -> impl futures::Stream<Item = WatchEvent<Secret
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_changed_on_the_machine_takes_the_place_of_the_old_one_at_once() {
+async fn a_kubeconfig_that_changes_on_the_machine_is_replaced_in_place() {
     let (lab, operator) = ready(|_| None).await;
     let before = secret(&lab).await;
     assert_eq!(before.annotations()[labels::KUBECONFIG_MACHINE], "cp-01");
     let states = states(lab.client.clone()).await;
-    let other = of_somebody_else(&lab);
+    let other = other_admin_kubeconfig(&lab);
     lab.kubeconfigs.replace(other.clone());
     is_published(&lab, &other).await;
 
     let mut states = states.boxed();
     let first = states.next().await.unwrap();
     let WatchEvent::Modified(state) = first else {
-        panic!("the Secret was not changed in its place: {first:?}");
+        panic!("the Secret was not updated in place: {first:?}");
     };
     assert_eq!(state.uid(), before.uid());
     assert_eq!(text_in(&state, "kubeconfig"), text_in(&state, "value"));
@@ -128,9 +129,9 @@ async fn what_changed_on_the_machine_takes_the_place_of_the_old_one_at_once() {
         certificate_in(&text_in(&state, "value")),
         certificate_in(&other)
     );
-    let told = event(&lab, "KubeconfigRenewed").await;
-    assert!(told.contains("the file on the machine changed"), "{told}");
-    eventually("it is counted", async || {
+    let note = event(&lab, "KubeconfigRenewed").await;
+    assert!(note.contains("the file on the machine changed"), "{note}");
+    eventually("the renewal is counted", async || {
         let counted =
             "nico_kubeconfig_generation_success_total{namespace=\"default\",cluster=\"home\"} 2";
         operator.metrics().contains(counted).then_some(())
@@ -140,14 +141,14 @@ async fn what_changed_on_the_machine_takes_the_place_of_the_old_one_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_does_not_work_never_takes_the_place_of_one_that_does() {
+async fn a_broken_kubeconfig_never_replaces_a_working_one() {
     let (lab, operator) = ready(|_| None).await;
     let before = secret(&lab).await;
     let elsewhere = ControlPlane::start_embedded().await.unwrap();
-    let here = lab.server(Side::NewCluster).url();
+    let here = lab.server(Side::WorkloadCluster).url();
     let misleading = elsewhere.kubeconfig().replace(elsewhere.url(), here);
     lab.kubeconfigs.replace(misleading);
-    eventually("it was tried", async || {
+    eventually("the broken kubeconfig was tried", async || {
         let counted =
             "nico_kubeconfig_generation_errors_total{namespace=\"default\",cluster=\"home\"}";
         operator.metrics().contains(counted).then_some(())
@@ -163,8 +164,8 @@ async fn one_that_does_not_work_never_takes_the_place_of_one_that_does() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_certificate_in_the_last_quarter_of_its_life_is_told_of_and_replaced() {
-    let (lab, operator) = ready(|lab| Some(good_for_days(lab, 90, 10))).await;
+async fn a_certificate_in_the_last_quarter_of_its_lifetime_is_reported_and_replaced() {
+    let (lab, operator) = ready(|lab| Some(valid_for_days(lab, 90, 10))).await;
     let message = lab
         .reason("home", kind::KUBECONFIG_AVAILABLE, "KubeconfigEnding")
         .await;
@@ -176,35 +177,35 @@ async fn a_client_certificate_in_the_last_quarter_of_its_life_is_told_of_and_rep
         .await;
     event(&lab, "KubeconfigEnding").await;
 
-    let longer = good_for_days(&lab, 1, 300);
+    let longer = valid_for_days(&lab, 1, 300);
     lab.kubeconfigs.replace(longer.clone());
     is_published(&lab, &longer).await;
     lab.reason("home", kind::KUBECONFIG_AVAILABLE, "Published")
         .await;
-    let told = event(&lab, "KubeconfigRenewed").await;
-    assert!(told.contains("ends before long"), "{told}");
+    let note = event(&lab, "KubeconfigRenewed").await;
+    assert!(note.contains("ends before long"), "{note}");
     let today = Timestamp::now().as_second();
-    eventually("the metric has the new end", async || {
+    eventually("the metric has the new expiry", async || {
         let metrics = operator.metrics();
         let line = metrics
             .lines()
             .find(|line| line.starts_with("nico_kubeconfig_expiry_timestamp_seconds{"))?;
-        let end: i64 = line.rsplit(' ').next()?.parse().ok()?;
-        (end > today + 200 * 86_400).then_some(())
+        let expiry: i64 = line.rsplit(' ').next()?.parse().ok()?;
+        (expiry > today + 200 * 86_400).then_some(())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_the_cluster_refuses_or_that_is_damaged_is_replaced_without_waiting() {
+async fn a_rejected_or_corrupt_kubeconfig_is_replaced_immediately() {
     let (lab, _operator) = ready(|_| None).await;
     let good = text_in(&secret(&lab).await, "kubeconfig");
     let elsewhere = ControlPlane::start_embedded().await.unwrap();
-    let here = lab.server(Side::NewCluster).url();
+    let here = lab.server(Side::WorkloadCluster).url();
     let refused = elsewhere.kubeconfig().replace(elsewhere.url(), here);
     for damaged in [refused.as_str(), "no kubeconfig"] {
         damage(&lab, damaged).await;
-        eventually("the good one is back", async || {
+        eventually("the working kubeconfig is restored", async || {
             let now = secret(&lab).await;
             let is_back = text_in(&now, "kubeconfig") == good && text_in(&now, "value") == good;
             is_back.then_some(())
@@ -215,21 +216,26 @@ async fn one_that_the_cluster_refuses_or_that_is_damaged_is_replaced_without_wai
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_is_refused_for_a_minute_while_no_machine_has_a_better_one_is_told_of() {
+async fn a_kubeconfig_that_is_rejected_for_a_minute_without_a_replacement_is_reported() {
     let (lab, _operator) = ready(|_| None).await;
     let elsewhere = ControlPlane::start_embedded().await.unwrap();
     let refused = elsewhere
         .kubeconfig()
-        .replace(elsewhere.url(), lab.server(Side::NewCluster).url());
+        .replace(elsewhere.url(), lab.server(Side::WorkloadCluster).url());
     lab.kubeconfigs.replace(refused.clone());
-    // Each time, for a renewal that was under way may put the good one back.
-    eventually_within(Duration::from_secs(180), "the refusal counts", async || {
-        damage(&lab, &refused).await;
-        let conditions = lab.status("home").await.conditions;
-        conditions
-            .into_iter()
-            .find(|it| it.reason == "KubeconfigRefused")
-    })
+    // Overwrite the Secret on every poll, because a renewal in progress can restore the working
+    // kubeconfig.
+    eventually_within(
+        Duration::from_secs(180),
+        "the rejection is reported",
+        async || {
+            damage(&lab, &refused).await;
+            let conditions = lab.status("home").await.conditions;
+            conditions
+                .into_iter()
+                .find(|it| it.reason == "KubeconfigRefused")
+        },
+    )
     .await;
     event(&lab, "KubeconfigRefused").await;
 }

@@ -1,4 +1,4 @@
-//! `nico status` and `nico plan` against a controller that runs and one that does not.
+//! Tests `nico status` and `nico plan` with and without a running controller.
 
 use std::time::Duration;
 
@@ -48,7 +48,7 @@ async fn set_ref(client: &Client, reference: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plan_says_what_the_controller_does_next_and_writes_nothing() {
+async fn a_plan_predicts_the_next_actions_and_writes_nothing() {
     let lab = Lab::start_embedded(&FIVE).await;
     let (client, writes) = lab.counted().await;
     lab.create("home", home()).await;
@@ -58,8 +58,8 @@ async fn a_plan_says_what_the_controller_does_next_and_writes_nothing() {
     let operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
     operator.stop().await;
-    // The operator writes to the new cluster as the same user.
-    let by_the_operator = writes.seen(Side::NewCluster);
+    // The operator writes to the workload cluster as the same user.
+    let by_the_operator = writes.seen(Side::WorkloadCluster);
     let settled = plan(&client).await;
     assert!(settled.is_settled(), "{settled:?}");
 
@@ -76,8 +76,11 @@ async fn a_plan_says_what_the_controller_does_next_and_writes_nothing() {
         "{staging:?}"
     );
     assert_eq!(plan(&client).await.steps, staging.steps);
-    let seen = writes.seen(Side::NewCluster);
-    assert_eq!(seen, by_the_operator, "a plan wrote to the new cluster");
+    let seen = writes.seen(Side::WorkloadCluster);
+    assert_eq!(
+        seen, by_the_operator,
+        "a plan wrote to the workload cluster"
+    );
 
     let _operator = lab.operator().await;
     eventually("every node runs the new commit", async || {
@@ -104,7 +107,7 @@ async fn a_plan_says_what_the_controller_does_next_and_writes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_status_is_followed_from_the_first_machine_to_the_end_of_a_rollout() {
+async fn watching_the_status_covers_creation_and_a_whole_rollout() {
     let lab = Lab::start(&FIVE).await;
     let mut snapshots = Snapshot::follow(&lab.client, &scope()).boxed();
     let mut next = async || {

@@ -1,4 +1,4 @@
-//! A management cluster that is restored from a backup.
+//! Tests restoring the management cluster from a backup.
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -11,22 +11,23 @@ use crate::creation::{FIVE, home};
 use crate::lab::{Lab, eventually};
 use crate::machine_layer::MINIMAL;
 
-/// How a backup has the owners of objects.
+/// The owner references in a backup.
 #[derive(Clone, Copy, PartialEq)]
 enum Owners {
-    /// Not at all, as Velero.
+    /// None, as with Velero.
     Without,
-    /// As they were, and Kubernetes deletes what is restored with them.
+    /// The original ones, so the garbage collector deletes the restored objects.
     Old,
 }
 
-/// What a backup has of a cluster: no uid, no status, and no owner that exists.
+/// Simulates a restore: the cluster gets a new UID and no status, and its objects have no existing
+/// owner.
 async fn restore(lab: &Lab, owners: Owners) {
     let merge = |patch: Value| Patch::Merge(patch);
     let parameters = PatchParams::default();
     let clusters: Api<KubernetesCluster> = lab.api();
     let before = clusters.get("home").await.unwrap();
-    let alone = match owners {
+    let owners_patch = match owners {
         Owners::Without => merge(json!({"metadata": {"ownerReferences": null}})),
         Owners::Old => merge(json!({})),
     };
@@ -34,7 +35,7 @@ async fn restore(lab: &Lab, owners: Owners) {
     for found in configurations.list(&ListParams::default()).await.unwrap() {
         let name = found.name_any();
         configurations
-            .patch(&name, &parameters, &alone)
+            .patch(&name, &parameters, &owners_patch)
             .await
             .unwrap();
         let forgotten = merge(json!({"status": null}));
@@ -44,7 +45,7 @@ async fn restore(lab: &Lab, owners: Owners) {
     let secrets: Api<Secret> = lab.api();
     for found in secrets.list(&ListParams::default()).await.unwrap() {
         secrets
-            .patch(&found.name_any(), &parameters, &alone)
+            .patch(&found.name_any(), &parameters, &owners_patch)
             .await
             .unwrap();
     }
@@ -55,7 +56,7 @@ async fn restore(lab: &Lab, owners: Owners) {
         .await
         .unwrap();
     if owners == Owners::Old {
-        eventually("they are to go", async || {
+        eventually("the configurations are being deleted", async || {
             let all = configurations.list(&ListParams::default()).await.unwrap();
             let mut all = all.into_iter();
             all.all(|it| it.metadata.deletion_timestamp.is_some())
@@ -63,27 +64,27 @@ async fn restore(lab: &Lab, owners: Owners) {
         })
         .await;
     }
-    let again = KubernetesCluster::new("home", before.spec.clone());
-    let again = clusters
-        .create(&PostParams::default(), &again)
+    let recreated = KubernetesCluster::new("home", before.spec.clone());
+    let recreated = clusters
+        .create(&PostParams::default(), &recreated)
         .await
         .unwrap();
-    assert_ne!(again.uid(), before.uid());
+    assert_ne!(recreated.uid(), before.uid());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_was_restored_knows_its_machines_and_changes_none() {
-    is_restored(Owners::Without).await;
+async fn a_restored_cluster_adopts_its_machines_without_changing_them() {
+    assert_restores(Owners::Without).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_was_restored_with_owners_gets_its_configurations_back() {
-    is_restored(Owners::Old).await;
+async fn a_cluster_restored_with_stale_owners_recreates_its_configurations() {
+    assert_restores(Owners::Old).await;
 }
 
-/// Machines that waited for their turn wait again, and those that had joined go on.
+/// Machines that were waiting to join wait again, and those that had joined keep running.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_was_restored_while_it_formed_goes_on_forming() {
+async fn a_cluster_restored_during_bootstrap_finishes_bootstrapping() {
     let lab = Lab::start_embedded(&FIVE).await;
     let operator = lab.operator().await;
     lab.layer.fail("cp-02", "no such output");
@@ -92,14 +93,14 @@ async fn a_cluster_that_was_restored_while_it_formed_goes_on_forming() {
         .await;
     operator.stop().await;
     let restored = restore(&lab, Owners::Without);
-    lab.layer.rest_during(restored).await;
+    lab.layer.pause_during(restored).await;
     lab.layer.succeed("cp-02");
     let _operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 }
 
-async fn is_restored(owners: Owners) {
+async fn assert_restores(owners: Owners) {
     let lab = Lab::start_embedded(&FIVE).await;
     let operator = lab.operator().await;
     lab.create("home", home()).await;
@@ -112,15 +113,15 @@ async fn is_restored(owners: Owners) {
     };
     let before = specs().await;
     operator.stop().await;
-    lab.layer.rest_during(restore(&lab, owners)).await;
-    // A machine that was not there, with the label of the workers and a name before theirs.
+    lab.layer.pause_during(restore(&lab, owners)).await;
+    // Add a machine that matches the workers' selector and sorts before the existing workers.
     lab.add_machine("w-00").await;
     let _operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
     assert_eq!(lab.claims().await, claims);
     assert_eq!(specs().await, before);
     assert!(lab.layer.log().iter().all(|(_, what)| what != MINIMAL));
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
     lab.delete("home").await;
     lab.gone("home").await;
     lab.assert_nothing_is_left().await;

@@ -1,4 +1,5 @@
-//! Secrets that the machines use: another value is a rollout, and a lost one comes back.
+//! Tests the Secrets that machines use: a new value starts a rollout, and a deleted Secret is
+//! recreated.
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
@@ -25,8 +26,8 @@ async fn copies(lab: &Lab) -> Vec<String> {
     copies.map(|it| it.name_any()).collect()
 }
 
-/// The Secrets that the machines are given for their join token, each once.
-async fn given(lab: &Lab) -> Vec<String> {
+/// Returns the distinct names of the Secrets from which the machines get their join token.
+async fn referenced_secrets(lab: &Lab) -> Vec<String> {
     let all = lab.api::<NixosConfiguration>();
     let all = all.list(&ListParams::default()).await.unwrap().items;
     let files = all.into_iter().flat_map(|it| it.spec.additional_files);
@@ -38,7 +39,7 @@ async fn given(lab: &Lab) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_is_changed_by_a_rollout_and_comes_back_when_it_is_lost() {
+async fn a_changed_token_is_rolled_out_and_a_deleted_one_is_recreated() {
     let lab = Lab::start(&FIVE).await;
     let _operator = lab.operator().await;
     lab.create("home", home()).await;
@@ -50,29 +51,29 @@ async fn a_token_is_changed_by_a_rollout_and_comes_back_when_it_is_lost() {
             .await
             .unwrap();
     };
-    let made = token(&lab).await.unwrap();
-    let first = given(&lab).await;
+    let original = token(&lab).await.unwrap();
+    let first = referenced_secrets(&lab).await;
     assert_eq!(first, copies(&lab).await);
     assert!(first[0].starts_with("home-join-token.home."), "{first:?}");
     let before = lab.layer.log().len();
 
-    // Deleted, with its copy and without: the machines know it, and hear nothing.
+    // Deleting the Secret or its copy recreates it from the other, and changes no machine.
     secrets
         .delete(TOKEN, &DeleteParams::default())
         .await
         .unwrap();
-    eventually("it comes back", async || token(&lab).await).await;
+    eventually("the token is recreated", async || token(&lab).await).await;
     secrets
         .delete(&first[0], &DeleteParams::default())
         .await
         .unwrap();
-    eventually("so does its copy", async || {
+    eventually("the copy is recreated", async || {
         (copies(&lab).await == first).then_some(())
     })
     .await;
-    assert_eq!(token(&lab).await.unwrap(), made);
+    assert_eq!(token(&lab).await.unwrap(), original);
 
-    // Another one waits while the cluster is paused, and then goes from machine to machine.
+    // A new token waits while the cluster is paused, and is then rolled out one machine at a time.
     change(&clusters, json!({"paused": true})).await;
     lab.condition("home", kind::PAUSED, "True").await;
     let patch = Patch::Merge(json!({"stringData": {"token": "another"}}));
@@ -81,7 +82,7 @@ async fn a_token_is_changed_by_a_rollout_and_comes_back_when_it_is_lost() {
         .await
         .unwrap();
     lab.reason("home", kind::ROLLING_OUT, "Paused").await;
-    assert_eq!(given(&lab).await, first);
+    assert_eq!(referenced_secrets(&lab).await, first);
     assert_eq!(lab.layer.log().len(), before);
     change(&clusters, json!({"paused": false})).await;
     lab.reason("home", kind::ROLLING_OUT, "Finished").await;
@@ -91,12 +92,13 @@ async fn a_token_is_changed_by_a_rollout_and_comes_back_when_it_is_lost() {
         .map(|(machine, _)| machine.as_str())
         .collect();
     assert_eq!(machines, FIVE);
-    eventually("the old copy goes", async || {
+    eventually("the old copy is deleted", async || {
         let copies = copies(&lab).await;
-        (copies.len() == 1 && copies != first && copies == given(&lab).await).then_some(())
+        (copies.len() == 1 && copies != first && copies == referenced_secrets(&lab).await)
+            .then_some(())
     })
     .await;
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 
     lab.delete("home").await;
     lab.gone("home").await;

@@ -1,5 +1,6 @@
-//! Clusters of many sizes come up, change and end, against real APIs. What a rollout costs there grows
-//! with the square of the machines; the simulator goes further.
+//! Creates, updates and deletes clusters of various sizes against API servers. The cost of a
+//! rollout grows quadratically with the number of machines here, so the simulator covers larger
+//! clusters.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,13 +12,13 @@ use serde_json::json;
 
 use crate::lab::{COMMIT, Lab, eventually_within};
 
-/// Another commit than that of [`Lab::create`].
+/// A different commit from the one that [`Lab::create`] uses.
 const NEXT: &str = "3333333333333333333333333333333333333333";
 
-/// For a cluster of hundreds of machines on a computer that does much else.
-const DEADLINE: Duration = Duration::from_secs(480);
+/// Enough for a cluster of hundreds of machines on a busy host.
+const TIMEOUT: Duration = Duration::from_secs(480);
 
-async fn rolls(control_planes: usize, workers: usize) {
+async fn run_lifecycle(control_planes: usize, workers: usize) {
     let names = |role: &str, count: usize| -> Vec<String> {
         (1..=count)
             .map(|number| format!("{role}-{number:03}"))
@@ -44,7 +45,7 @@ async fn rolls(control_planes: usize, workers: usize) {
     let parameters = PatchParams::default();
     clusters.patch("home", &parameters, &patch).await.unwrap();
     every_node_runs(&lab, NEXT, &machines).await;
-    lab.layer.assert_no_rule_was_broken();
+    lab.layer.assert_no_violations();
 
     let log = lab.layer.log();
     let rolled = log.iter().filter(|(_, commit)| commit == NEXT);
@@ -60,7 +61,7 @@ async fn rolls(control_planes: usize, workers: usize) {
         "workers go first: {order:?}"
     );
     lab.delete("home").await;
-    eventually_within(DEADLINE, "all machines are free", async || {
+    eventually_within(TIMEOUT, "all machines are free", async || {
         lab.claims().await.is_empty().then_some(())
     })
     .await;
@@ -68,10 +69,10 @@ async fn rolls(control_planes: usize, workers: usize) {
     lab.assert_nothing_is_left().await;
 }
 
-/// Waits until the cluster is Ready and says that every node runs `commit`.
+/// Waits until the cluster is Ready and reports that every node runs `commit`.
 async fn every_node_runs(lab: &Lab, commit: &str, machines: &[&str]) {
     eventually_within(
-        DEADLINE,
+        TIMEOUT,
         &format!("{} nodes run {commit}", machines.len()),
         async || {
             let status = lab.status("home").await;
@@ -85,31 +86,31 @@ async fn every_node_runs(lab: &Lab, commit: &str, machines: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_control_plane_rolls() {
-    rolls(1, 0).await;
+async fn rollout_with_one_control_plane() {
+    run_lifecycle(1, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_one_control_plane_and_one_worker_rolls() {
-    rolls(1, 1).await;
+async fn rollout_with_one_control_plane_and_one_worker() {
+    run_lifecycle(1, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_two_control_planes_rolls() {
-    rolls(2, 0).await;
+async fn rollout_with_two_control_planes() {
+    run_lifecycle(2, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_three_control_planes_rolls() {
-    rolls(3, 0).await;
+async fn rollout_with_three_control_planes() {
+    run_lifecycle(3, 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_three_control_planes_and_fifty_workers_rolls() {
-    rolls(3, 50).await;
+async fn rollout_with_three_control_planes_and_fifty_workers() {
+    run_lifecycle(3, 50).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_five_control_planes_and_a_hundred_workers_rolls() {
-    rolls(5, 100).await;
+async fn rollout_with_five_control_planes_and_a_hundred_workers() {
+    run_lifecycle(5, 100).await;
 }

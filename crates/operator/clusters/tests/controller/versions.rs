@@ -1,4 +1,4 @@
-//! The order of a rollout, and refusals, by the change of the Kubernetes version.
+//! Tests how a Kubernetes version change determines the rollout order, or is refused.
 
 use kube::api::{Api, ListParams, Patch, PatchParams};
 use nico_api::KubernetesCluster;
@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use crate::creation::{FIVE, home};
 use crate::lab::{COMMIT, Lab, Operator, eventually};
 
-/// A commit whose digits are all the same.
+/// Returns a commit hash that repeats one digit.
 pub(crate) fn commit(digit: char) -> String {
     digit.to_string().repeat(40)
 }
 
-/// A cluster that is Ready and runs Kubernetes 1.31, and what three other commits would run.
+/// Returns a Ready cluster that runs Kubernetes 1.31. Three other commits have other versions.
 async fn ready() -> (Lab, Operator) {
     let lab = Lab::start(&FIVE).await;
     for (commit, version) in [
@@ -22,7 +22,7 @@ async fn ready() -> (Lab, Operator) {
         (commit('3'), "1.33.0+k3s1"),
         (commit('4'), "1.31.2+k3s1"),
     ] {
-        lab.layer.is_of_version(&commit, version);
+        lab.layer.set_version(&commit, version);
     }
     let operator = lab.operator().await;
     lab.create("home", home()).await;
@@ -37,7 +37,8 @@ pub(crate) async fn change(lab: &Lab, spec: Value) {
     clusters.patch("home", &parameters, &patch).await.unwrap();
 }
 
-/// Waits until every node runs `commit`; gives the machines in the order in which they got it.
+/// Waits until every node runs `commit`. Returns the machines in the order in which they were
+/// updated.
 pub(crate) async fn rolled(lab: &Lab, commit: &str) -> Vec<String> {
     eventually(&format!("every node runs {commit}"), async || {
         let status = lab.status("home").await;
@@ -51,8 +52,8 @@ pub(crate) async fn rolled(lab: &Lab, commit: &str) -> Vec<String> {
     log.map(|(machine, _)| machine).collect()
 }
 
-/// Checks that no machine was changed, and no Node cordoned, for a change that is refused.
-async fn nothing_was_touched(lab: &Lab, commit: &str) {
+/// Asserts that a refused change has not updated any machine or cordoned any Node.
+async fn assert_unchanged(lab: &Lab, commit: &str) {
     let log = lab.layer.log();
     assert!(log.iter().all(|(_, applied)| applied != commit), "{log:?}");
     let nodes = lab.nodes().list(&ListParams::default()).await.unwrap();
@@ -63,7 +64,7 @@ async fn nothing_was_touched(lab: &Lab, commit: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn control_planes_go_first_when_the_version_rises_by_a_minor_one() {
+async fn a_minor_version_upgrade_updates_the_control_plane_first() {
     let (lab, _operator) = ready().await;
     change(&lab, json!({"ref": commit('2')})).await;
     let order = rolled(&lab, &commit('2')).await;
@@ -71,34 +72,34 @@ async fn control_planes_go_first_when_the_version_rises_by_a_minor_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_skip_of_two_minor_versions_is_refused_until_somebody_sets_the_order() {
+async fn skipping_a_minor_version_is_refused_until_the_order_is_set_explicitly() {
     let (lab, _operator) = ready().await;
     change(&lab, json!({"ref": commit('3')})).await;
     let message = lab
         .reason("home", kind::ROLLING_OUT, "VersionChangeRefused")
         .await;
-    for words in [
+    for fragment in [
         "cp-01 would go up from Kubernetes 1.31.4 to 1.33.0, more than one minor version",
         "set rollout.order by hand",
     ] {
-        assert!(message.contains(words), "{message}");
+        assert!(message.contains(fragment), "{message}");
     }
     lab.reason("home", kind::READY, "VersionChangeRefused")
         .await;
     let status = lab.status("home").await;
     assert_eq!(status.phase, Some(Phase::Failed));
     assert_eq!(status.revision.unwrap().commit, COMMIT);
-    nothing_was_touched(&lab, &commit('3')).await;
+    assert_unchanged(&lab, &commit('3')).await;
 
-    let by_hand = json!({"rollout": {"order": "ControlPlaneFirst"}});
-    change(&lab, by_hand).await;
+    let explicit_order = json!({"rollout": {"order": "ControlPlaneFirst"}});
+    change(&lab, explicit_order).await;
     let order = rolled(&lab, &commit('3')).await;
     assert_eq!(order, ["cp-01", "cp-02", "cp-03", "w-01", "w-02"]);
     assert_eq!(lab.status("home").await.phase, Some(Phase::Ready));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_step_back_is_refused_and_the_next_commit_goes_on_by_itself() {
+async fn a_downgrade_is_refused_and_the_next_commit_rolls_out_automatically() {
     let (lab, _operator) = ready().await;
     change(&lab, json!({"ref": commit('4')})).await;
     let message = lab
@@ -108,7 +109,7 @@ async fn a_step_back_is_refused_and_the_next_commit_goes_on_by_itself() {
         message.contains("cp-01 would go down from Kubernetes 1.31.4 to 1.31.2"),
         "{message}"
     );
-    nothing_was_touched(&lab, &commit('4')).await;
+    assert_unchanged(&lab, &commit('4')).await;
     change(&lab, json!({"ref": commit('2')})).await;
     let order = rolled(&lab, &commit('2')).await;
     assert_eq!(order[0], "cp-01");

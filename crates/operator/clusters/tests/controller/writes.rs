@@ -1,16 +1,16 @@
-//! An operator that stops dead at its nth write, as if the process were killed: the write is
-//! done, and neither its answer nor any later write ever is.
+//! Simulates an operator that is killed at its nth write. The write takes effect, but the operator
+//! never receives the response, and no later write takes effect.
 
 use std::time::Duration;
 
 use nico_apiserver::Server;
 use nico_apiserver::faults::{Fault, Nth, Rule, RuleHandle, Verb};
 
-/// The user of an operator that stops, by which the servers know it.
+/// The user name by which the API servers identify the crashing operator.
 pub(crate) const USER: &str = "operator-that-stops";
-/// Longer than any test takes.
+/// Longer than any test runs.
 const NEVER: Duration = Duration::from_secs(3600);
-/// What an operator writes. Events do not count: nothing depends on them.
+/// The kinds whose writes are counted. Events are excluded, because nothing depends on them.
 const KINDS: [&str; 6] = [
     "KubernetesCluster",
     "Machine",
@@ -20,14 +20,14 @@ const KINDS: [&str; 6] = [
     "Pod",
 ];
 
-/// A server that an operator writes to.
+/// One of the two API servers to which the operator writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
     Management,
-    NewCluster,
+    WorkloadCluster,
 }
 
-/// The write after which an operator stops: its nth to a server.
+/// The write after which the operator crashes: its nth write to one API server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CrashPoint {
     pub(crate) side: Side,
@@ -35,22 +35,22 @@ pub(crate) struct CrashPoint {
 }
 
 impl CrashPoint {
-    /// No write that is ever reached.
+    /// A crash point that is never reached.
     pub(crate) const NEVER: Self = Self {
         side: Side::Management,
         write: u64::MAX,
     };
 }
 
-/// The writes of the operator that stops.
+/// Counts and intercepts the writes of the crashing operator.
 pub(crate) struct Writes {
     at: CrashPoint,
     management: Rules,
-    new_cluster: Rules,
+    workload_cluster: Rules,
 }
 
 impl Writes {
-    /// Lets the operator write until it comes to `at`.
+    /// Allows the operator's writes up to the crash point `at`.
     pub(crate) fn until<'a>(at: CrashPoint, server: impl Fn(Side) -> &'a Server) -> Self {
         let rules = |side| {
             let allowed = if side == at.side { at.write } else { u64::MAX };
@@ -59,24 +59,24 @@ impl Writes {
         Self {
             at,
             management: rules(Side::Management),
-            new_cluster: rules(Side::NewCluster),
+            workload_cluster: rules(Side::WorkloadCluster),
         }
     }
 
-    /// How many writes to a server there were.
+    /// Returns the number of writes to an API server so far.
     pub(crate) fn seen(&self, side: Side) -> u64 {
         self.rules(side).last.seen()
     }
 
-    /// Waits until the last write that is allowed is done.
+    /// Waits until the last allowed write has taken effect.
     pub(crate) async fn stopped(&self) {
         self.rules(self.at.side).last.hit(1).await.unwrap();
     }
 
-    /// Lets the user write as it likes: its operator is no more, and the next one goes on with
-    /// the kubeconfig that it published.
+    /// Removes the fault rules. The next operator needs this, because it uses the same user through
+    /// the published kubeconfig.
     pub(crate) fn lift(&self) {
-        for rules in [&self.management, &self.new_cluster] {
+        for rules in [&self.management, &self.workload_cluster] {
             rules.last.remove();
             rules.later.remove();
         }
@@ -85,16 +85,16 @@ impl Writes {
     fn rules(&self, side: Side) -> &Rules {
         match side {
             Side::Management => &self.management,
-            Side::NewCluster => &self.new_cluster,
+            Side::WorkloadCluster => &self.workload_cluster,
         }
     }
 }
 
-/// What stops the operator on one server.
+/// The fault rules that stop the operator on one API server.
 struct Rules {
-    /// The last write that is allowed is done and never answered.
+    /// Applies the last allowed write, but never responds to it.
     last: RuleHandle,
-    /// Later ones are never done.
+    /// Blocks all later writes.
     later: RuleHandle,
 }
 

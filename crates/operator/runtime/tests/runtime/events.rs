@@ -88,7 +88,7 @@ async fn a_warning_in_a_terminating_namespace_is_published_on_the_namespace() {
         ..event("left behind")
     };
     events.publish(&blocking, warning).await;
-    events.publish(&blocking, event("all is well")).await;
+    events.publish(&blocking, event("informational")).await;
     let published: Api<Published> = Api::namespaced(client, "default");
     assert_eq!(counts(&published, "team").await, [1]);
 }

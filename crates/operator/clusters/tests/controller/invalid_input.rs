@@ -1,4 +1,4 @@
-//! Mistakes of users are reported, and the cluster goes on by itself once they are corrected.
+//! Tests that invalid input is reported, and that the cluster recovers once the input is fixed.
 
 use kube::api::{Api, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::core::{ApiResource, GroupVersionKind};
@@ -32,7 +32,7 @@ fn git(directory: &Path, arguments: &[&str]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_that_does_not_exist_is_named_and_taken_when_it_comes() {
+async fn a_missing_machine_is_reported_and_claimed_once_it_exists() {
     let lab = Lab::start(&[]).await;
     let _operator = lab.operator().await;
     lab.create("solo", json!({"controlPlane": {"machines": ["cp-01"]}}))
@@ -46,7 +46,7 @@ async fn a_machine_that_does_not_exist_is_named_and_taken_when_it_comes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repository_that_does_not_exist_is_said_and_a_push_is_followed() {
+async fn a_missing_repository_is_reported_and_a_later_push_is_rolled_out() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("clusters");
     let url = format!("file://{}", path.display());
@@ -78,7 +78,7 @@ async fn a_repository_that_does_not_exist_is_said_and_a_push_is_followed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn credentials_that_are_missing_or_wrong_are_named() {
+async fn missing_or_invalid_credentials_are_reported() {
     let lab = Lab::start(&["cp-01"]).await;
     let _operator = lab.operator().await;
     let spec =
@@ -107,7 +107,7 @@ async fn credentials_that_are_missing_or_wrong_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flake_that_does_not_evaluate_is_said_with_the_tools_words_and_a_new_commit_helps() {
+async fn an_evaluation_error_is_reported_verbatim_and_a_new_commit_fixes_it() {
     let lab = Lab::start(&["cp-01", "w-01"]).await;
     lab.layer.fail("w-01", "attribute 'w-01' missing");
     let _operator = lab.operator().await;
@@ -186,13 +186,16 @@ async fn a_malformed_object_does_not_stop_the_others() {
     lab.create("solo", json!({"controlPlane": selector})).await;
     lab.condition("solo", kind::READY, "True").await;
     let events: Api<k8s_openapi::api::core::v1::Event> = lab.api();
-    eventually("the malformed cluster is reported on itself", async || {
-        let events = events.list(&ListParams::default()).await.unwrap();
-        events.iter().find(|event| {
-            event.reason.as_deref() == Some("InvalidSpec")
-                && event.involved_object.name.as_deref() == Some("malformed")
-        })?;
-        Some(())
-    })
+    eventually(
+        "the malformed cluster is reported in an Event",
+        async || {
+            let events = events.list(&ListParams::default()).await.unwrap();
+            events.iter().find(|event| {
+                event.reason.as_deref() == Some("InvalidSpec")
+                    && event.involved_object.name.as_deref() == Some("malformed")
+            })?;
+            Some(())
+        },
+    )
     .await;
 }

@@ -1,9 +1,9 @@
-//! The memory of a new cluster that does not answer for a while.
+//! Tests how outages of a workload cluster are tracked.
 
 use k8s_openapi::jiff::Timestamp;
 use nico_apiserver::faults::{Refusal, Rule};
 use nico_clusters::observed::Workload;
-use nico_clusters::workload::{Detail, Question, Workloads};
+use nico_clusters::workload::{Detail, Query, Workloads};
 use nico_testbed::ControlPlane;
 
 fn at(second: i64) -> Timestamp {
@@ -11,24 +11,24 @@ fn at(second: i64) -> Timestamp {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silence_has_a_beginning_and_the_answer_after_a_long_one_says_since_when() {
+async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
     let cluster = ControlPlane::start_embedded().await.unwrap();
     let server = cluster.embedded().unwrap();
     let workloads = Workloads::default();
-    let question = Question {
+    let request = Query {
         uid: "uid",
         kubeconfig: cluster.kubeconfig(),
         version: "1",
         detail: Detail::Nodes,
         distribution: None,
-        was_in_doubt: false,
+        was_state_unknown: false,
     };
-    let ask = async |second| workloads.ask(&question, at(second)).await;
+    let query = async |second| workloads.query(&request, at(second)).await;
     let back_since = |workload| match workload {
         Workload::Answers(view) => view.back_since,
         other => panic!("{other:?}"),
     };
-    assert_eq!(back_since(ask(0).await), None);
+    assert_eq!(back_since(query(0).await), None);
 
     let refused = Rule::refuse(Refusal::ServiceUnavailable).resource("Node");
     let refused = server.faults().add(refused);
@@ -38,23 +38,23 @@ async fn a_silence_has_a_beginning_and_the_answer_after_a_long_one_says_since_wh
             last_nodes,
             is_refusal,
             ..
-        } = ask(second).await
+        } = query(second).await
         else {
-            panic!("it answers");
+            panic!("the cluster is reachable");
         };
         assert_eq!((since, last_nodes), (at(10), Some(vec![])));
         assert!(!is_refusal);
     }
     refused.remove();
-    assert_eq!(back_since(ask(80).await), Some(at(80)));
-    assert_eq!(back_since(ask(90).await), Some(at(80)));
-    // Another operator knows of it by the status alone.
-    for (was_in_doubt, expected) in [(true, Some(at(90))), (false, None)] {
-        let question = Question {
-            was_in_doubt,
-            ..question
+    assert_eq!(back_since(query(80).await), Some(at(80)));
+    assert_eq!(back_since(query(90).await), Some(at(80)));
+    // A restarted operator knows of the outage only from the status.
+    for (was_state_unknown, expected) in [(true, Some(at(90))), (false, None)] {
+        let request = Query {
+            was_state_unknown,
+            ..request
         };
-        let answer = Workloads::default().ask(&question, at(90)).await;
-        assert_eq!(back_since(answer), expected);
+        let workload = Workloads::default().query(&request, at(90)).await;
+        assert_eq!(back_since(workload), expected);
     }
 }
