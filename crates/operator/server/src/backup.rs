@@ -1,4 +1,4 @@
-//! The file format of backups: JSON lines with a header, one object each, and a checksum.
+//! The backup file format: JSON Lines with a header, one line per object, and a checksum.
 
 use std::io::Write;
 
@@ -12,7 +12,7 @@ use crate::error::Error;
 
 const FORMAT: u32 = 1;
 
-/// All objects at one revision, with their uids and statuses, and the certificate authority.
+/// All objects at one revision, including their UIDs and statuses, and the server's CA.
 pub struct Backup {
     pub(crate) header: Header,
     pub(crate) entries: Vec<Stored>,
@@ -48,17 +48,17 @@ impl Backup {
         }
     }
 
-    /// When it was made.
+    /// Returns the time at which the backup was created.
     pub fn created(&self) -> Timestamp {
         self.header.created
     }
 
-    /// How many objects it has.
+    /// Returns the number of objects.
     pub fn objects(&self) -> usize {
         self.entries.len()
     }
 
-    /// The content of its file.
+    /// Encodes the backup as the content of a file.
     pub fn encode(&self) -> Vec<u8> {
         let mut file = format!("{}\n", json!(self.header)).into_bytes();
         for Stored {
@@ -72,7 +72,7 @@ impl Backup {
                 r#"{{"key":{},"revision":{revision},"object":"#,
                 json!(**key)
             )
-            .expect("a Vec takes everything");
+            .expect("writing to a Vec cannot fail");
             file.extend_from_slice(value);
             file.extend_from_slice(b"}\n");
         }
@@ -81,13 +81,15 @@ impl Backup {
         file
     }
 
-    /// Reads a file, also after an editor has changed its line ends.
+    /// Decodes a backup file. Accepts a byte order mark and CRLF line endings, which an editor may
+    /// have added.
     ///
     /// # Errors
-    /// When it is something else, cut off, changed, or of a newer format.
+    /// Fails if the file is not a backup, is truncated or modified, or has a newer format.
     pub fn decode(file: &[u8]) -> Result<Self, Error> {
-        let text = str::from_utf8(file)
-            .map_err(|_| Error::Damaged("it is not UTF-8 text; unpack or decrypt it first"))?;
+        let text = str::from_utf8(file).map_err(|_| {
+            Error::Damaged("the file is not UTF-8 text; decompress or decrypt it first")
+        })?;
         let text = text
             .trim_start_matches('\u{feff}')
             .trim_end()
@@ -95,7 +97,7 @@ impl Backup {
         let header: Value =
             serde_json::from_str(text.lines().next().unwrap_or_default()).unwrap_or_default();
         let found = u32::deserialize(&header["nicoBackup"])
-            .map_err(|_| Error::Damaged("it does not begin like one"))?;
+            .map_err(|_| Error::Damaged("the backup header is missing"))?;
         if found > FORMAT {
             return Err(Error::Newer {
                 what: "the backup".to_owned(),
@@ -106,10 +108,10 @@ impl Backup {
         let (body, last) = text.split_at(text.rfind('\n').map_or(0, |end| end + 1));
         if last != checksum(body.as_bytes()) {
             return Err(Error::Damaged(
-                "its checksum is missing or wrong, so it was cut off or changed",
+                "the checksum is missing or wrong, so the file was truncated or modified",
             ));
         }
-        let unreadable = |_| Error::Damaged("a line cannot be read");
+        let unreadable = |_| Error::Damaged("a line cannot be parsed");
         let entries = body.lines().skip(1).map(|line| {
             let Line {
                 key,
@@ -135,7 +137,7 @@ fn checksum(body: &[u8]) -> String {
     json!({"sha256": sha256(body)}).to_string()
 }
 
-/// The digest in hexadecimal digits.
+/// Returns the SHA-256 digest in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes)
         .iter()
@@ -163,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_is_read_as_it_was_written_also_by_way_of_windows() {
+    fn a_backup_round_trips_even_with_windows_line_endings() {
         for saved in [file(), format!("\u{feff}{}", file().replace('\n', "\r\n"))] {
             assert_eq!(
                 Backup::decode(saved.as_bytes()).unwrap().encode(),
@@ -173,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_that_is_cut_changed_or_newer_is_refused() {
+    fn a_truncated_modified_or_newer_backup_is_rejected() {
         for end in 0..file().trim_end().len() {
             assert!(Backup::decode(&file().as_bytes()[..end]).is_err(), "{end}");
         }

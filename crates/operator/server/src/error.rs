@@ -1,41 +1,42 @@
-//! Errors of the server and its data folder.
+//! Errors of the server and its data directory.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use nico_apiserver::storage::{OpenError, StorageError};
 
-/// A server cannot start, or a backup cannot be made or restored.
+/// The error returned when the server cannot start, or a backup cannot be created or restored.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The file system refuses.
-    #[error("cannot use {}", path.display())]
+    /// A file system operation failed.
+    #[error("cannot access {}", path.display())]
     File {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Another process has the data folder.
-    #[error("{} is in use by another nico; stop that one first", .0.display())]
+    /// Another process has locked the data directory.
+    #[error("{} is in use by another nico process; stop that process first", .0.display())]
     InUse(PathBuf),
-    /// The folder holds something else.
-    #[error("{} is not the data folder of a nico server; choose another one with --data", .0.display())]
+    /// The directory contains unrelated files.
+    #[error("{} is not the data directory of a NICO server; choose another one with --data", .0.display())]
     Foreign(PathBuf),
-    /// A newer version wrote the data.
+    /// The data was written by a newer version of NICO.
     #[error(
-        "{what} has format {found}, and this version knows format {known}; use a newer nico, or an older backup"
+        "{what} has format {found}, but this version supports only up to format {known}; use a \
+         newer nico or an older backup"
     )]
     Newer {
-        /// The folder, or the backup.
+        /// The data directory or the backup.
         what: String,
-        /// Its format.
+        /// The format version of the data.
         found: u32,
-        /// The newest one that can be read.
+        /// The newest format version that this build supports.
         known: u32,
     },
-    /// A file is no backup, or not all of one.
-    #[error("this is not a complete file of `nico backup`: {0}")]
+    /// The file is not a backup, or is incomplete.
+    #[error("not a valid `nico backup` file: {0}")]
     Damaged(&'static str),
     /// The database cannot be opened.
     #[error(transparent)]
@@ -43,13 +44,13 @@ pub enum Error {
     /// The database cannot be read.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The API server does not start.
+    /// The API server failed to start.
     #[error(transparent)]
     Start(#[from] nico_apiserver::StartError),
-    /// The server's own kubeconfig cannot be used.
+    /// The server's own kubeconfig is invalid.
     #[error("cannot connect to the server's own API")]
     Kubeconfig(#[from] kube::config::KubeconfigError),
-    /// The API refuses something.
+    /// A request to the API server failed.
     #[error("a request to the server's API failed")]
     Api(#[from] kube::Error),
 }

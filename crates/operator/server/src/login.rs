@@ -1,7 +1,8 @@
-//! Login links and sessions of the web page.
+//! Login links and sessions of the web UI.
 //!
-//! Each is a Secret in `kube-system`, named after the hash of its token, as bootstrap tokens are: whoever may
-//! write there can log in, and whoever only reads there cannot.
+//! Like a bootstrap token, each is stored as a Secret in `kube-system`. The Secret is named after
+//! the hash of the token, so write access to that namespace is enough to log in, but read access is
+//! not.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
@@ -17,18 +18,18 @@ pub(crate) const PREFIX: &str = "nico-login-";
 
 /// Label with the [`Role`].
 const ROLE: &str = "nico.homystack.com/login";
-/// Annotation with the end, in RFC 3339.
+/// Annotation with the expiry time, in RFC 3339 format.
 const EXPIRES: &str = "nico.homystack.com/expires";
 
-const LINK: SignedDuration = SignedDuration::from_mins(15);
-pub(crate) const SESSION: SignedDuration = SignedDuration::from_hours(30 * 24);
+const LINK_LIFETIME: SignedDuration = SignedDuration::from_mins(15);
+pub(crate) const SESSION_LIFETIME: SignedDuration = SignedDuration::from_hours(30 * 24);
 
-/// What somebody may do on the page.
+/// A user's permissions in the web UI.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Everything.
+    /// Full access.
     Admin,
-    /// Read, except kubeconfigs.
+    /// Read-only access, excluding kubeconfigs.
     View,
 }
 
@@ -41,34 +42,35 @@ impl Role {
     }
 }
 
-/// The links and sessions of a server.
+/// The login links and sessions of a server.
 #[derive(Clone)]
 pub struct Logins(Api<Secret>);
 
 impl Logins {
-    /// Those in the API of `client`.
+    /// Manages the logins that are stored in the API server of `client`.
     pub fn new(client: Client) -> Self {
         Self(Api::namespaced(client, NAMESPACE))
     }
 
-    /// A link to the server at `url` that is good once, for 15 minutes. Removes what has expired.
+    /// Creates a single-use login link for the server at `url`, valid for 15 minutes. Also deletes
+    /// expired links and sessions.
     ///
     /// # Errors
-    /// What the API says.
+    /// Returns errors from the Kubernetes API.
     pub async fn link(&self, url: &str, role: Role) -> kube::Result<String> {
         for secret in self.0.list(&ListParams::default().labels(ROLE)).await? {
             if valid_role(&secret).is_none() {
                 self.remove(&secret.name_any()).await?;
             }
         }
-        let token = self.issue("link", role, LINK).await?;
+        let token = self.issue("link", role, LINK_LIFETIME).await?;
         Ok(format!("{}/ui/login/{token}", url.trim_end_matches('/')))
     }
 
-    /// Ends all links and sessions.
+    /// Revokes all links and sessions.
     ///
     /// # Errors
-    /// What the API says.
+    /// Returns errors from the Kubernetes API.
     pub async fn revoke_all(&self) -> kube::Result<()> {
         let all = ListParams::default().labels(ROLE);
         self.0
@@ -77,13 +79,15 @@ impl Logins {
             .map(drop)
     }
 
-    /// Uses a link up, and gives the token of a session. Of two that try at once, one can delete it.
+    /// Consumes a link and returns a session token. If two requests race, only the one that deletes
+    /// the link's Secret succeeds.
     pub(crate) async fn redeem(&self, token: &str) -> kube::Result<Option<String>> {
         let link = name("link", token);
         match self.0.get_opt(&link).await?.as_ref().and_then(valid_role) {
-            Some(role) if self.remove(&link).await? => {
-                self.issue("session", role, SESSION).await.map(Some)
-            }
+            Some(role) if self.remove(&link).await? => self
+                .issue("session", role, SESSION_LIFETIME)
+                .await
+                .map(Some),
             _ => Ok(None),
         }
     }
@@ -101,12 +105,23 @@ impl Logins {
         self.remove(&name("session", token)).await.map(drop)
     }
 
-    async fn issue(&self, kind: &str, role: Role, life: SignedDuration) -> kube::Result<String> {
+    async fn issue(
+        &self,
+        kind: &str,
+        role: Role,
+        lifetime: SignedDuration,
+    ) -> kube::Result<String> {
         let token = BASE64_URL_SAFE_NO_PAD.encode(rand::random::<[u8; 24]>());
         let metadata = ObjectMeta {
             name: Some(name(kind, &token)),
             labels: Some([(ROLE.to_owned(), role.as_str().to_owned())].into()),
-            annotations: Some([(EXPIRES.to_owned(), (Timestamp::now() + life).to_string())].into()),
+            annotations: Some(
+                [(
+                    EXPIRES.to_owned(),
+                    (Timestamp::now() + lifetime).to_string(),
+                )]
+                .into(),
+            ),
             ..ObjectMeta::default()
         };
         self.0
@@ -121,7 +136,7 @@ impl Logins {
         Ok(token)
     }
 
-    /// Whether it was there.
+    /// Deletes a Secret, and returns whether it existed.
     async fn remove(&self, name: &str) -> kube::Result<bool> {
         match self.0.delete(name, &DeleteParams::default()).await {
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),

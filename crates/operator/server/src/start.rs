@@ -1,4 +1,4 @@
-//! Starts and stops the API server with CRDs, web page and daily backups.
+//! Starts and stops the API server, together with the CRDs, the web UI and the daily backups.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,24 +23,24 @@ use rustls::pki_types::pem::PemObject;
 use tokio::task::JoinSet;
 
 use crate::backup::sha256;
-use crate::data_folder::DataFolder;
+use crate::data_directory::DataDirectory;
 use crate::error::Error;
-use crate::page;
+use crate::web_ui;
 
-/// Where an administrator gets a backup of a running server.
+/// The URL path from which an administrator downloads a backup of a running server.
 pub const BACKUP_PATH: &str = "/nico/backup";
 
 const EVENT_TTL: Duration = Duration::from_hours(7 * 24);
 
-/// How a server is to be.
+/// The configuration of a server.
 pub struct Options {
-    /// Address and port of API and page.
+    /// Address and port of the API and the web UI.
     pub listen: SocketAddr,
-    /// Names and addresses of this computer. The first is in links and in the kubeconfig.
+    /// DNS names and IP addresses of this host. The first is used in links and in the kubeconfig.
     pub names: Vec<String>,
-    /// A certificate chain that browsers trust and its key, in PEM.
+    /// A publicly trusted certificate chain and its key, in PEM format.
     pub public_certificate: Option<(String, String)>,
-    /// The settings of the cluster controller, for the plans on the page.
+    /// Settings of the cluster controller, which the web UI uses to compute plans.
     pub clusters: nico_clusters::Settings,
 }
 
@@ -52,26 +52,27 @@ pub struct Server {
     tasks: JoinSet<()>,
 }
 
-/// What backups are made of.
-struct Data {
-    folder: DataFolder,
+/// The sources from which backups are created.
+struct BackupSource {
+    directory: DataDirectory,
     storage: Arc<Durable>,
 }
 
 impl Server {
-    /// Upgrades the folder where that is needed, serves, and writes the kubeconfig.
+    /// Upgrades the data directory if necessary, starts the server, and writes the admin
+    /// kubeconfig.
     ///
     /// # Errors
-    /// When the folder or the address cannot be used.
-    pub async fn start(folder: DataFolder, options: Options) -> Result<Self, Error> {
-        let storage = Arc::new(folder.upgrade().await?);
+    /// Fails if the data directory cannot be used or the address cannot be bound.
+    pub async fn start(directory: DataDirectory, options: Options) -> Result<Self, Error> {
+        let storage = Arc::new(directory.upgrade().await?);
         let mut builder = nico_apiserver::Server::builder()
             .listen(options.listen)
             .storage(storage.clone())
             .authorization(Authorization::Rbac)
             .event_ttl(EVENT_TTL)
-            .certificates(folder.certificates())
-            .server_certificate(folder.certificates().join("server.pem"));
+            .certificates(directory.certificates())
+            .server_certificate(directory.certificates().join("server.pem"));
         for name in &options.names {
             builder = builder.advertise_name(name);
         }
@@ -82,23 +83,23 @@ impl Server {
         let client = client(&api).await?;
         install_crds(&client).await?;
 
-        let file = folder.kubeconfig();
-        let data = Arc::new(Data { folder, storage });
+        let file = directory.kubeconfig();
+        let data = Arc::new(BackupSource { directory, storage });
         let mut tasks = JoinSet::new();
         tasks.spawn(back_up_daily(data.clone()));
-        let page = page::router(client.clone(), options.clusters, &mut tasks);
+        let web_ui = web_ui::router(client.clone(), options.clusters, &mut tasks);
         let backups = Router::new()
             .route(BACKUP_PATH, get(download))
             .with_state(data);
-        api.mount(&["ui", "nico"], page.merge(backups));
+        api.mount(&["ui", "nico"], web_ui.merge(backups));
 
         let url = match (options.names.first(), api.address().port()) {
             (Some(name), port) if name.contains(':') => format!("https://[{name}]:{port}"),
             (Some(name), port) => format!("https://{name}:{port}"),
             (None, _) => api.url().to_owned(),
         };
-        let text =
-            serde_saphyr::to_string(&kubeconfig(&api, &url)?).expect("a kubeconfig can be written");
+        let text = serde_saphyr::to_string(&kubeconfig(&api, &url)?)
+            .expect("a kubeconfig is serializable");
         write_private(&file, text.as_bytes()).map_err(Error::file(&file))?;
         Ok(Self {
             api,
@@ -108,23 +109,23 @@ impl Server {
         })
     }
 
-    /// An administrator's client.
+    /// Returns a client with administrator rights.
     pub fn client(&self) -> Client {
         self.client.clone()
     }
 
-    /// Where other computers reach the server.
+    /// Returns the URL at which other hosts reach the server.
     pub fn url(&self) -> &str {
         &self.url
     }
 
-    /// The SHA-256 fingerprint of the server's own certificate, as browsers show it.
+    /// Returns the SHA-256 fingerprint of the server's own certificate, as browsers show it.
     pub fn fingerprint(&self) -> String {
         let certificate = CertificateDer::from_pem_slice(self.api.certificate().as_bytes());
-        sha256(&certificate.expect("the server serves with it"))
+        sha256(&certificate.expect("the running server has a valid certificate"))
     }
 
-    /// Closes all connections, and the data folder.
+    /// Closes all connections and unlocks the data directory.
     pub async fn shutdown(mut self) {
         self.tasks.shutdown().await;
         self.api.shutdown().await;
@@ -166,21 +167,21 @@ async fn install_crds(client: &Client) -> Result<(), Error> {
             tracing::warn!(
                 name,
                 error = chain(&error),
-                "cannot tell whether the kind is served"
+                "cannot determine whether the CRD is established"
             );
         }
     }
     Ok(())
 }
 
-/// Looks each hour, for a laptop may sleep at any fixed time.
-async fn back_up_daily(data: Arc<Data>) {
+/// Writes one backup per day. Checks hourly, because a laptop can be asleep at any fixed time.
+async fn back_up_daily(data: Arc<BackupSource>) {
     loop {
-        let backup = data.folder.backup_of(&*data.storage).await;
+        let backup = data.directory.backup_of(&*data.storage).await;
         let data = data.clone();
         let written = tokio::task::spawn_blocking(move || {
             let backup = backup?;
-            data.folder.keep(
+            data.directory.save_backup(
                 "daily-",
                 &backup.created().strftime("%F").to_string(),
                 &backup,
@@ -189,7 +190,7 @@ async fn back_up_daily(data: Arc<Data>) {
         if let Ok(Err(error)) = written.await {
             tracing::warn!(
                 error = chain(&error),
-                "no daily backup was made; trying again in an hour"
+                "cannot write the daily backup; retrying in an hour"
             );
         }
         tokio::time::sleep(Duration::from_hours(1)).await;
@@ -197,16 +198,16 @@ async fn back_up_daily(data: Arc<Data>) {
 }
 
 async fn download(
-    State(data): State<Arc<Data>>,
+    State(data): State<Arc<BackupSource>>,
     administrator: Option<Extension<Administrator>>,
 ) -> Result<Vec<u8>, (StatusCode, String)> {
     if administrator.is_none() {
         return Err((
             StatusCode::FORBIDDEN,
-            "a backup needs the server's admin.kubeconfig".to_owned(),
+            "downloading a backup requires the server's admin.kubeconfig".to_owned(),
         ));
     }
-    let backup = data.folder.backup_of(&*data.storage).await;
+    let backup = data.directory.backup_of(&*data.storage).await;
     backup
         .map(|backup| backup.encode())
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, chain(&error)))

@@ -7,49 +7,49 @@ use nico_clusters::report::text::sentence;
 use nico_enrolment::Error;
 use nico_runtime::causes::chain;
 
-use super::parts::{Text, View};
+use super::components::{Text, View};
 
-/// Why a request is not answered as asked.
-pub(super) enum Problem {
+/// The reason why a request failed.
+pub(super) enum RequestError {
     NotLoggedIn,
     Forbidden(&'static str),
     NotFound,
-    NotDone(Error),
+    Failed(Error),
 }
 
-impl From<Error> for Problem {
+impl From<Error> for RequestError {
     fn from(error: Error) -> Self {
-        Self::NotDone(error)
+        Self::Failed(error)
     }
 }
 
-impl From<kube::Error> for Problem {
+impl From<kube::Error> for RequestError {
     fn from(error: kube::Error) -> Self {
         match error {
             kube::Error::Api(status) if status.code == 404 => Self::NotFound,
-            other => Self::NotDone(other.into()),
+            other => Self::Failed(other.into()),
         }
     }
 }
 
-impl Problem {
+impl RequestError {
     pub(super) fn view(&self) -> (StatusCode, View) {
         let (status, title, body) = match self {
             Self::NotLoggedIn => (
                 StatusCode::UNAUTHORIZED,
                 "Not logged in",
                 html! {
-                    p { "A login link is good once, for 15 minutes. This prints a new one:" }
+                    p { "Log in with a link from this command. Each link works once and expires after 15 minutes." }
                     pre { "nico server login" }
                 },
             ),
-            Self::Forbidden(why) => (StatusCode::FORBIDDEN, "Not allowed", html! { p { (why) } }),
+            Self::Forbidden(why) => (StatusCode::FORBIDDEN, "Forbidden", html! { p { (why) } }),
             Self::NotFound => (
                 StatusCode::NOT_FOUND,
                 "Not found",
-                html! { p { "It may have been deleted or renamed." } },
+                html! { p { "The object may have been deleted or renamed." } },
             ),
-            Self::NotDone(Error::OwnedByGit {
+            Self::Failed(Error::OwnedByGit {
                 object,
                 manager,
                 yaml,
@@ -57,13 +57,13 @@ impl Problem {
                 StatusCode::CONFLICT,
                 "Commit this to Git",
                 html! {
-                    p { "Nothing was changed: " (Text(object)) " is applied from a file, by " code { (Text(manager)) } "." }
+                    p { "Nothing was changed: " (Text(object)) " is managed from a file by " code { (Text(manager)) } "." }
                     pre { (Text(yaml)) }
                 },
             ),
-            Self::NotDone(error) => (
+            Self::Failed(error) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
-                "Not done",
+                "Action failed",
                 html! { p.message { (Text(&sentence(&chain(error)))) } },
             ),
         };
@@ -74,7 +74,7 @@ impl Problem {
     }
 }
 
-impl IntoResponse for Problem {
+impl IntoResponse for RequestError {
     fn into_response(self) -> Response {
         let (status, view) = self.view();
         (status, view.document(None)).into_response()

@@ -1,21 +1,21 @@
-//! The views of one cluster, and of its plan.
+//! The views of one cluster and of its plan.
 
 use maud::{Markup, html};
 use nico_clusters::report::plan_report::PlanReport;
 use nico_clusters::report::status::{ClusterReport, MachineReport};
 use nico_clusters::report::text::{self, age, cluster_tone, short};
 
-use super::super::parts::{Text, View, button, events, link, message, path, state, table};
-use super::super::state::Record;
+use super::super::components::{Text, View, button, events, link, message, path, state, table};
+use super::super::state::EventRecord;
 use super::lists::reasons;
-use super::{FEW, Reports};
+use super::{MAX_SECTION_ROWS, Reports};
 
 impl Reports<'_> {
     pub(in super::super) fn cluster(
         &self,
         namespace: &str,
         name: &str,
-        log: &[Record],
+        log: &[EventRecord],
     ) -> Option<View> {
         let cluster = self
             .status
@@ -25,7 +25,7 @@ impl Reports<'_> {
         let is_paused = self.snapshot.clusters.get(namespace, name)?.spec.paused;
         let path = path("clusters", namespace, name);
         let buttons = html! {
-            (button("reconcile", "Look now"))
+            (button("reconcile", "Reconcile"))
             @if is_paused { (button("resume", "Resume")) } @else { (button("pause", "Pause")) }
             (button("kubeconfig", "Download kubeconfig"))
         };
@@ -35,12 +35,12 @@ impl Reports<'_> {
                 @if let Some(revision) = &cluster.revision { " at " code { (Text(short(&revision.commit))) } }
                 @if let Some(rollout) = &cluster.rollout {
                     " · rollout of " code { (Text(short(&rollout.target_commit))) } ": "
-                    (rollout.updated) " of " (rollout.total) " nodes"
+                    (rollout.updated) " of " (rollout.total) " nodes updated"
                 }
                 @if let Some(activity) = &cluster.activity { " · " (activity) }
             }
-            (self.visitor.form(&path, &buttons))
-            p { a href={ (path) "/plan" } { "The plan: what NICO does next, and why" } }
+            (self.session.form(&path, &buttons))
+            p { a href={ (path) "/plan" } { "Plan: what NICO will do next, and why" } }
             div {
                 @if !cluster.waits_for.is_empty() {
                     dl { @for concern in &cluster.waits_for { dt { (Text(&concern.reason)) } dd { (message(&concern.message)) } } }
@@ -50,14 +50,14 @@ impl Reports<'_> {
             (self.plane("Workers", cluster, &cluster.data_plane.machines))
             (self.plane("Leaving", cluster, &cluster.leaving))
             h2 { "Events" }
-            (events(log.iter().take(FEW), self.now))
-            p { "To look at workloads, open the kubeconfig in " a href="https://headlamp.dev" { "Headlamp" } "." }
+            (events(log.iter().take(MAX_SECTION_ROWS), self.now))
+            p { "To browse workloads, open the kubeconfig in " a href="https://headlamp.dev" { "Headlamp" } "." }
         };
         Some(View::new(name, body))
     }
 
     pub(in super::super) fn plan(report: &PlanReport) -> View {
-        // The browser breaks the lines.
+        // Leave line wrapping to the browser.
         let lines = text::of_plan(report, usize::MAX);
         let body = html! {
             pre { @for line in &lines { (Text(&line.plain())) "\n" } }
@@ -81,7 +81,7 @@ impl Reports<'_> {
         };
         html! {
             section {
-                @if !machines.is_empty() { h2 { (title) } (table(&["Name", "State", "Revision", "Since", "Why"], &rows)) }
+                @if !machines.is_empty() { h2 { (title) } (table(&["Name", "State", "Revision", "Since", "Message"], &rows)) }
             }
         }
     }

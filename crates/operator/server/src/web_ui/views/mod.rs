@@ -1,4 +1,5 @@
-//! The views, from the reports of `nico status`, `nico machines` and `nico plan`. Pure.
+//! The views, which render the reports of `nico status`, `nico machines` and `nico plan`. They
+//! perform no I/O.
 
 mod cluster;
 mod lists;
@@ -9,16 +10,16 @@ use nico_clusters::report::inventory::Inventory;
 use nico_clusters::report::snapshot::Snapshot;
 use nico_clusters::report::status::StatusReport;
 
-use super::visitor::Visitor;
+use super::session::Session;
 
-/// Rows of a list that is only a part of its view.
-const FEW: usize = 20;
+/// Maximum number of rows in a list that is only one section of a view.
+const MAX_SECTION_ROWS: usize = 20;
 
-/// Everything that views are made of.
+/// The data from which views are rendered.
 pub(super) struct Reports<'a> {
     pub(super) snapshot: &'a Snapshot,
     pub(super) status: &'a StatusReport,
     pub(super) inventory: &'a Inventory,
-    pub(super) visitor: &'a Visitor,
+    pub(super) session: &'a Session,
     pub(super) now: Timestamp,
 }

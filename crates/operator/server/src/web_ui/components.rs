@@ -1,4 +1,4 @@
-//! Layout, and the parts that several views have. Pure.
+//! The page layout, and the HTML components that several views share.
 
 use axum::response::Html;
 use jiff::Timestamp;
@@ -7,12 +7,13 @@ use nico_clusters::report::text::age;
 use nico_terminal::text::printable;
 use nico_terminal::tree::Tone;
 
-use super::state::Record;
+use super::state::EventRecord;
 
-/// In each document, so that the first paint waits for no second request.
+/// The stylesheet. It is inlined in each document, so that the first paint needs no second request.
 pub(super) const STYLE: &str = include_str!("style.css");
 
-/// Text from outside: escaped, and without controls that would reorder what stands around it.
+/// Untrusted text. It is rendered HTML-escaped, and without control characters that could reorder
+/// the text around it.
 pub(super) struct Text<'a>(pub(super) &'a str);
 
 impl Render for Text<'_> {
@@ -37,12 +38,13 @@ impl View {
         }
     }
 
-    /// What is inside `<main>`.
+    /// Renders the content of `<main>`.
     pub(super) fn main(&self) -> Markup {
         html! { h1 { (Text(&self.title)) } (self.body) }
     }
 
-    /// The whole document. With `logout` it is that of a session, and keeps itself current.
+    /// Renders the whole document. If `logout` is given, the user is logged in and the document
+    /// updates itself.
     pub(super) fn document(&self, logout: Option<Markup>) -> Html<String> {
         let document = html! {
             (DOCTYPE)
@@ -60,7 +62,7 @@ impl View {
                         nav {
                             a.brand href="/ui/" { "NICO" }
                             a href="/ui/machines" { "Machines" }
-                            a href="/ui/log" { "Log" }
+                            a href="/ui/log" { "Events" }
                         }
                         span.bad id="connection" role="status" {}
                         @if let Some(logout) = logout { (logout) }
@@ -73,7 +75,7 @@ impl View {
     }
 }
 
-/// The path of the view of an object; `kinds` is `machines` or `clusters`.
+/// Returns the URL path of an object's view. `kinds` is `machines` or `clusters`.
 pub(super) fn path(kinds: &str, namespace: &str, name: &str) -> String {
     format!("/ui/{kinds}/{namespace}/{name}")
 }
@@ -87,7 +89,7 @@ pub(super) fn link(kinds: &str, namespace: &str, name: &str) -> Markup {
     }
 }
 
-/// A state as a word, and only then as a colour.
+/// Renders a state as a word. Color only reinforces it.
 pub(super) fn state(tone: Tone, word: &str) -> Markup {
     let class = match tone {
         Tone::Good => Some("good"),
@@ -98,12 +100,12 @@ pub(super) fn state(tone: Tone, word: &str) -> Markup {
     html! { b class=[class] { (Text(word)) } }
 }
 
-/// A button that names an action of its form.
+/// Renders a button that submits its form with `action`.
 pub(super) fn button(action: &str, label: &str) -> Markup {
     html! { button name="action" value=(action) { (label) } }
 }
 
-/// A sentence, or the output of a program behind its first line.
+/// Renders a message. Multi-line output is collapsed under its first line.
 pub(super) fn message(text: &str) -> Markup {
     match text.split_once('\n') {
         Some((first, rest)) => html! { details { summary { (Text(first)) } pre { (Text(rest)) } } },
@@ -115,7 +117,7 @@ pub(super) fn table(titles: &[&str], rows: &Markup) -> Markup {
     html! { table { thead { tr { @for title in titles { th { (title) } } } } tbody { (rows) } } }
 }
 
-pub(super) fn events<'a>(log: impl Iterator<Item = &'a Record>, now: Timestamp) -> Markup {
+pub(super) fn events<'a>(log: impl Iterator<Item = &'a EventRecord>, now: Timestamp) -> Markup {
     let rows = html! {
         @for record in log {
             tr {
@@ -135,6 +137,6 @@ pub(super) fn events<'a>(log: impl Iterator<Item = &'a Record>, now: Timestamp) 
     };
     match rows.0.is_empty() {
         true => html! { p { "No events." } },
-        false => table(&["Age", "Event", "Object", "By", "Message"], &rows),
+        false => table(&["Age", "Reason", "Object", "From", "Message"], &rows),
     }
 }

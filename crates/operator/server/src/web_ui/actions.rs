@@ -1,4 +1,4 @@
-//! Handles the forms of the page.
+//! Handles the forms of the web UI.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ use nico_enrolment::{Error, Fleet, kubeconfig};
 use nico_runtime::events::Events;
 use serde::Deserialize;
 
-use super::parts::{View, path};
-use super::problem::Problem;
-use super::state::{Page, has_seen};
-use super::visitor::{Visitor, cookie};
-use crate::login::SESSION;
+use super::components::{View, path};
+use super::error::RequestError;
+use super::session::{Session, cookie};
+use super::state::{WebUi, is_cached};
+use crate::login::SESSION_LIFETIME;
 
-/// Who acted, in Events.
+/// The reporting controller of the Events that the web UI publishes.
 const REPORTER: &str = "nico-page";
 
 /// The fields of all forms.
@@ -35,7 +35,8 @@ pub(super) struct Fields {
     fingerprint: String,
 }
 
-/// A button, for previews in terminals and chats fetch a link, and would use it up.
+/// Shows a login button instead of logging in directly, because link previews in terminals and
+/// chats would otherwise consume the link.
 pub(super) async fn offer_login() -> Html<String> {
     let body = html! {
         p { "This browser stays logged in for 30 days." }
@@ -45,43 +46,43 @@ pub(super) async fn offer_login() -> Html<String> {
 }
 
 pub(super) async fn log_in(
-    State(page): State<Arc<Page>>,
+    State(ui): State<Arc<WebUi>>,
     Path(token): Path<String>,
-) -> Result<impl IntoResponse, Problem> {
-    let session = page
+) -> Result<impl IntoResponse, RequestError> {
+    let session = ui
         .logins
         .redeem(&token)
         .await?
-        .ok_or(Problem::NotLoggedIn)?;
+        .ok_or(RequestError::NotLoggedIn)?;
     Ok((
-        [(SET_COOKIE, cookie(&session, SESSION.as_secs()))],
+        [(SET_COOKIE, cookie(&session, SESSION_LIFETIME.as_secs()))],
         Redirect::to("/ui/"),
     ))
 }
 
 pub(super) async fn log_out(
-    State(page): State<Arc<Page>>,
-    visitor: Visitor,
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
     Form(fields): Form<Fields>,
-) -> Result<impl IntoResponse, Problem> {
-    visitor.check_origin(&fields.csrf)?;
-    page.logins.log_out(&visitor.token).await?;
+) -> Result<impl IntoResponse, RequestError> {
+    session.check_csrf(&fields.csrf)?;
+    ui.logins.log_out(&session.token).await?;
     Ok(([(SET_COOKIE, cookie("", 0))], Redirect::to("/ui/")))
 }
 
 pub(super) async fn on_machine(
-    State(page): State<Arc<Page>>,
-    visitor: Visitor,
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
     Path((namespace, name)): Path<(String, String)>,
     Form(fields): Form<Fields>,
-) -> Result<Redirect, Problem> {
-    visitor.check_change(&fields.csrf)?;
-    page.snapshot()
+) -> Result<Redirect, RequestError> {
+    session.authorize_change(&fields.csrf)?;
+    ui.snapshot()
         .await
         .machines
         .get(&namespace, &name)
-        .ok_or(Problem::NotFound)?;
-    let fleet = Fleet::open(page.client.clone(), &namespace, REPORTER).await?;
+        .ok_or(RequestError::NotFound)?;
+    let fleet = Fleet::open(ui.client.clone(), &namespace, REPORTER).await?;
     let (api, labels) = (fleet.machines(), edits::parse_labels(&fields.labels)?);
     let back = Redirect::to(&path("machines", &namespace, &name));
     let (machine, reason, note) = match &*fields.action {
@@ -89,8 +90,9 @@ pub(super) async fn on_machine(
             let new = fields.name.trim().to_lowercase().parse::<MachineName>();
             let new = new.map_err(|error| Error::Refused(error.to_string()))?;
             fleet.accept(&name, Some(&new), &labels).await?;
-            page.catch_up(|seen| {
-                seen.machines
+            ui.catch_up(|cache| {
+                cache
+                    .machines
                     .get(&namespace, &name)
                     .is_none_or(|it| !it.is_pending())
             })
@@ -107,12 +109,12 @@ pub(super) async fn on_machine(
             )
         }
         action @ ("begin-maintenance" | "end-maintenance") => {
-            let begins = action == "begin-maintenance";
-            let machine = edit(&api, &name, |it| it.spec.maintenance = begins).await?;
+            let enable = action == "begin-maintenance";
+            let machine = edit(&api, &name, |it| it.spec.maintenance = enable).await?;
             (
                 machine,
                 "MaintenanceChanged",
-                format!("set maintenance to {begins}"),
+                format!("set maintenance to {enable}"),
             )
         }
         "trust" => {
@@ -127,35 +129,35 @@ pub(super) async fn on_machine(
         "reconcile" => (
             edits::reconcile(&api, &name).await?,
             "ReconcileRequested",
-            "asked for a probe".to_owned(),
+            "requested a reconcile".to_owned(),
         ),
-        _ => return Err(Problem::NotFound),
+        _ => return Err(RequestError::NotFound),
     };
     edits::record(
-        &Events::new(page.client.clone(), REPORTER),
+        &Events::new(ui.client.clone(), REPORTER),
         &machine,
         reason,
         note,
     )
     .await;
-    page.catch_up(|seen| has_seen(&seen.machines, &machine))
+    ui.catch_up(|cache| is_cached(&cache.machines, &machine))
         .await;
     Ok(back)
 }
 
 pub(super) async fn on_cluster(
-    State(page): State<Arc<Page>>,
-    visitor: Visitor,
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
     Path((namespace, name)): Path<(String, String)>,
     Form(fields): Form<Fields>,
-) -> Result<Response, Problem> {
-    visitor.check_change(&fields.csrf)?;
-    page.snapshot()
+) -> Result<Response, RequestError> {
+    session.authorize_change(&fields.csrf)?;
+    ui.snapshot()
         .await
         .clusters
         .get(&namespace, &name)
-        .ok_or(Problem::NotFound)?;
-    let api: Api<KubernetesCluster> = Api::namespaced(page.client.clone(), &namespace);
+        .ok_or(RequestError::NotFound)?;
+    let api: Api<KubernetesCluster> = Api::namespaced(ui.client.clone(), &namespace);
     let mut response = Redirect::to(&path("clusters", &namespace, &name)).into_response();
     let (cluster, reason, note) = match &*fields.action {
         "pause" => (
@@ -171,7 +173,7 @@ pub(super) async fn on_cluster(
         "reconcile" => (
             edits::reconcile(&api, &name).await?,
             "ReconcileRequested",
-            "asked for a look and another try",
+            "requested a reconcile and a retry",
         ),
         "kubeconfig" => {
             let cluster = api.get(&name).await?;
@@ -180,19 +182,19 @@ pub(super) async fn on_cluster(
                 (CONTENT_TYPE, "application/yaml"),
                 (CONTENT_DISPOSITION, &*file),
             ];
-            response = (headers, kubeconfig::fetch(&page.client, &cluster).await?).into_response();
+            response = (headers, kubeconfig::fetch(&ui.client, &cluster).await?).into_response();
             (cluster, "KubeconfigDownloaded", "downloaded the kubeconfig")
         }
-        _ => return Err(Problem::NotFound),
+        _ => return Err(RequestError::NotFound),
     };
     edits::record(
-        &Events::new(page.client.clone(), REPORTER),
+        &Events::new(ui.client.clone(), REPORTER),
         &cluster,
         reason,
         note.to_owned(),
     )
     .await;
-    page.catch_up(|seen| has_seen(&seen.clusters, &cluster))
+    ui.catch_up(|cache| is_cached(&cache.clusters, &cluster))
         .await;
     Ok(response)
 }

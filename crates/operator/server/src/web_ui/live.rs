@@ -1,4 +1,4 @@
-//! Server-sent events with the rows of a view that have changed.
+//! Streams the changed rows of a view as server-sent events.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -15,16 +15,17 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::problem::Problem;
+use super::error::RequestError;
 use super::route;
-use super::state::{Page, Seen};
-use super::visitor::Visitor;
+use super::session::Session;
+use super::state::{Cache, WebUi};
 
-/// The least time between two renderings, and the longest: ages grow without any change.
-const SOON: Duration = Duration::from_millis(250);
-const LATE: Duration = Duration::from_secs(15);
+/// The minimum and maximum time between two renderings. A maximum is needed because the displayed
+/// ages change even if no object does.
+const MIN_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Where a view is cut into pieces. Escaped text never has it.
+/// The marker at which a view is split into pieces. It cannot occur in escaped text.
 const ROW: &str = "<tr";
 
 #[derive(Deserialize)]
@@ -32,25 +33,28 @@ pub(super) struct Subscription {
     view: String,
 }
 
-/// One open tab.
+/// The subscription of one browser tab.
 struct Tab {
-    page: Arc<Page>,
-    visitor: Visitor,
+    ui: Arc<WebUi>,
+    session: Session,
     uri: Uri,
-    changes: watch::Receiver<Seen>,
+    changes: watch::Receiver<Cache>,
     shown: String,
 }
 
 pub(super) async fn events(
-    State(page): State<Arc<Page>>,
-    visitor: Visitor,
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
     Query(subscription): Query<Subscription>,
-) -> Result<impl IntoResponse, Problem> {
-    let uri = subscription.view.parse().map_err(|_| Problem::NotFound)?;
+) -> Result<impl IntoResponse, RequestError> {
+    let uri = subscription
+        .view
+        .parse()
+        .map_err(|_| RequestError::NotFound)?;
     let tab = Tab {
-        changes: page.seen.clone(),
-        page,
-        visitor,
+        changes: ui.cache.clone(),
+        ui,
+        session,
         uri,
         shown: String::new(),
     };
@@ -61,25 +65,26 @@ pub(super) async fn events(
 }
 
 impl Tab {
-    /// Waits until the view is another one; `None` when the session or the server has ended.
+    /// Waits until the rendered view changes. Returns `None` if the session is no longer valid or
+    /// the server has stopped.
     async fn next(&mut self) -> Option<Event> {
         loop {
             if !self.shown.is_empty() {
                 sleep(if route::is_costly(&self.uri) {
-                    LATE
+                    MAX_INTERVAL
                 } else {
-                    SOON
+                    MIN_INTERVAL
                 })
                 .await;
-                timeout(LATE, self.changes.changed())
+                timeout(MAX_INTERVAL, self.changes.changed())
                     .await
                     .unwrap_or(Ok(()))
                     .ok()?;
-                self.page.logins.session(&self.visitor.token).await.ok()??;
+                self.ui.logins.session(&self.session.token).await.ok()??;
             }
-            let view = route::view(&self.page, &self.visitor, &self.uri).await;
+            let view = route::view(&self.ui, &self.session, &self.uri).await;
             let html = view
-                .unwrap_or_else(|problem| problem.view().1)
+                .unwrap_or_else(|error| error.view().1)
                 .main()
                 .into_string();
             if html != self.shown {
@@ -91,7 +96,8 @@ impl Tab {
     }
 }
 
-/// The pieces of `after`: each as text, or as its index in `before`.
+/// Encodes each piece of `after` as its index in `before` if it is unchanged, and as text
+/// otherwise.
 fn difference(before: &str, after: &str) -> Value {
     let known: HashMap<&str, usize> = before.split(ROW).zip(0..).collect();
     after

@@ -1,6 +1,7 @@
-//! The data folder: its layout, upgrades, daily backups, and restores.
+//! The data directory: its layout, upgrades, daily backups and restores.
 //!
-//! Each change becomes true by a rename, so that a process may be killed between any two writes.
+//! Every change is committed by a rename, so the process can safely be killed between any two
+//! writes.
 
 use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
@@ -14,74 +15,77 @@ use nico_runtime::files::{PARTIAL, write_private};
 use crate::backup::Backup;
 use crate::error::Error;
 
-/// 1 is the folder of `nico apiserver --data`, which 2 has below `objects/`.
+/// The current layout version. Format 1 is the directory of `nico apiserver --data`; format 2 moves
+/// those files into `objects/`.
 const FORMAT: u32 = 2;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 const DATABASE: &str = "objects.redb";
-const AUTHORITY: &str = "certificates/certificates.pem";
+const CA_FILE: &str = "certificates/certificates.pem";
 
-/// Restored objects while they are written, and when they are complete.
+/// Directories for the objects of a restore: while they are being written, and once they are
+/// complete.
 const RESTORING: &str = "objects.restoring";
 const RESTORED: &str = "objects.restored";
 
-/// Changes that watches can catch up on. Few clients watch, and each change holds an old object.
+/// Number of changes that are kept for watches to catch up on. It is small because few clients
+/// watch, and each change retains an old version of an object.
 const HISTORY: usize = 2048;
 
-/// Backups that are kept, of the daily ones and of those before upgrades.
-const KEPT: usize = 7;
+/// Number of backups to keep of each kind: daily, and before an upgrade.
+const BACKUPS_TO_KEEP: usize = 7;
 
-/// Added to the revision at a restore, as by `etcdutl snapshot restore --bump-revision`: clients that saw later
-/// revisions must list anew.
+/// Added to the revision on restore, like `etcdutl snapshot restore --bump-revision`. This forces
+/// clients that saw later revisions to relist.
 const REVISION_BUMP: Revision = 1_000_000_000;
 
-/// A data folder, locked for this process.
+/// A data directory that this process has locked.
 #[derive(Debug)]
-pub struct DataFolder {
+pub struct DataDirectory {
     path: PathBuf,
     _lock: File,
 }
 
-impl DataFolder {
-    /// Locks a folder, makes it if it is missing, and ends a restore that was cut off.
+impl DataDirectory {
+    /// Locks a data directory, creating it if necessary, and completes an interrupted restore.
     ///
     /// # Errors
-    /// When it is in use, holds something else, or is of a newer format.
+    /// Fails if the directory is in use, contains unrelated files, or has a newer format.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        make_folder(path)?;
+        create_directory(path)?;
         let path = path.canonicalize().map_err(Error::file(path))?;
         let lock = File::open(&path).map_err(Error::file(&path))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => Error::InUse(path.clone()),
             TryLockError::Error(error) => Error::file(&path)(error),
         })?;
-        let folder = Self { path, _lock: lock };
-        folder.check_format()?;
-        fs::set_permissions(&folder.path, Permissions::from_mode(0o700))
-            .map_err(Error::file(&folder.path))?;
-        folder.finish_restore()?;
-        Ok(folder)
+        let directory = Self { path, _lock: lock };
+        directory.check_format()?;
+        fs::set_permissions(&directory.path, Permissions::from_mode(0o700))
+            .map_err(Error::file(&directory.path))?;
+        directory.finish_restore()?;
+        Ok(directory)
     }
 
-    /// The administrator's kubeconfig.
+    /// Returns the path of the admin kubeconfig.
     pub fn kubeconfig(&self) -> PathBuf {
         self.path.join("admin.kubeconfig")
     }
 
-    /// The folder for Git mirrors and the trees that are evaluated.
+    /// Returns the directory for Git mirrors and for the source trees that are evaluated.
     pub fn work(&self) -> PathBuf {
         self.path.join("work")
     }
 
-    /// Whether a server ever ran here.
+    /// Whether a server has ever run in this directory.
     pub fn has_objects(&self) -> bool {
         self.locate(DATABASE).exists()
     }
 
-    /// The backup of a server that does not run.
+    /// Creates a backup while the server is stopped.
     ///
     /// # Errors
-    /// When there are no objects, or they cannot be read.
+    /// Fails if there is no database, or it cannot be read.
     pub async fn backup(&self) -> Result<Backup, Error> {
         if !self.has_objects() {
             return Err(Error::Foreign(self.path.clone()));
@@ -89,12 +93,15 @@ impl DataFolder {
         self.backup_of(&self.database()?).await
     }
 
-    /// Puts a backup in the place of the objects. Those that were there move to `backups/replaced-<time>`.
+    /// Replaces all objects with those of a backup. The previous objects are moved to
+    /// `backups/replaced-<time>`.
     ///
     /// # Errors
-    /// When the folder cannot be written; it has all old objects then, or all new ones.
+    /// Fails if the directory cannot be written. It then contains either all old objects or all new
+    /// ones.
     pub fn restore(&self, backup: &Backup) -> Result<(), Error> {
-        // `nico apiserver` locks only the database. A damaged one is what restores are for.
+        // `nico apiserver` locks only the database, so check that lock too. Other errors are
+        // ignored, because a restore must be able to replace a corrupt database.
         if self.has_objects()
             && let Err(error @ OpenError::InUse(_)) = self.database()
         {
@@ -111,7 +118,7 @@ impl DataFolder {
             &backup.entries,
         )?;
         write(
-            &restoring.join(AUTHORITY),
+            &restoring.join(CA_FILE),
             backup.header.certificates.as_bytes(),
         )?;
         sync(&restoring)?;
@@ -119,13 +126,14 @@ impl DataFolder {
         self.finish_restore()
     }
 
-    /// Opens the objects. Those of another version or format get a backup first, and are then migrated.
+    /// Opens the database. Data from another version or format is first backed up and then
+    /// migrated.
     pub(crate) async fn upgrade(&self) -> Result<Durable, Error> {
         let version = self.path.join("version");
         if fs::read_to_string(&version).unwrap_or_default().trim() != VERSION {
             if self.has_objects() {
                 let now = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
-                self.keep("before-upgrade-", &now, &self.backup().await?)?;
+                self.save_backup("before-upgrade-", &now, &self.backup().await?)?;
             }
             self.migrate()?;
             write(&version, format!("{VERSION}\n").as_bytes())?;
@@ -138,14 +146,15 @@ impl DataFolder {
     }
 
     pub(crate) async fn backup_of(&self, storage: &dyn Storage) -> Result<Backup, Error> {
-        let authority = self.locate(AUTHORITY);
-        let certificates = fs::read_to_string(&authority).map_err(Error::file(&authority))?;
+        let ca_file = self.locate(CA_FILE);
+        let certificates = fs::read_to_string(&ca_file).map_err(Error::file(&ca_file))?;
         let objects = storage.list("", None, None, None).await?;
         Ok(Backup::new(objects, certificates, Timestamp::now()))
     }
 
-    /// Writes a backup as `backups/<kind><time>.jsonl`, unless that exists, and removes the oldest of its kind.
-    pub(crate) fn keep(&self, kind: &str, time: &str, backup: &Backup) -> Result<(), Error> {
+    /// Writes a backup to `backups/<kind><time>.jsonl` unless that file exists, and prunes the
+    /// oldest backups of this kind.
+    pub(crate) fn save_backup(&self, kind: &str, time: &str, backup: &Backup) -> Result<(), Error> {
         let backups = self.path.join("backups");
         let file = backups.join(format!("{kind}{time}.jsonl"));
         if !file.exists() {
@@ -157,7 +166,7 @@ impl DataFolder {
             .iter()
             .rev()
             .filter(|name| name.starts_with(kind))
-            .skip(KEPT);
+            .skip(BACKUPS_TO_KEEP);
         for name in old.chain(names.iter().filter(|name| name.starts_with(PARTIAL))) {
             fs::remove_file(backups.join(name)).map_err(Error::file(&backups))?;
         }
@@ -168,10 +177,10 @@ impl DataFolder {
         Durable::open_with_history(&self.locate(DATABASE).with_file_name(""), HISTORY)
     }
 
-    /// Where a file of the API server is, before, during and after the migration.
+    /// Returns the path of one of the API server's files, whether or not it has been migrated yet.
     fn locate(&self, file: &str) -> PathBuf {
-        let of_format_1 = Some(self.path.join(file)).filter(|path| path.exists());
-        of_format_1.unwrap_or_else(|| self.path.join("objects").join(file))
+        let format_1_path = Some(self.path.join(file)).filter(|path| path.exists());
+        format_1_path.unwrap_or_else(|| self.path.join("objects").join(file))
     }
 
     fn check_format(&self) -> Result<(), Error> {
@@ -186,8 +195,9 @@ impl DataFolder {
             }
             Ok(number) => number.is_ok(),
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                let is_nothing = |name: &String| name == "lost+found" || name.starts_with(PARTIAL);
-                self.has_objects() || names(&self.path)?.iter().all(is_nothing)
+                let is_ignorable =
+                    |name: &String| name == "lost+found" || name.starts_with(PARTIAL);
+                self.has_objects() || names(&self.path)?.iter().all(is_ignorable)
             }
             Err(error) => return Err(Error::file(&file)(error)),
         };
@@ -218,17 +228,17 @@ impl DataFolder {
     }
 }
 
-/// The names in a folder, sorted.
-fn names(folder: &Path) -> Result<Vec<String>, Error> {
+/// Returns the sorted names of a directory's entries.
+fn names(directory: &Path) -> Result<Vec<String>, Error> {
     let name =
         |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
-    let names = fs::read_dir(folder).and_then(|entries| entries.map(name).collect());
-    let mut names: Vec<String> = names.map_err(Error::file(folder))?;
+    let names = fs::read_dir(directory).and_then(|entries| entries.map(name).collect());
+    let mut names: Vec<String> = names.map_err(Error::file(directory))?;
     names.sort();
     Ok(names)
 }
 
-fn make_folder(path: &Path) -> Result<(), Error> {
+fn create_directory(path: &Path) -> Result<(), Error> {
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)
@@ -237,19 +247,19 @@ fn make_folder(path: &Path) -> Result<(), Error> {
 }
 
 fn write(file: &Path, content: &[u8]) -> Result<(), Error> {
-    make_folder(&file.with_file_name(""))?;
+    create_directory(&file.with_file_name(""))?;
     write_private(file, content).map_err(Error::file(file))
 }
 
 fn rename(from: &Path, to: &Path) -> Result<(), Error> {
-    let folder = to.with_file_name("");
-    make_folder(&folder)?;
+    let directory = to.with_file_name("");
+    create_directory(&directory)?;
     fs::rename(from, to).map_err(Error::file(to))?;
-    sync(&folder)
+    sync(&directory)
 }
 
-fn sync(folder: &Path) -> Result<(), Error> {
-    File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(Error::file(folder))
+fn sync(directory: &Path) -> Result<(), Error> {
+    File::open(directory)
+        .and_then(|directory| directory.sync_all())
+        .map_err(Error::file(directory))
 }

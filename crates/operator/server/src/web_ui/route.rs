@@ -1,4 +1,4 @@
-//! From a path to its view.
+//! Maps a URL path to its view.
 
 use std::sync::Arc;
 
@@ -14,46 +14,46 @@ use nico_enrolment::Error;
 use nico_runtime::causes::chain;
 use serde::Deserialize;
 
-use super::parts::{Text, View};
-use super::problem::Problem;
-use super::state::Page;
+use super::components::{Text, View};
+use super::error::RequestError;
+use super::session::Session;
+use super::state::WebUi;
 use super::views::Reports;
-use super::visitor::Visitor;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Filter {
-    /// `not-ready` for machines, `warnings` for the log.
+    /// `not-ready` for machines, `warnings` for Events.
     only: String,
-    /// How many newer Events are left out.
+    /// Number of newer Events to skip, for paging.
     skip: usize,
 }
 
 pub(super) async fn show(
-    State(page): State<Arc<Page>>,
-    visitor: Visitor,
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
     uri: Uri,
-) -> Result<Html<String>, Problem> {
-    Ok(view(&page, &visitor, &uri)
+) -> Result<Html<String>, RequestError> {
+    Ok(view(&ui, &session, &uri)
         .await?
-        .document(Some(visitor.logout())))
+        .document(Some(session.logout())))
 }
 
-/// Whether each rendering asks the Git server and the cluster.
+/// Whether rendering the view queries the Git server and the workload cluster.
 pub(super) fn is_costly(uri: &Uri) -> bool {
     matches!(segments(uri)[..], ["ui", "clusters", _, _, "plan"])
 }
 
-pub(super) async fn view(page: &Page, visitor: &Visitor, uri: &Uri) -> Result<View, Problem> {
+pub(super) async fn view(ui: &WebUi, session: &Session, uri: &Uri) -> Result<View, RequestError> {
     let Query(filter) = Query::<Filter>::try_from_uri(uri).unwrap_or_default();
-    let (snapshot, now) = (page.snapshot().await, Timestamp::now());
+    let (snapshot, now) = (ui.snapshot().await, Timestamp::now());
     let status = status::report(&snapshot, now);
     let inventory = inventory::report(&snapshot, &status);
     let reports = Reports {
         snapshot: &snapshot,
         status: &status,
         inventory: &inventory,
-        visitor,
+        session,
         now,
     };
     let view = match segments(uri)[..] {
@@ -62,14 +62,14 @@ pub(super) async fn view(page: &Page, visitor: &Visitor, uri: &Uri) -> Result<Vi
         ["ui", "log"] => {
             let only_warnings = filter.only == "warnings";
             Some(reports.log(
-                &page.log(|it| it.is_warning || !only_warnings),
+                &ui.log(|it| it.is_warning || !only_warnings),
                 only_warnings,
                 filter.skip,
             ))
         }
         ["ui", "machines", namespace, name] if snapshot.machines.get(namespace, name).is_some() => {
-            // The snapshot has only some of the facts.
-            let machine: Machine = Api::namespaced(page.client.clone(), namespace)
+            // Read the Machine from the API, because the snapshot has only some of its facts.
+            let machine: Machine = Api::namespaced(ui.client.clone(), namespace)
                 .get(name)
                 .await?;
             let configuration = snapshot.configurations.iter().find(|it| {
@@ -79,7 +79,7 @@ pub(super) async fn view(page: &Page, visitor: &Visitor, uri: &Uri) -> Result<Vi
                 Some(name.to_owned()),
                 configuration.map(ResourceExt::name_any),
             ];
-            let log = page.log(|it| {
+            let log = ui.log(|it| {
                 it.namespace == namespace && names.iter().flatten().any(|name| *name == it.name)
             });
             reports.machine(&machine, configuration, &log)
@@ -87,18 +87,18 @@ pub(super) async fn view(page: &Page, visitor: &Visitor, uri: &Uri) -> Result<Vi
         ["ui", "clusters", namespace, name] => reports.cluster(
             namespace,
             name,
-            &page.log(|it| it.namespace == namespace && it.name == name),
+            &ui.log(|it| it.namespace == namespace && it.name == name),
         ),
         ["ui", "clusters", namespace, name, "plan"]
             if snapshot.clusters.get(namespace, name).is_some() =>
         {
-            let observed = read::read(&page.client, &page.settings, namespace, name, now).await;
+            let observed = read::read(&ui.client, &ui.settings, namespace, name, now).await;
             let observed = observed.map_err(|error| Error::Refused(chain(&error)))?;
-            observed.map(|it| Reports::plan(&plan_report::of(&it, &page.settings.intervals, now)))
+            observed.map(|it| Reports::plan(&plan_report::of(&it, &ui.settings.intervals, now)))
         }
         _ => None,
     };
-    let View { title, body } = view.ok_or(Problem::NotFound)?;
+    let View { title, body } = view.ok_or(RequestError::NotFound)?;
     let warnings = status.operator.iter().chain(&status.unread);
     let body = html! { div { @for warning in warnings { p.banner { (Text(&text::sentence(warning))) } } } (body) };
     Ok(View { title, body })

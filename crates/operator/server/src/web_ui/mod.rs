@@ -1,17 +1,17 @@
-//! The web page: HTML from the server, which a script only keeps current.
+//! The web UI: server-rendered HTML, with a small script for live updates.
 //!
-//! - [`state`]: watches; [`visitor`]: sessions, and the check of forms
-//! - [`route`]: from a path to one of the [`views`], which are pure and made of [`parts`]
-//! - [`live`]: server-sent events; [`actions`]: forms; [`problem`]: error pages
+//! - [`state`]: watches; [`session`]: authentication and CSRF protection
+//! - [`route`]: maps a path to one of the [`views`], which are built from [`components`]
+//! - [`live`]: server-sent events; [`actions`]: form handlers; [`error`]: error pages
 
 mod actions;
+mod components;
+mod error;
 mod live;
-mod parts;
-mod problem;
 mod route;
+mod session;
 mod state;
 mod views;
-mod visitor;
 
 use std::sync::{Arc, LazyLock};
 
@@ -26,17 +26,17 @@ use kube::Client;
 use sha2::{Digest, Sha256};
 use tokio::task::JoinSet;
 
-use state::Page;
+use state::WebUi;
 
-static POLICY: LazyLock<String> = LazyLock::new(|| {
-    let style = BASE64_STANDARD.encode(Sha256::digest(parts::STYLE));
+static CONTENT_POLICY: LazyLock<String> = LazyLock::new(|| {
+    let style = BASE64_STANDARD.encode(Sha256::digest(components::STYLE));
     format!(
         "default-src 'none'; script-src 'self'; style-src 'sha256-{style}'; connect-src 'self'; img-src data:; \
          form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     )
 });
 
-/// The routes of the page. Its watches run in `tasks`.
+/// Returns the routes of the web UI, and spawns its watches in `tasks`.
 pub(crate) fn router(
     client: Client,
     settings: nico_clusters::Settings,
@@ -66,13 +66,13 @@ pub(crate) fn router(
             get(route::show).post(actions::on_cluster),
         )
         .fallback(get(route::show))
-        .layer(map_response(protect))
-        .with_state(Arc::new(Page::watch(client, settings, tasks)))
+        .layer(map_response(add_security_headers))
+        .with_state(Arc::new(WebUi::watch(client, settings, tasks)))
 }
 
-async fn protect(mut response: Response) -> Response {
+async fn add_security_headers(mut response: Response) -> Response {
     for (name, value) in [
-        (header::CONTENT_SECURITY_POLICY, POLICY.as_str()),
+        (header::CONTENT_SECURITY_POLICY, CONTENT_POLICY.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
         (header::CACHE_CONTROL, "no-store"),

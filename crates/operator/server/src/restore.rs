@@ -1,11 +1,12 @@
-//! Holds the operator after a restore, and resumes it.
+//! Pauses the operator after a restore, and resumes it.
 //!
-//! A backup does not know what happened after it, so nothing in it may act on a machine as it is.
+//! The machines may have changed since the backup was taken, so the restored objects must not be
+//! applied to them unchecked.
 
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use nico_api::labels::{CLUSTER, HELD, REPEAT_FULL_INSTALL};
+use nico_api::labels::{CLUSTER, PAUSED_AFTER_RESTORE, REPEAT_FULL_INSTALL};
 use nico_api::operator::LEASE;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_apiserver::storage::Stored;
@@ -19,8 +20,8 @@ const LEASES: &str = "coordination.k8s.io/leases/";
 const CONFIGURATIONS: &str = "nio.homystack.com/nixosconfigurations/";
 const OPERATIONS: &str = "nio.homystack.com/machineoperations/";
 
-/// Prepares a backup for its restore: no operator leads, and no request to wipe a disk, no
-/// MachineOperation and no login comes back.
+/// Prepares a backup to be restored: pauses the operator, and removes all logins, MachineOperations
+/// and requests to repeat a full install.
 pub fn prepare(backup: &mut Backup) {
     let created = format!("{:.0}", backup.created());
     let logins = format!("/secrets/{}/{}", login::NAMESPACE, login::PREFIX);
@@ -42,7 +43,7 @@ pub fn prepare(backup: &mut Backup) {
     for entry in &mut backup.entries {
         if is_lease(entry) {
             change(entry, |lease| {
-                lease["metadata"]["annotations"][HELD] = json!(created);
+                lease["metadata"]["annotations"][PAUSED_AFTER_RESTORE] = json!(created);
                 lease["spec"] = json!({});
             });
         } else if entry.key.starts_with(CONFIGURATIONS) {
@@ -58,46 +59,48 @@ pub fn prepare(backup: &mut Backup) {
 }
 
 fn change(entry: &mut Stored, change: impl FnOnce(&mut Value)) {
-    let mut object = serde_json::from_slice(&entry.value).expect("a backup holds JSON");
+    let mut object = serde_json::from_slice(&entry.value).expect("a backup contains valid JSON");
     change(&mut object);
     entry.value = object.to_string().into();
 }
 
-/// The Leases that hold an operator, in all namespaces.
+/// Returns the Leases, in all namespaces, that are marked as paused after a restore.
 ///
 /// # Errors
-/// What the API says.
-pub async fn held(client: &Client) -> kube::Result<Vec<Lease>> {
+/// Returns errors from the Kubernetes API.
+pub async fn paused_leases(client: &Client) -> kube::Result<Vec<Lease>> {
     let by_name = ListParams::default().fields(&format!("metadata.name={LEASE}"));
     let mut leases = Api::<Lease>::all(client.clone())
         .list(&by_name)
         .await?
         .items;
-    leases.retain(|lease| lease.annotations().contains_key(HELD));
+    leases.retain(|lease| lease.annotations().contains_key(PAUSED_AFTER_RESTORE));
     Ok(leases)
 }
 
-/// Lets the operator lead; `false` when it was not held.
+/// Allows the operator to become leader again. Returns `false` if it was not paused.
 ///
 /// # Errors
-/// What the API says. The operator stays held then, and asking again goes on.
+/// Returns errors from the Kubernetes API. The operator then stays paused, and the call can be
+/// repeated.
 pub async fn resume(client: &Client) -> kube::Result<bool> {
-    let leases = held(client).await?;
+    let leases = paused_leases(client).await?;
     if !leases.is_empty() {
-        forget_pinned_commits(client).await?;
+        delete_stale_configurations(client).await?;
     }
     for lease in &leases {
         let api = Api::<Lease>::namespaced(client.clone(), &lease.namespace().unwrap_or_default());
-        let release = Patch::Merge(json!({"metadata": {"annotations": {HELD: null}}}));
-        api.patch(LEASE, &PatchParams::default(), &release).await?;
+        let unpause =
+            Patch::Merge(json!({"metadata": {"annotations": {PAUSED_AFTER_RESTORE: null}}}));
+        api.patch(LEASE, &PatchParams::default(), &unpause).await?;
     }
     Ok(!leases.is_empty())
 }
 
-/// The configurations of a running cluster pin the commit of the backup's day, and would take all machines back
-/// to it at once. They are deleted without touching a host. The cluster makes them again, held, and what differs
-/// then is a rollout.
-async fn forget_pinned_commits(client: &Client) -> kube::Result<()> {
+/// Deletes the NixosConfigurations of running clusters, without touching their hosts. They pin the
+/// commit from the time of the backup, and would revert all machines to it at once. Each cluster
+/// recreates them with `spec.hold` set, so any difference is applied by a normal rollout.
+async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
     let clusters = Api::<KubernetesCluster>::all(client.clone())
         .list(&ListParams::default())
         .await?;
@@ -111,9 +114,9 @@ async fn forget_pinned_commits(client: &Client) -> kube::Result<()> {
         })
         .filter_map(ResourceExt::uid)
         .collect();
-    let of_clusters = ListParams::default().labels(CLUSTER);
+    let with_cluster_label = ListParams::default().labels(CLUSTER);
     for configuration in Api::<NixosConfiguration>::all(client.clone())
-        .list(&of_clusters)
+        .list(&with_cluster_label)
         .await?
     {
         let is_member = configuration
@@ -129,8 +132,8 @@ async fn forget_pinned_commits(client: &Client) -> kube::Result<()> {
                 configuration.name_any(),
             );
             let api = Api::<NixosConfiguration>::namespaced(client.clone(), &namespace);
-            let unguarded = Patch::Merge(json!({"metadata": {"finalizers": null}}));
-            api.patch(&name, &PatchParams::default(), &unguarded)
+            let remove_finalizers = Patch::Merge(json!({"metadata": {"finalizers": null}}));
+            api.patch(&name, &PatchParams::default(), &remove_finalizers)
                 .await?;
             api.delete(&name, &DeleteParams::default()).await?;
         }

@@ -1,4 +1,4 @@
-//! Watches the objects and Events that the page shows.
+//! Watches the objects and Events that the web UI shows.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,32 +14,32 @@ use tokio::task::JoinSet;
 
 use crate::login::Logins;
 
-/// How many Events are held for the page; the API has those of seven days.
-const EVENTS: usize = 5000;
+/// Maximum number of Events in memory. The API server keeps Events for seven days.
+const MAX_EVENTS: usize = 5000;
 
-/// How long the watches may be behind a write.
-const LAG: Duration = Duration::from_secs(10);
+/// Maximum time to wait for the watches to catch up with a write.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What all requests share.
-pub(super) struct Page {
+/// The state that all requests share.
+pub(super) struct WebUi {
     pub(super) client: Client,
     pub(super) logins: Logins,
     pub(super) settings: nico_clusters::Settings,
-    pub(super) seen: watch::Receiver<Seen>,
+    pub(super) cache: watch::Receiver<Cache>,
 }
 
-/// What the watches have seen.
+/// The objects and Events that the watches have delivered.
 #[derive(Default)]
-pub(super) struct Seen {
-    /// `None` until all kinds were listed.
+pub(super) struct Cache {
+    /// `None` until all kinds have been listed.
     pub(super) snapshot: Option<Snapshot>,
-    /// By the time of creation and the uid.
-    log: BTreeMap<(Option<Timestamp>, Option<String>), Record>,
+    /// Events, keyed by creation time and UID.
+    log: BTreeMap<(Option<Timestamp>, Option<String>), EventRecord>,
 }
 
-/// An Event, as far as it is shown.
+/// The fields of an Event that the web UI shows.
 #[derive(Clone)]
-pub(super) struct Record {
+pub(super) struct EventRecord {
     pub(super) time: Timestamp,
     pub(super) is_warning: bool,
     pub(super) kind: String,
@@ -50,13 +50,13 @@ pub(super) struct Record {
     pub(super) reporter: String,
 }
 
-impl Page {
+impl WebUi {
     pub(super) fn watch(
         client: Client,
         settings: nico_clusters::Settings,
         tasks: &mut JoinSet<()>,
     ) -> Self {
-        let (tell, seen) = watch::channel(Seen::default());
+        let (sender, cache) = watch::channel(Cache::default());
         let mut snapshots = Snapshot::follow(&client, &Scope::default()).boxed();
         let mut events = watcher(Api::all(client.clone()), watcher::Config::default())
             .default_backoff()
@@ -64,8 +64,8 @@ impl Page {
         tasks.spawn(async move {
             loop {
                 tokio::select! {
-                    Some(snapshot) = snapshots.next() => tell.send_modify(|seen| seen.snapshot = Some(snapshot)),
-                    Some(event) = events.next() => tell.send_modify(|seen| seen.hear(event.ok())),
+                    Some(snapshot) = snapshots.next() => sender.send_modify(|cache| cache.snapshot = Some(snapshot)),
+                    Some(event) = events.next() => sender.send_modify(|cache| cache.apply_event(event.ok())),
                     else => return,
                 }
             }
@@ -74,35 +74,36 @@ impl Page {
             logins: Logins::new(client.clone()),
             client,
             settings,
-            seen,
+            cache,
         }
     }
 
-    /// The objects, once they were listed.
+    /// Returns the current snapshot, after waiting for the initial list.
     pub(super) async fn snapshot(&self) -> Snapshot {
-        let mut seen = self.seen.clone();
-        let listed = seen.wait_for(|seen| seen.snapshot.is_some()).await;
+        let mut cache = self.cache.clone();
+        let listed = cache.wait_for(|cache| cache.snapshot.is_some()).await;
         listed
             .ok()
-            .and_then(|seen| seen.snapshot.clone())
+            .and_then(|cache| cache.snapshot.clone())
             .unwrap_or_default()
     }
 
-    /// Waits until the watches have seen a write: without script, the next page is not corrected later.
-    pub(super) async fn catch_up(&self, is_seen: impl Fn(&Snapshot) -> bool) {
-        let mut seen = self.seen.clone();
-        let current = seen.wait_for(|seen| seen.snapshot.as_ref().is_some_and(&is_seen));
-        tokio::time::timeout(LAG, current).await.ok();
+    /// Waits until the watches reflect a write. Without JavaScript, a stale page would not be
+    /// updated later.
+    pub(super) async fn catch_up(&self, is_current: impl Fn(&Snapshot) -> bool) {
+        let mut cache = self.cache.clone();
+        let current = cache.wait_for(|cache| cache.snapshot.as_ref().is_some_and(&is_current));
+        tokio::time::timeout(CATCH_UP_TIMEOUT, current).await.ok();
     }
 
-    /// The Events that are wanted, the newest first.
-    pub(super) fn log(&self, is_wanted: impl Fn(&Record) -> bool) -> Vec<Record> {
-        let mut log: Vec<Record> = self
-            .seen
+    /// Returns the Events that match a filter, newest first.
+    pub(super) fn log(&self, filter: impl Fn(&EventRecord) -> bool) -> Vec<EventRecord> {
+        let mut log: Vec<EventRecord> = self
+            .cache
             .borrow()
             .log
             .values()
-            .filter(|it| is_wanted(it))
+            .filter(|it| filter(it))
             .cloned()
             .collect();
         log.sort_by_key(|record| std::cmp::Reverse(record.time));
@@ -110,24 +111,25 @@ impl Page {
     }
 }
 
-/// Whether an object is known as it was written, or newer. The versions of our API server are numbers that grow.
-pub(super) fn has_seen<K: ResourceExt>(known: &Known<K>, written: &K) -> bool {
+/// Whether the cache has an object at the written version or a newer one. This relies on the NICO
+/// server's resource versions being increasing integers.
+pub(super) fn is_cached<K: ResourceExt>(known: &Known<K>, written: &K) -> bool {
     let version = |object: &K| object.resource_version()?.parse::<u64>().ok();
-    let seen = known.get(
+    let cache = known.get(
         &written.namespace().unwrap_or_default(),
         &written.name_any(),
     );
-    seen.and_then(version) >= version(written)
+    cache.and_then(version) >= version(written)
 }
 
-impl Seen {
-    fn hear(&mut self, event: Option<watcher::Event<Event>>) {
+impl Cache {
+    fn apply_event(&mut self, event: Option<watcher::Event<Event>>) {
         let key = |event: &Event| (event.creation_timestamp().map(|time| time.0), event.uid());
         match event {
             Some(watcher::Event::Init) => self.log.clear(),
             Some(watcher::Event::Apply(event) | watcher::Event::InitApply(event)) => {
                 self.log.insert(key(&event), event.into());
-                if self.log.len() > EVENTS {
+                if self.log.len() > MAX_EVENTS {
                     self.log.pop_first();
                 }
             }
@@ -137,17 +139,17 @@ impl Seen {
     }
 }
 
-impl From<Event> for Record {
+impl From<Event> for EventRecord {
     fn from(event: Event) -> Self {
         let repeated = event.series.and_then(|series| series.last_observed_time);
         let exact = repeated.or(event.event_time).map(|time| time.0);
-        let rough = event
+        let coarse = event
             .last_timestamp
             .or(event.metadata.creation_timestamp)
             .map(|time| time.0);
         let object = event.involved_object;
         Self {
-            time: exact.or(rough).unwrap_or_default(),
+            time: exact.or(coarse).unwrap_or_default(),
             is_warning: event.type_.as_deref() == Some("Warning"),
             kind: object.kind.unwrap_or_default(),
             namespace: object.namespace.unwrap_or_default(),

@@ -14,16 +14,16 @@ use nico_terminal::text::size;
 use nico_terminal::tree::Tone;
 use serde_json::Value;
 
-use super::super::parts::{Text, View, button, events, link, path, state, table};
-use super::super::state::Record;
-use super::{FEW, Reports};
+use super::super::components::{Text, View, button, events, link, path, state, table};
+use super::super::state::EventRecord;
+use super::{MAX_SECTION_ROWS, Reports};
 
 impl Reports<'_> {
     pub(in super::super) fn machine(
         &self,
         machine: &Machine,
         configuration: Option<&NixosConfiguration>,
-        log: &[Record],
+        log: &[EventRecord],
     ) -> Option<View> {
         let (namespace, name) = (machine.namespace()?, machine.name_any());
         let entry = self
@@ -33,7 +33,7 @@ impl Reports<'_> {
             .find(|it| it.namespace == namespace && it.name == name)?;
         let status = machine.status.clone().unwrap_or_default();
         let form = |fields: Markup| {
-            self.visitor
+            self.session
                 .form(&path("machines", &namespace, &name), &fields)
         };
         let body = html! {
@@ -42,18 +42,18 @@ impl Reports<'_> {
                 @if let Some(cluster) = &entry.cluster { " in " (link("clusters", &namespace, cluster)) }
             }
             div { @for reason in &entry.reasons { pre { (Text(reason)) } } }
-            @if entry.pending { (self.acceptance(entry)) }
+            @if entry.pending { (self.accept_form(entry)) }
             @else {
                 (form(html! {
                     label { "Labels" input name="labels" placeholder="rack=2, old-" autocapitalize="none"; }
-                    (button("label", "Change labels")) (button("reconcile", "Look again")) (button("blink", "Blink"))
+                    (button("label", "Change labels")) (button("reconcile", "Refresh")) (button("blink", "Blink"))
                     @if machine.spec.maintenance { (button("end-maintenance", "End maintenance")) }
-                    @else { (button("begin-maintenance", "Begin maintenance")) }
+                    @else { (button("begin-maintenance", "Start maintenance")) }
                 }))
             }
             section {
                 @if entry.state == MachineReason::HostKeyChanged.as_str() {
-                    p { "If the key changed on purpose, read its fingerprint at the machine's console:" }
+                    p { "If you changed the host key on purpose, get its fingerprint on the machine's console:" }
                     pre { "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub" }
                     (form(html! {
                         label { "Fingerprint" input name="fingerprint" placeholder="SHA256:…" required; }
@@ -72,19 +72,19 @@ impl Reports<'_> {
             }
             details { summary { "YAML for Git" } pre { (Text(&manifests::yaml(machine))) } }
             h2 { "Events" }
-            (events(log.iter().take(FEW), self.now))
+            (events(log.iter().take(MAX_SECTION_ROWS), self.now))
         };
         Some(View::new(&name, body))
     }
 
-    /// The form that names and accepts a pending machine.
-    pub(super) fn acceptance(&self, machine: &Entry) -> Markup {
+    /// Renders the form for naming and accepting a pending machine.
+    pub(super) fn accept_form(&self, machine: &Entry) -> Markup {
         let fields = html! {
             label { "Name" input name="name" value=(machine.name) required autocapitalize="none"; }
             label { "Labels" input name="labels" placeholder="role=worker" autocapitalize="none"; }
             (button("accept", "Accept")) (button("blink", "Blink"))
         };
-        self.visitor.form(
+        self.session.form(
             &path("machines", &machine.namespace, &machine.name),
             &fields,
         )

@@ -1,4 +1,4 @@
-// Keeps <main> current, without disturbing focus, selection, open details or what is being typed.
+// Updates <main> in place, preserving focus, selection, open <details> and unsubmitted input.
 
 const main = document.querySelector("main");
 const connection = document.getElementById("connection");
@@ -7,28 +7,28 @@ let pieces = [];
 
 const isSame = (one, other) => one.nodeName === other.nodeName && one.id === other.id;
 
-function update(shown, wanted) {
-  if (shown.isEqualNode(wanted)) return;
+function update(shown, desired) {
+  if (shown.isEqualNode(desired)) return;
   if (shown.nodeType !== Node.ELEMENT_NODE) {
-    shown.nodeValue = wanted.nodeValue;
+    shown.nodeValue = desired.nodeValue;
     return;
   }
   for (const { name } of [...shown.attributes]) {
-    if (name !== "open" && !wanted.hasAttribute(name)) shown.removeAttribute(name);
+    if (name !== "open" && !desired.hasAttribute(name)) shown.removeAttribute(name);
   }
-  for (const { name, value } of wanted.attributes) {
+  for (const { name, value } of desired.attributes) {
     if (shown.getAttribute(name) !== value) shown.setAttribute(name, value);
   }
-  updateChildren(shown, wanted);
+  updateChildren(shown, desired);
 }
 
-// An element with an id stays that of its machine: what is typed into it must not move to another one.
-function updateChildren(shown, wanted) {
-  const ids = new Set([...wanted.children].map((child) => child.id));
+// Elements are matched by id, so that text typed into one machine's form never moves to another's.
+function updateChildren(shown, desired) {
+  const ids = new Set([...desired.children].map((child) => child.id));
   for (const child of [...shown.children]) {
     if (child.id && !ids.has(child.id)) child.remove();
   }
-  const children = [...wanted.childNodes];
+  const children = [...desired.childNodes];
   children.forEach((child, index) => {
     const present = shown.childNodes[index];
     if (present && isSame(present, child)) update(present, child);
@@ -48,6 +48,6 @@ events.onmessage = ({ data }) => {
 };
 
 events.onerror = () => {
-  const isOver = events.readyState === EventSource.CLOSED;
-  connection.textContent = isOver ? "Not live: load the page again" : "Reconnecting…";
+  const isClosed = events.readyState === EventSource.CLOSED;
+  connection.textContent = isClosed ? "Disconnected: reload the page" : "Reconnecting…";
 };

@@ -1,4 +1,4 @@
-//! Home, the list of machines, and the log.
+//! The home page, the list of machines, and the list of Events.
 
 use maud::{Markup, html};
 use nico_clusters::report::inventory::Entry;
@@ -6,22 +6,23 @@ use nico_clusters::report::text::cluster_tone;
 use nico_terminal::text::abridge;
 use nico_terminal::tree::Tone;
 
-use super::super::parts::{Text, View, events, link, message, state, table};
-use super::super::state::Record;
-use super::{FEW, Reports};
+use super::super::components::{Text, View, events, link, message, state, table};
+use super::super::state::EventRecord;
+use super::{MAX_SECTION_ROWS, Reports};
 
-/// Events on one page of the log.
-const LOG_PAGE: usize = 100;
+/// Number of Events per page.
+const EVENTS_PER_PAGE: usize = 100;
 
-/// Bytes of a reason in a long list; the machine's own view has all of it.
-const BRIEF: usize = 120;
+/// Maximum length in bytes of a message in a long list. The machine's own view shows it in full.
+const MAX_MESSAGE_BYTES: usize = 120;
 
 impl Reports<'_> {
-    /// What is wrong, then who waits for a person, then what runs.
+    /// Renders the home page: problems first, then machines that await acceptance, then clusters
+    /// and work in progress.
     pub(in super::super) fn home(&self) -> View {
         let section = |title: &str, tone: Tone| {
             let all = Vec::from_iter(self.inventory.machines.iter().filter(|it| it.tone == tone));
-            html! { section { @if !all.is_empty() { h2 { (title) } (rows(&all[..all.len().min(FEW)])) (more(all.len())) } } }
+            html! { section { @if !all.is_empty() { h2 { (title) } (rows(&all[..all.len().min(MAX_SECTION_ROWS)])) (more(all.len())) } } }
         };
         let body = html! {
             (self.summary())
@@ -45,7 +46,7 @@ impl Reports<'_> {
             (self.pending())
             p {
                 @if only_not_ready { a href="?" { "Show all" } }
-                @else { a href="?only=not-ready" { "Show only those that are not ready" } }
+                @else { a href="?only=not-ready" { "Show only machines that are not ready" } }
             }
             @if !shown.is_empty() { (rows(&shown)) }
             p { "To add a machine: " code { "nico machines add ADDRESS" } }
@@ -53,20 +54,25 @@ impl Reports<'_> {
         View::new("Machines", body)
     }
 
-    pub(in super::super) fn log(&self, log: &[Record], only_warnings: bool, skip: usize) -> View {
-        let next = skip.saturating_add(LOG_PAGE);
+    pub(in super::super) fn log(
+        &self,
+        log: &[EventRecord],
+        only_warnings: bool,
+        skip: usize,
+    ) -> View {
+        let next = skip.saturating_add(EVENTS_PER_PAGE);
         let body = html! {
             p { @if only_warnings { a href="?" { "Show all" } } @else { a href="?only=warnings" { "Show only warnings" } } }
-            (events(log.iter().skip(skip).take(LOG_PAGE), self.now))
+            (events(log.iter().skip(skip).take(EVENTS_PER_PAGE), self.now))
             @if log.len() > next { p { a href={ "?skip=" (next) @if only_warnings { "&only=warnings" } } { "Older" } } }
         };
-        View::new("Log", body)
+        View::new("Events", body)
     }
 
     fn summary(&self) -> Markup {
         let machines = &self.inventory.machines;
         let ready = machines.iter().filter(|it| it.ready).count();
-        html! { p aria-live="polite" { "Machines that are ready: " (ready) " of " (machines.len()) } }
+        html! { p aria-live="polite" { "Ready machines: " (ready) " of " (machines.len()) } }
     }
 
     fn pending(&self) -> Markup {
@@ -79,13 +85,13 @@ impl Reports<'_> {
                 .as_str()
         };
         let rows = html! {
-            @for machine in pending.iter().take(FEW) {
+            @for machine in pending.iter().take(MAX_SECTION_ROWS) {
                 tr id={ (machine.namespace) "/" (machine.name) } {
                     td {
                         (link("machines", &machine.namespace, &machine.name)) " " (Text(&machine.address))
                         p { small { (Text(&machine.hardware)) @if let Some(serial) = serial(machine) { ", serial " (Text(serial)) } } }
                     }
-                    td { (self.acceptance(machine)) }
+                    td { (self.accept_form(machine)) }
                 }
             }
         };
@@ -93,7 +99,7 @@ impl Reports<'_> {
             section {
                 @if !pending.is_empty() {
                     h2 { "Waiting to be accepted" }
-                    (table(&["Machine", "Accept it, so that clusters may select it"], &rows))
+                    (table(&["Machine", "Accept it so that clusters can select it"], &rows))
                     (more(pending.len()))
                 }
             }
@@ -104,8 +110,8 @@ impl Reports<'_> {
         if self.status.clusters.is_empty() {
             return html! {
                 p {
-                    "None yet. Add machines with " code { "nico machines add ADDRESS" } " and accept them here; "
-                    code { "nico init" } " then writes the flake for them."
+                    "No clusters yet. Add machines with " code { "nico machines add ADDRESS" } " and accept them here; "
+                    code { "nico init" } " then generates a flake for them."
                 }
             };
         }
@@ -120,12 +126,12 @@ impl Reports<'_> {
                     }
                     td {
                         @let concern = cluster.waits_for.first().map(|it| &it.message);
-                        @if let Some(now) = cluster.activity.as_ref().or(concern) { (message(now)) }
+                        @if let Some(activity) = cluster.activity.as_ref().or(concern) { (message(activity)) }
                     }
                 }
             }
         };
-        table(&["Name", "State", "Nodes", "Now"], &rows)
+        table(&["Name", "State", "Nodes", "Activity"], &rows)
     }
 }
 
@@ -141,17 +147,17 @@ fn rows(machines: &[&Entry]) -> Markup {
             }
         }
     };
-    table(&["Name", "State", "Cluster", "Hardware", "Why"], &rows)
+    table(&["Name", "State", "Cluster", "Hardware", "Message"], &rows)
 }
 
-/// The reasons of a machine in a list of so many.
+/// Renders a machine's messages, abridged if the list has many `machines`.
 pub(super) fn reasons(reasons: &[String], machines: usize) -> Markup {
     html! {
-        @if machines <= FEW { @for reason in reasons { (message(reason)) } }
-        @else if !reasons.is_empty() { p { (Text(&abridge(reasons.join("; "), BRIEF))) } }
+        @if machines <= MAX_SECTION_ROWS { @for reason in reasons { (message(reason)) } }
+        @else if !reasons.is_empty() { p { (Text(&abridge(reasons.join("; "), MAX_MESSAGE_BYTES))) } }
     }
 }
 
 fn more(all: usize) -> Markup {
-    html! { @if all > FEW { p { a href="/ui/machines?only=not-ready" { "and " (all - FEW) " more" } } } }
+    html! { @if all > MAX_SECTION_ROWS { p { a href="/ui/machines?only=not-ready" { "and " (all - MAX_SECTION_ROWS) " more" } } } }
 }

@@ -1,0 +1,93 @@
+//! Authenticates requests by their session cookie, and protects forms against cross-site request
+//! forgery (CSRF).
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::header::COOKIE;
+use axum::http::request::Parts;
+use maud::{Markup, html};
+
+use super::error::RequestError;
+use super::state::WebUi;
+use crate::backup::sha256;
+use crate::login::Role;
+
+/// The cookie's name. The `__Host-` prefix makes browsers accept it only from this exact host, over
+/// TLS.
+const COOKIE_NAME: &str = "__Host-nico";
+
+/// The session of a logged-in user.
+pub(super) struct Session {
+    pub(super) token: String,
+    role: Role,
+}
+
+/// Returns the value of the `Set-Cookie` header.
+pub(super) fn cookie(token: &str, seconds: i64) -> String {
+    format!("{COOKIE_NAME}={token}; Max-Age={seconds}; Path=/; Secure; HttpOnly; SameSite=Strict")
+}
+
+impl FromRequestParts<Arc<WebUi>> for Session {
+    type Rejection = RequestError;
+
+    async fn from_request_parts(
+        request: &mut Parts,
+        ui: &Arc<WebUi>,
+    ) -> Result<Self, RequestError> {
+        let headers = request
+            .headers
+            .get_all(COOKIE)
+            .iter()
+            .filter_map(|it| it.to_str().ok());
+        let token = headers
+            .flat_map(|it| it.split(';'))
+            .find_map(|it| it.trim().strip_prefix(COOKIE_NAME)?.strip_prefix('='));
+        let token = token.ok_or(RequestError::NotLoggedIn)?.to_owned();
+        let role = ui
+            .logins
+            .session(&token)
+            .await?
+            .ok_or(RequestError::NotLoggedIn)?;
+        Ok(Self { token, role })
+    }
+}
+
+impl Session {
+    /// Renders a form that posts to `path`, or nothing for a read-only user.
+    pub(super) fn form(&self, path: &str, fields: &Markup) -> Markup {
+        html! { @if self.role == Role::Admin { (self.csrf_form(path, fields)) } }
+    }
+
+    /// Renders the logout form.
+    pub(super) fn logout(&self) -> Markup {
+        self.csrf_form("/ui/logout", &html! { button { "Log out" } })
+    }
+
+    /// Rejects a form whose CSRF token does not belong to this session.
+    pub(super) fn check_csrf(&self, csrf: &str) -> Result<(), RequestError> {
+        // Compare digests, so that the timing of the comparison reveals nothing about the token.
+        let is_ours = sha256(csrf.as_bytes()) == sha256(self.csrf().as_bytes());
+        is_ours.then_some(()).ok_or(RequestError::Forbidden(
+            "This form belongs to another session. Reload the page.",
+        ))
+    }
+
+    /// Checks the CSRF token, and rejects read-only users.
+    pub(super) fn authorize_change(&self, csrf: &str) -> Result<(), RequestError> {
+        self.check_csrf(csrf)?;
+        (self.role == Role::Admin)
+            .then_some(())
+            .ok_or(RequestError::Forbidden("Your session is read-only."))
+    }
+
+    fn csrf_form(&self, path: &str, fields: &Markup) -> Markup {
+        html! { form method="post" action=(path) { input type="hidden" name="csrf" value=(self.csrf()); (fields) } }
+    }
+
+    /// Returns the CSRF token. It is sent in a form field, because a form cannot set a header
+    /// without JavaScript.
+    fn csrf(&self) -> String {
+        sha256(format!("csrf {}", self.token).as_bytes())
+    }
+}
