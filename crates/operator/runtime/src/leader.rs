@@ -370,7 +370,7 @@ impl Leadership {
         match tokio::time::timeout(self.candidate.timing.retry, self.candidate.release()).await {
             Ok(Ok(())) => info!(lease = self.candidate.name, "lease released"),
             Ok(Err(error)) => {
-                warn!(%error, lease = self.candidate.name, "cannot release the lease")
+                warn!(%error, lease = self.candidate.name, "cannot release the lease");
             }
             Err(_) => warn!(lease = self.candidate.name, "timed out releasing the lease"),
         }

@@ -107,7 +107,7 @@ pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
     match state {
         MachineState::Missing => waits_for.push("the Machine does not exist".to_owned()),
         MachineState::Waiting => {
-            waits_for.push("no NixosConfiguration has been created yet".to_owned())
+            waits_for.push("no NixosConfiguration has been created yet".to_owned());
         }
         MachineState::NotReady if waits_for.is_empty() => {
             let mut servers = inputs.cluster.api_servers.iter();
