@@ -9,11 +9,12 @@ use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
 
 use crate::host::{Host, HostError};
 
-/// The files that a cluster puts on a host, and what it makes of the host besides.
+/// Lists the files that a cluster puts on a host. k3s keeps the state of runc and the sockets of its
+/// shims in /run/containerd, which it shares with Docker; they stay until the next boot.
 const FILES: &str = "\
 find /etc/rancher /run/flannel /run/k3s /var/lib/cni /var/lib/kubelet /var/lib/nio /var/lib/rancher \
   /etc/kubernetes /run/containerd /var/lib/containerd /var/lib/etcd \
-  -mindepth 1 ! -type d 2>/dev/null || true";
+  -mindepth 1 ! -type d ! -path '/run/containerd/runc/*' ! -path '/run/containerd/s/*' 2>/dev/null || true";
 const TRACES: &str = "\
 ls /sys/class/net | grep -x -e cni0 -e flannel.1 -e 'veth.*'
 grep /var/lib/kubelet/ /proc/self/mounts
