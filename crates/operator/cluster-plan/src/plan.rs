@@ -139,8 +139,9 @@ pub struct Assessment {
 ///
 /// Pure: the same snapshot and time give the same plan.
 pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan {
+    let inventory = Inventory::of(observed);
     if observed.cluster.metadata.deletion_timestamp.is_some() {
-        let deletion = deletion::next(observed);
+        let deletion = deletion::next(&inventory);
         return Plan {
             status: status::while_deleting(observed, &deletion, now),
             actions: match has_finalizer(observed) {
@@ -150,7 +151,6 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
             look_again: intervals.unready,
         };
     }
-    let inventory = Inventory::of(observed);
     let assessment = assess(&inventory, now);
     let status = status::of(&inventory, &assessment, now);
     Plan {
@@ -310,7 +310,7 @@ fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
             let is_let_go = planes.iter().any(|plane| plane.leaving.contains(&machine));
             let is_named = named.iter().any(|name| name == machine.as_str());
             (!is_member && (is_let_go || !is_named)).then(|| Leaving {
-                has_machine: observed.machines.contains_key(&machine),
+                has_machine: inventory.get(&machine).machine.is_some(),
                 is_claimed: is_let_go,
                 machine: readiness::judge(
                     inventory,

@@ -10,6 +10,7 @@ use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{NixosConfiguration, condition, labels};
 
+use super::inventory::Inventory;
 use super::secret_actions;
 use crate::action::Action;
 use crate::naming;
@@ -26,20 +27,13 @@ pub struct Deletion {
 }
 
 /// Decides what to do about a cluster that is being deleted.
-pub fn next(observed: &Observed) -> Deletion {
+pub fn next(inventory: &Inventory<'_>) -> Deletion {
+    let observed = inventory.observed;
     let mut actions = secret_actions::set_owners(observed);
-    actions.extend(releases(observed));
-    let of_role = |role: Role| {
-        observed
-            .configurations
-            .values()
-            .filter(move |configuration| {
-                (role_of(configuration) == Role::Worker) == (role == Role::Worker)
-            })
-            .collect::<Vec<_>>()
-    };
-    let workers = of_role(Role::Worker);
-    let control_plane = of_role(Role::ControlPlane);
+    actions.extend(releases(inventory));
+    // Not the views: they have one configuration for each machine, and every one must be deleted.
+    let (workers, control_plane): (Vec<_>, Vec<_>) = (observed.configurations.values())
+        .partition(|configuration| role_of(configuration) == Role::Worker);
     let (in_hand, later) = match (workers.is_empty(), control_plane.is_empty()) {
         (true, _) => (&control_plane, ""),
         (false, true) => (&workers, ""),
@@ -56,10 +50,7 @@ pub fn next(observed: &Observed) -> Deletion {
             message: waiting(in_hand, later),
         };
     }
-    let holds_machines = [Role::ControlPlane, Role::Worker]
-        .into_iter()
-        .any(|role| observed.held(role).next().is_some());
-    if holds_machines {
+    if inventory.iter().any(|(_, view)| view.claim.is_some()) {
         return Deletion {
             actions,
             message: "giving machines back".to_owned(),
@@ -74,16 +65,14 @@ pub fn next(observed: &Observed) -> Deletion {
 }
 
 /// Gives back the machines that carry no configuration of the cluster any more.
-fn releases(observed: &Observed) -> Vec<Action> {
+fn releases(inventory: &Inventory<'_>) -> Vec<Action> {
     [Role::Worker, Role::ControlPlane]
         .into_iter()
-        .flat_map(|role| observed.held(role))
-        .filter(|name| observed.configuration_of(name).is_none())
-        .map(|name| Action::Release {
+        .flat_map(|role| inventory.claimed(role))
+        .filter(|(_, view)| view.configuration.is_none())
+        .map(|(name, view)| Action::Release {
             machine: name.clone(),
-            version: observed.machines[name]
-                .resource_version()
-                .unwrap_or_default(),
+            version: (view.machine.and_then(ResourceExt::resource_version)).unwrap_or_default(),
         })
         .collect()
 }
@@ -151,7 +140,7 @@ mod tests {
     use crate::fixtures::World;
 
     fn deleted(world: &mut World) -> Vec<String> {
-        next(&world.observed)
+        next(&Inventory::of(&world.observed))
             .actions
             .iter()
             .map(|action| match action {
@@ -197,7 +186,7 @@ mod tests {
         world.start_removal("w-01");
         world.say("w-01", "MachineNotReachable", "no route to 10.0.0.2");
         assert_eq!(
-            next(&world.observed).message,
+            next(&Inventory::of(&world.observed)).message,
             "taking configurations off w-01 (MachineNotReachable: no route to 10.0.0.2); then the control plane"
         );
     }

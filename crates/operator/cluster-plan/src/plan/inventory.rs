@@ -7,6 +7,7 @@ use nico_api::{Machine, MachineOperation, NixosConfiguration};
 use nico_distribution::{ApiServer, Distribution, Inspection};
 
 use crate::observed::{Claim, Node, Observed, Workload};
+use crate::role::Role;
 
 use super::etcd::Membership;
 use super::identity::node_of;
@@ -30,6 +31,8 @@ pub struct Inventory<'a> {
 pub struct MachineView<'a> {
     /// The Machine; `None` after it was deleted.
     pub machine: Option<&'a Machine>,
+    /// The role for which the cluster has claimed the Machine.
+    pub claim: Option<Role>,
     /// The cluster's NixosConfiguration for the machine.
     pub configuration: Option<&'a NixosConfiguration>,
     /// The machine's Node in the workload cluster's last answer.
@@ -42,6 +45,7 @@ pub struct MachineView<'a> {
 
 static UNKNOWN: MachineView<'static> = MachineView {
     machine: None,
+    claim: None,
     configuration: None,
     node: None,
     inspection: None,
@@ -58,8 +62,8 @@ impl<'a> Inventory<'a> {
         };
         let mut views: BTreeMap<MachineName, MachineView<'a>> = BTreeMap::new();
         for (name, machine) in &observed.machines {
-            if matches!(observed.claim(machine), Claim::Ours(_)) {
-                views.entry(name.clone()).or_default();
+            if let Claim::Ours(role) = observed.claim(machine) {
+                views.entry(name.clone()).or_default().claim = Some(role);
             }
         }
         for configuration in observed.configurations.values() {
@@ -96,6 +100,11 @@ impl<'a> Inventory<'a> {
     /// All machines, by name.
     pub fn iter(&self) -> impl Iterator<Item = (&MachineName, &MachineView<'a>)> {
         self.views.iter()
+    }
+
+    /// The machines that the cluster has claimed for a role, by name.
+    pub fn claimed(&self, role: Role) -> impl Iterator<Item = (&MachineName, &MachineView<'a>)> {
+        self.iter().filter(move |(_, it)| it.claim == Some(role))
     }
 
     /// The state of a machine's own API server. `nico plan` inspects no hosts, and relies on the

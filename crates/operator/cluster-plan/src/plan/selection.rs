@@ -75,7 +75,7 @@ impl PlaneSelection {
 pub fn select(inventory: &Inventory<'_>) -> Selection {
     let observed = inventory.observed;
     let spec = &observed.cluster.spec;
-    let left_to_elders = rivals::left_to_elders(observed);
+    let left_to_elders = rivals::left_to_elders(inventory);
     let named_workers = names(spec.data_plane().named_machines());
     let search = |role, plane: &Plane, reserved: &BTreeSet<MachineName>| {
         examine(inventory, role, plane, reserved, &left_to_elders)
@@ -205,7 +205,10 @@ fn examine(
     left_to_elders: &BTreeSet<MachineName>,
 ) -> Examined {
     let observed = inventory.observed;
-    let held: BTreeSet<MachineName> = observed.held(role).cloned().collect();
+    let held: BTreeSet<MachineName> = inventory
+        .claimed(role)
+        .map(|(name, _)| name.clone())
+        .collect();
     let wanted = plane.size();
     let mut examined = Examined {
         wanted,
@@ -271,7 +274,7 @@ fn examine(
         let verdict = match other_role(&name) {
             _ if is_back => Verdict::Free,
             Some(other) => Verdict::PassedOver(PassedOver::OtherRole(other)),
-            None => judge(observed, &name, left_to_elders),
+            None => judge(inventory, &name, left_to_elders),
         };
         match verdict {
             Verdict::Free if examined.free.len() < claimable => examined.free.push(name),

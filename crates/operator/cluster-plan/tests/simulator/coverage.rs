@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 pub(crate) enum Situation {
     ControlPlaneUpdated,
     WorkerUpdated,
+    RepairedDuringDrain,
     BadRevisionOnControlPlane,
     BadRevisionOnWorker,
     JoinFailedAfterPromotion,
@@ -17,9 +18,10 @@ pub(crate) enum Situation {
 }
 
 impl Situation {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
+        Self::RepairedDuringDrain,
         Self::BadRevisionOnControlPlane,
         Self::BadRevisionOnWorker,
         Self::JoinFailedAfterPromotion,

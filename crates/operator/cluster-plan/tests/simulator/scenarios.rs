@@ -98,3 +98,18 @@ fn a_dead_machine_in_maintenance_does_not_block_staging() {
     let setup = Setup::one_cluster(K3s, 3, 2);
     play(&setup, &events, Situation::ControlPlaneUpdated);
 }
+
+#[test]
+fn a_control_plane_that_fails_during_the_drain_of_another_is_repaired() {
+    let minute = Event::Run {
+        rounds: 20,
+        seconds: 3,
+    };
+    let mut events = Vec::from_iter((0..3).map(Event::ToggleBudget));
+    events.extend([Event::Push(0, Quality::Upgrade), minute]);
+    events.extend([Event::ToggleApiServer(2), minute]);
+    events.extend((0..3).map(Event::ToggleBudget));
+    events.push(minute);
+    let setup = Setup::one_cluster(Kubeadm, 3, 1);
+    play(&setup, &events, Situation::RepairedDuringDrain);
+}

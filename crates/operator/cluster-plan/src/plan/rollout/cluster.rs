@@ -164,6 +164,11 @@ impl RolloutNode<'_> {
         self.machine.machine == machine.machine
     }
 
+    /// Whether the node is being drained for its update, and still runs its previous revision.
+    pub(super) fn is_draining(&self) -> bool {
+        self.stage == Stage::Draining && self.active == Some(Change::Update)
+    }
+
     /// Whether updates wait until the revision is staged on this machine. They do not wait for a
     /// machine that is down and cannot be changed.
     pub(super) fn blocks_staging(&self) -> bool {
@@ -229,6 +234,14 @@ impl<'a> ClusterState<'a> {
         match self.nodes.iter_mut().find(|node| node.is(machine)) {
             Some(node) => node.active = Some(change),
             None => self.removals.push(machine.machine.clone()),
+        }
+    }
+
+    /// Records the activation that follows a drain, so that later checks of the same plan count it.
+    pub(super) fn activate(&mut self, machine: &MachineState) {
+        let since = self.input.now;
+        for node in self.nodes.iter_mut().filter(|node| node.is(machine)) {
+            node.stage = Stage::Changing { since };
         }
     }
 

@@ -76,7 +76,14 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
         return blockers;
     }
     let others = || cluster.others(Role::ControlPlane, machine);
-    let is_in_the_way = |node: &&RolloutNode<'_>| !needs_other_control_planes(cluster, node);
+    let is_draining = own.is_some_and(RolloutNode::is_draining);
+    // A drain has restarted nothing yet, so it must not block the repair that it waits for. If the
+    // repaired node was drained too and then recovers, the first of the two that is empty continues.
+    let gives_way = |node: &RolloutNode<'_>| {
+        node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
+    };
+    let is_in_the_way =
+        |node: &&RolloutNode<'_>| !gives_way(node) && !needs_other_control_planes(cluster, node);
     blockers.extend(others().filter(is_in_the_way).find_map(active_change));
     match machine.is_alive() {
         true => blockers.extend(healthy_control_plane(cluster, machine)),
@@ -86,7 +93,7 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
 }
 
 /// Workers that are down count against the budget, whoever took them down. Joining machines have
-/// never served, and do not. For the repair of a worker, only changes in progress count.
+/// never served, and do not. For the repair of a worker, only restarts in progress count.
 fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let others = || {
         let others = cluster.others(Role::Worker, machine);
@@ -96,8 +103,9 @@ fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<B
         &cluster.input.strategy.max_unavailable_workers,
         others().count() + 1,
     );
-    let is_unavailable = |node: &&RolloutNode<'_>| {
-        node.active.is_some() || (machine.is_alive() && !node.machine.is_alive())
+    let is_unavailable = |node: &&RolloutNode<'_>| match machine.is_alive() {
+        true => node.active.is_some() || !node.machine.is_alive(),
+        false => node.active.is_some() && !node.is_draining(),
     };
     let mut down = names(others().filter(is_unavailable));
     let forgotten = cluster
@@ -158,7 +166,8 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
     ));
     blockers.extend(input.api_not_ready());
     let is_explained = |peer: &Peer| {
-        let mut nodes = cluster.nodes.iter().filter(|node| node.active.is_some());
+        let is_restarting = |node: &&RolloutNode<'_>| node.active.is_some() && !node.is_draining();
+        let mut nodes = cluster.nodes.iter().filter(is_restarting);
         unhealthy.iter().any(|name| peer.is_of(name))
             || nodes.any(|node| peer.is_of(&node.machine.machine))
     };

@@ -11,6 +11,14 @@ use super::cluster::{ClusterState, RolloutNode};
 use super::order::Order;
 use super::stage::Stage;
 
+/// The blockers that only a healthier cluster can lift.
+const UNHEALTHY: [BlockerReason; 4] = [
+    BlockerReason::ControlPlaneUnhealthy,
+    BlockerReason::EtcdMemberUnhealthy,
+    BlockerReason::EtcdQuorumAtRisk,
+    BlockerReason::MaxUnavailable,
+];
+
 /// The state of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum State {
@@ -72,10 +80,16 @@ pub(super) fn of(
             State::Finished
         };
     }
+    // Another node failed during the drain, and nothing is being done that could repair it.
+    let waits_after_drain = any(|node| node.is_draining())
+        && !any(|node| node.active.is_some() && !node.is_draining())
+        && reasons(Change::Update).any(|reason| UNHEALTHY.contains(&reason));
     if let Some(Err(refusal)) = order {
         State::Refused(refusal.clone())
     } else if is_drain_blocked(Change::Update) {
         State::DrainBlocked
+    } else if waits_after_drain {
+        State::Unhealthy
     } else if any(|node| node.stage.is_in_progress()) {
         State::Changing
     } else if input.paused {

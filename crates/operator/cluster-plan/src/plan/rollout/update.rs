@@ -34,6 +34,7 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
         // Another node may have gone down during the drain.
         let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
         if blockers.is_empty() {
+            planner.cluster.activate(machine);
             planner.push(machine, Move::Activate(health::check_for(input, machine)));
         }
         planner.block(machine, Change::Update, blockers);
@@ -169,7 +170,9 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
         if !blockers.is_empty() {
             // Queueing behind another update is the normal course of a rollout, and not reported.
-            let is_updating = |node: &RolloutNode<'_>| node.active == Some(Change::Update);
+            let is_updating = |node: &RolloutNode<'_>| {
+                node.active == Some(Change::Update) && (machine.is_alive() || !node.is_draining())
+            };
             if !planner.cluster.of_role(role).any(is_updating) {
                 planner.block(machine, Change::Update, blockers);
             }

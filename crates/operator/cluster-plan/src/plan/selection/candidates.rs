@@ -11,6 +11,7 @@ use nico_api::reason::ClusterReason;
 use nico_api::{Machine, condition};
 
 use crate::observed::{Claim, Observed};
+use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
 use super::rivals;
@@ -39,10 +40,11 @@ pub(super) enum Verdict {
 
 /// Whether a machine can be claimed now.
 pub(super) fn judge(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     name: &MachineName,
     left_to_elders: &BTreeSet<MachineName>,
 ) -> Verdict {
+    let observed = inventory.observed;
     let Some(machine) = observed.machines.get(name) else {
         return Verdict::PassedOver(match observed.unreadable_machines.get(name.as_str()) {
             Some(error) => PassedOver::Unreadable(error.clone()),
@@ -60,7 +62,7 @@ pub(super) fn judge(
             true
         }
     };
-    match unfit(observed, name, machine) {
+    match unfit(inventory, name, machine) {
         Some(why) => Verdict::PassedOver(why),
         None if gives_way => Verdict::GivingWay,
         None if left_to_elders.contains(name) => Verdict::PassedOver(PassedOver::LeftToElder),
@@ -70,7 +72,7 @@ pub(super) fn judge(
 
 /// Why a machine that nobody holds is not taken.
 pub(super) fn unfit(
-    observed: &Observed,
+    inventory: &Inventory<'_>,
     name: &MachineName,
     machine: &Machine,
 ) -> Option<PassedOver> {
@@ -84,9 +86,9 @@ pub(super) fn unfit(
         .and_then(|status| status.applied_configuration.clone());
     if machine.metadata.deletion_timestamp.is_some() {
         Some(PassedOver::BeingDeleted)
-    } else if let Some(other) = observed.configured_by_others.get(name) {
+    } else if let Some(other) = inventory.observed.configured_by_others.get(name) {
         Some(PassedOver::Configured(other.clone()))
-    } else if machine.has_configuration() && observed.configuration_of(name).is_none() {
+    } else if machine.has_configuration() && inventory.get(name).configuration.is_none() {
         Some(PassedOver::Configured(applied.unwrap_or_default()))
     } else if machine.spec.maintenance {
         Some(PassedOver::Maintenance)

@@ -6,13 +6,15 @@ use nico_api::names::MachineName;
 use nico_api::{Machine, labels};
 
 use crate::observed::{Claim, Observed, Rival, claimant_uid};
+use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
 use super::candidates::{matching, names, unfit};
 
 /// Free machines that older clusters are about to claim: all that each of them misses, in the
 /// order of their age, if it can complete its control plane now.
-pub(super) fn left_to_elders(observed: &Observed) -> BTreeSet<MachineName> {
+pub(super) fn left_to_elders(inventory: &Inventory<'_>) -> BTreeSet<MachineName> {
+    let observed = inventory.observed;
     let mut elders: Vec<&Rival> = observed
         .rivals
         .iter()
@@ -26,7 +28,7 @@ pub(super) fn left_to_elders(observed: &Observed) -> BTreeSet<MachineName> {
         let missing = elder.control_plane.size() - held.len();
         let claims: Vec<MachineName> = candidates_of(observed, elder)
             .into_iter()
-            .filter(|name| !left.contains(name) && is_free(observed, name))
+            .filter(|name| !left.contains(name) && is_free(inventory, name))
             .take(missing)
             .collect();
         if claims.len() == missing {
@@ -49,9 +51,10 @@ fn candidates_of(observed: &Observed, rival: &Rival) -> Vec<MachineName> {
         .collect()
 }
 
-fn is_free(observed: &Observed, name: &MachineName) -> bool {
+fn is_free(inventory: &Inventory<'_>, name: &MachineName) -> bool {
+    let observed = inventory.observed;
     observed.machines.get(name).is_some_and(|machine| {
-        observed.claim(machine) == Claim::None && unfit(observed, name, machine).is_none()
+        observed.claim(machine) == Claim::None && unfit(inventory, name, machine).is_none()
     })
 }
 

@@ -79,6 +79,12 @@ impl World {
             return Ok(Reason::RolledBack);
         }
         let host = &self.hosts[machine];
+        let mut nodes = self.clusters[number].nodes.iter();
+        if (!worked || host.has_api_server_fault)
+            && nodes.any(|(other, node)| other != machine && node.drain.is_some())
+        {
+            self.coverage.note(Situation::RepairedDuringDrain);
+        }
         self.coverage
             .note(match (host.is_victim, host.is_control_plane()) {
                 (true, true) => Situation::BadRevisionOnControlPlane,

@@ -114,3 +114,46 @@ fn the_drain_of_a_node_that_goes_down_is_over() {
         .insert("w-01".to_owned(), vec![terminating]);
     assert_eq!(case.moves(), ["activate w-01"]);
 }
+
+/// A cluster in which every drain has evicted its last Pod.
+fn emptied(lines: &[&str]) -> Case {
+    let mut case = Case::of(lines).drained();
+    for line in lines.iter().filter(|line| line.contains("draining")) {
+        let name = line.split(' ').next().unwrap();
+        case.view().draining.insert(name.to_owned(), vec![]);
+    }
+    case
+}
+
+#[test]
+fn a_node_that_fails_during_a_drain_is_repaired_before_the_drained_one_is_updated() {
+    let healthy = "cp-01 current ready";
+    for (drained, failed) in [("cp-02", "cp-03"), ("w-01", "w-02")] {
+        let drained = format!("{drained} draining ready");
+        let case = emptied(&[healthy, &drained, &format!("{failed} staged down")]);
+        assert_eq!(case.moves(), [format!("activate {failed}")]);
+        assert_eq!(case.step().state, State::Changing);
+
+        let case = emptied(&[healthy, &drained, &format!("{failed} changing down")]);
+        assert_eq!(case.moves(), NOTHING, "{failed} is being repaired");
+
+        let case = emptied(&[healthy, &drained, &format!("{failed} current down")]);
+        assert_eq!(case.moves(), NOTHING, "{failed} has no repair");
+        assert_eq!(case.step().state, State::Unhealthy);
+    }
+}
+
+#[test]
+fn exactly_one_of_two_drained_control_planes_is_updated() {
+    for (second, third, expected) in [
+        ("ready", "ready", "activate cp-02"),
+        ("ready", "down", "activate cp-03"),
+        ("down", "ready", "activate cp-02"),
+        ("down", "down", "activate cp-02"),
+    ] {
+        let second = format!("cp-02 draining {second}");
+        let third = format!("cp-03 draining {third}");
+        let case = emptied(&["cp-01 current ready", &second, &third]);
+        assert_eq!(case.moves(), [expected], "{second}, {third}");
+    }
+}
