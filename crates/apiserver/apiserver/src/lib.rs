@@ -37,9 +37,15 @@ mod table;
 mod transport;
 mod types;
 mod verbs;
+#[cfg(feature = "simulation")]
 mod workloads;
 
+#[cfg(feature = "simulation")]
 pub mod faults;
+#[cfg(not(feature = "simulation"))]
+#[path = "faults/disabled.rs"]
+mod faults;
+#[cfg(feature = "simulation")]
 #[doc(hidden)]
 pub mod fuzzing;
 
@@ -48,6 +54,8 @@ pub use nico_apiserver_schema as schema;
 pub use nico_apiserver_storage as storage;
 
 pub use access::{Authorization, SigningKeyError, TokenFileError};
-pub use server::{Builder, History, Server, StartError};
+#[cfg(feature = "simulation")]
+pub use server::History;
+pub use server::{Builder, Server, StartError};
 pub use status::{Cause, Details, Status};
 pub use transport::{Administrator, CertificateError, OWN_NAME};

@@ -16,15 +16,20 @@ use crate::access::{
 };
 use crate::bootstrap;
 use crate::controllers::{self, Settings};
-use crate::faults::{Faults, Window};
+use crate::faults::Faults;
+#[cfg(feature = "simulation")]
+use crate::faults::Window;
 use crate::state::Api;
 use crate::status::Status;
 use crate::transport::{
     CertificateError, Certificates, Connections, Listener, Mount, Pair, Responder, kubeconfig,
     server_config, usual_names,
 };
+#[cfg(feature = "simulation")]
 use crate::workloads;
-use nico_apiserver_storage::{Memory, Storage, StorageError};
+#[cfg(feature = "simulation")]
+use nico_apiserver_storage::StorageError;
+use nico_apiserver_storage::{Memory, Storage};
 
 /// A server could not start.
 #[derive(Debug, thiserror::Error)]
@@ -71,6 +76,7 @@ pub struct Builder {
     storage: Option<Arc<dyn Storage>>,
     faults: Faults,
     controllers: Settings,
+    #[cfg(feature = "simulation")]
     simulate_workloads: bool,
     certificates: Option<PathBuf>,
     server_certificate: Option<PathBuf>,
@@ -85,14 +91,18 @@ pub struct Server {
     kubeconfig: String,
     certificates: Certificates,
     tasks: TaskTracker,
+    #[cfg(feature = "simulation")]
     connections: Arc<Connections>,
+    #[cfg(feature = "simulation")]
     faults: Faults,
+    #[cfg(feature = "simulation")]
     window: Arc<Window>,
     mount: Arc<OnceLock<Mount>>,
     shutdown: DropGuard,
 }
 
 /// What a restart leaves of the history.
+#[cfg(feature = "simulation")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum History {
     /// All of it: a client can go on where it was.
@@ -179,6 +189,7 @@ impl Builder {
 
     /// What goes wrong on purpose from the beginning; nothing unless told otherwise. More can be
     /// added [later](Server::faults).
+    #[cfg(feature = "simulation")]
     #[must_use]
     pub fn faults(mut self, faults: Faults) -> Self {
         self.faults = faults;
@@ -202,6 +213,7 @@ impl Builder {
 
     /// Whether Deployments and their kin make Pods, and Pods on Ready Nodes run and end as if
     /// there were kubelets; not unless told so.
+    #[cfg(feature = "simulation")]
     #[must_use]
     pub fn simulate_workloads(mut self, simulate: bool) -> Self {
         self.simulate_workloads = simulate;
@@ -257,7 +269,10 @@ impl Builder {
 
         let shutdown = CancellationToken::new();
         let storage = self.storage.unwrap_or_else(|| Arc::new(Memory::default()));
+        #[cfg(feature = "simulation")]
         let window = Arc::new(Window::new(storage));
+        #[cfg(feature = "simulation")]
+        let storage = window.clone();
         let key = self
             .signing_key
             .as_deref()
@@ -269,7 +284,7 @@ impl Builder {
                 Audit::to_file(&path).map_err(|source| StartError::Audit { path, source })?;
             access = access.with_audit(audit);
         }
-        let api = Arc::new(Api::new(window.clone(), access, shutdown.clone()));
+        let api = Arc::new(Api::new(storage, access, shutdown.clone()));
         for namespace in bootstrap::NAMESPACES {
             bootstrap::ensure_namespace(&api, namespace).await?;
             controllers::furnish(&api, namespace, &certificates.authority).await?;
@@ -283,6 +298,7 @@ impl Builder {
             tasks.spawn(controllers::roles::follow(api.clone(), seen));
         }
         controllers::start(&api, &tasks, self.controllers, &certificates.authority);
+        #[cfg(feature = "simulation")]
         if self.simulate_workloads {
             tasks.spawn(workloads::run(api.clone()));
         }
@@ -312,8 +328,11 @@ impl Builder {
             certificates,
             url,
             tasks,
+            #[cfg(feature = "simulation")]
             connections,
+            #[cfg(feature = "simulation")]
             faults,
+            #[cfg(feature = "simulation")]
             window,
             mount,
             shutdown: shutdown.drop_guard(),
@@ -334,6 +353,7 @@ impl Server {
             storage: None,
             faults: Faults::default(),
             controllers: Settings::default(),
+            #[cfg(feature = "simulation")]
             simulate_workloads: false,
             certificates: None,
             server_certificate: None,
@@ -369,6 +389,7 @@ impl Server {
     }
 
     /// What goes wrong on purpose.
+    #[cfg(feature = "simulation")]
     pub fn faults(&self) -> &Faults {
         &self.faults
     }
@@ -380,6 +401,7 @@ impl Server {
     ///
     /// # Errors
     /// If the history is to be lost and the storage does not work; the server serves all the same.
+    #[cfg(feature = "simulation")]
     pub async fn restart(&self, history: History) -> Result<(), StorageError> {
         self.connections
             .restart(async {

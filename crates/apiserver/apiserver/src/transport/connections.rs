@@ -33,6 +33,7 @@ impl Connections {
     }
 
     /// Cuts all connections. While none is open, does `meanwhile`; only then new ones are served.
+    #[cfg(feature = "simulation")]
     pub async fn restart<T>(&self, meanwhile: impl Future<Output = T>) -> T {
         let mut current = self.current.write().await;
         current.cut.cancel();
