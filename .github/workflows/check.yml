@@ -32,3 +32,4 @@ jobs:
       - run: .ci/run
         env:
           NICO_E2E_K3S: /opt/k3s/k3s
+      - run: scripts/check-features
