@@ -22,6 +22,7 @@ pub mod containers;
 mod control_group;
 mod daemon;
 mod demo;
+mod deprecated;
 pub mod flake;
 pub mod flux;
 pub mod host;
@@ -44,5 +45,9 @@ mod workloads;
 
 pub use command::CommandError;
 pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
+#[allow(deprecated, reason = "re-exported for compatibility")]
+pub use deprecated::{
+    EtcdError, EtcdOptions, KubeletError, KubeletOptions, Peer, Role, etcd, kubelet,
+};
 pub use k3s::{K3sError, k3s};
 pub use sandbox::{FIVE_HOSTS, Sandbox, SandboxError, clean};
