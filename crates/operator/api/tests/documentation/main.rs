@@ -1,5 +1,5 @@
-//! The pages of the documentation: their links lead somewhere, and troubleshooting explains every reason
-//! of every kind once, and no other. And the layers of modules, which the architecture promises.
+//! Checks the documentation: links resolve, troubleshooting covers exactly the reasons that exist,
+//! and the module layers match the architecture.
 
 mod imports;
 mod layers;
@@ -9,48 +9,63 @@ use std::collections::BTreeSet;
 
 const PAGE: &str = include_str!("../../../../../docs/guide/troubleshooting.md");
 
-/// The words that stand in backticks in the first column of the tables of a section.
-fn explained(title: &str) -> BTreeSet<&'static str> {
-    let mut section = PAGE
-        .lines()
-        .skip_while(|line| *line != format!("## {title}"))
-        .skip(1)
-        .take_while(|line| !line.starts_with("## "))
-        .peekable();
-    assert!(section.peek().is_some(), "there is no section {title}");
-    section
-        .filter_map(|line| line.strip_prefix("| `"))
-        .filter_map(|line| line.split(" | ").next())
-        .flat_map(|cell| cell.split(['`', ',', ' ']))
-        .filter(|word| !word.is_empty())
-        .collect()
+/// The (kind, reason) pairs of all table rows of the form `| reasons | kinds | advice |`.
+fn documented(page: &str) -> Vec<(&str, &str)> {
+    let mut pairs = Vec::new();
+    for row in page.lines().filter(|line| line.starts_with("| `")) {
+        let cells = Vec::from_iter(row.trim_matches('|').split('|').map(str::trim));
+        let [reasons, kinds, advice] = cells[..] else {
+            panic!("expected three cells: {row}");
+        };
+        assert!(!advice.is_empty(), "no advice: {row}");
+        for kind in kinds.split(", ") {
+            let kind = match kind {
+                "Configuration" => "NixosConfiguration",
+                "Cluster" => "KubernetesCluster",
+                other => other,
+            };
+            pairs.extend(reasons.split(", ").map(|it| (kind, it.trim_matches('`'))));
+        }
+    }
+    pairs
 }
 
-/// In the section of its kind, or in the one for several kinds.
-#[test]
-fn every_reason_is_explained_once_and_no_other() {
-    let shared = explained("Several kinds");
-    let mut unused = shared.clone();
-    for (kind, title) in [
-        ("Machine", "Machines"),
-        ("NixosConfiguration", "Configurations"),
-        ("KubernetesCluster", "Clusters"),
-        ("Blocker", "Blockers"),
-    ] {
-        let reasons: BTreeSet<_> = nico_api::reason::all()
-            .into_iter()
-            .filter(|(of, _, _)| *of == kind)
-            .map(|(_, reason, _)| reason)
-            .collect();
-        let own = explained(title);
-        let missing: Vec<_> = reasons.difference(&(&own | &shared)).copied().collect();
-        let unknown: Vec<_> = own.difference(&reasons).collect();
-        let twice: Vec<_> = own.intersection(&shared).collect();
-        assert!(
-            missing.is_empty() && unknown.is_empty() && twice.is_empty(),
-            "{title}: missing {missing:?}, unknown {unknown:?}, twice {twice:?}"
-        );
-        unused.retain(|reason| !reasons.contains(reason));
+/// Lists the reasons that the page omits, repeats or invents.
+fn problems(page: &str) -> Vec<String> {
+    let all = nico_api::reason::all().into_iter();
+    let known = BTreeSet::from_iter(all.map(|(kind, reason, _)| (kind, reason)));
+    let (mut seen, mut problems) = (BTreeSet::new(), Vec::new());
+    for pair @ (kind, reason) in documented(page) {
+        if !known.contains(&pair) {
+            problems.push(format!("unknown: {kind} {reason}"));
+        } else if !seen.insert(pair) {
+            problems.push(format!("repeated: {kind} {reason}"));
+        }
     }
-    assert!(unused.is_empty(), "no kind has {unused:?}");
+    let missing = known.difference(&seen);
+    problems.extend(missing.map(|(kind, reason)| format!("missing: {kind} {reason}")));
+    problems
+}
+
+#[test]
+fn troubleshooting_has_advice_for_every_reason_exactly_once() {
+    assert_eq!(problems(PAGE), [""; 0]);
+}
+
+#[test]
+fn a_missing_repeated_or_unknown_reason_is_reported() {
+    let row = "| `Paused` | Cluster, Blocker |";
+    for (replacement, expected) in [
+        ("| `Paused` | Cluster |", "missing: Blocker Paused"),
+        (
+            "| `Paused` | Cluster, Blocker, Blocker |",
+            "repeated: Blocker Paused",
+        ),
+        (
+            "| `Paused` | Cluster, Blocker, Machine |",
+            "unknown: Machine Paused",
+        ),
+    ] {
+        assert_eq!(problems(&PAGE.replace(row, replacement)), [expected]);
+    }
 }
