@@ -1,4 +1,4 @@
-//! Actions on a cluster. An action carries all that it needs.
+//! The actions that the planner returns. Each carries all the data needed to execute it.
 
 mod causes;
 
@@ -13,83 +13,83 @@ use crate::observed::ObjectVersion;
 use crate::role::Role;
 pub use causes::{Cause, Failure, Need};
 
-/// One change to the Kubernetes API. Doing it twice is the same as doing it once.
+/// One idempotent change to the management cluster or the workload cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
-    /// Puts the finalizer on the cluster. First of all, so that nothing is left behind.
+    /// Adds the finalizer to the cluster. Runs first, so that a deletion leaves nothing behind.
     AddFinalizer,
-    /// Takes a NixosConfiguration over that the cluster made before it was restored.
+    /// Adopts a NixosConfiguration that the cluster created before it was restored from a backup.
     Adopt {
         /// The NixosConfiguration.
         orphan: ObjectVersion,
-        /// Whether its machine runs it, as far as anybody knows.
+        /// Whether the machine is believed to have run this configuration.
         ran: bool,
     },
-    /// Makes the cluster the owner of a Secret, or takes the owner off it.
+    /// Sets the cluster as the owner of a Secret, or removes the owner reference.
     SetSecretOwner {
         /// The Secret.
         secret: ObjectVersion,
-        /// Whether it is to have one.
+        /// Whether the Secret should have an owner reference.
         owned: bool,
     },
-    /// Claims a machine, provided that it is still as it was read.
+    /// Claims a Machine, unless it has changed since it was read.
     Claim {
         /// The machine.
         machine: MachineName,
-        /// What it is to be.
+        /// The machine's role in the cluster.
         role: Role,
-        /// resourceVersion that was read.
+        /// The Machine's observed resourceVersion.
         version: String,
     },
-    /// Gives a machine back, provided that it is still as it was read.
+    /// Releases the claim on a Machine, unless it has changed since it was read.
     Release {
         /// The machine.
         machine: MachineName,
-        /// resourceVersion that was read.
+        /// The Machine's observed resourceVersion.
         version: String,
     },
-    /// Makes the Secret with the join token, unless there is one.
+    /// Creates the join token Secret, unless it exists.
     CreateJoinToken,
-    /// Makes the Secret with the join token again, of which there is only a copy left.
+    /// Recreates a deleted join token Secret from its copy.
     RestoreJoinToken {
         /// Name of the copy.
         copy: String,
     },
-    /// Copies what is in a Secret for machines into one that never changes, provided that it is still
-    /// what the copy is named after.
+    /// Copies the keys that machines use from a Secret into an immutable Secret, provided that they
+    /// still match the hash in the copy's name.
     CopySecret {
         /// Name of the Secret.
         secret: String,
         /// Name of the copy.
         copy: String,
     },
-    /// Makes the NixosConfiguration of a machine.
+    /// Creates the NixosConfiguration of a machine.
     CreateConfiguration(Box<NixosConfiguration>),
-    /// Brings the NixosConfiguration of a machine to the wanted revision.
+    /// Updates the NixosConfiguration of a machine to the desired revision.
     UpdateConfiguration(Box<NixosConfiguration>),
-    /// Has the wanted revision copied to a machine, where it waits.
+    /// Stages the desired revision on a machine without activating it.
     StageConfiguration(Box<NixosConfiguration>),
-    /// Tells a machine of another server to join, should it start with an empty disk.
+    /// Updates a machine's join target: the control plane node that it joins after a reinstall.
     InformMachine(Box<NixosConfiguration>),
     /// Stores the progress of a machine's health check on its NixosConfiguration.
     RecordHealth(Box<NixosConfiguration>),
-    /// Removes the notes of a rollout: the machine is back.
+    /// Removes the rollout annotations once the machine is healthy again.
     SettleConfiguration(Box<NixosConfiguration>),
-    /// Brings a machine on which a rollout failed back to what it ran before.
+    /// Rolls a machine back to its previous configuration after a failed update.
     RollBackConfiguration {
-        /// What it ran, with the notes.
+        /// The previous configuration, with the rollout annotations.
         configuration: Box<NixosConfiguration>,
-        /// How the rollout failed.
+        /// The failure that caused the rollback.
         failure: Failure,
     },
-    /// Notes how a rollout failed on a machine.
+    /// Records a rollout failure on a machine without rolling it back.
     NoteFailure {
-        /// What it has, with the notes.
+        /// The machine's configuration, with the rollout annotations.
         configuration: Box<NixosConfiguration>,
-        /// How the rollout failed.
+        /// The failure to record.
         failure: Failure,
     },
-    /// Passes the cluster's annotation `reconcile-at` on to a first configuration that is stalled.
+    /// Copies the cluster's `reconcile-at` annotation to a machine's stalled first configuration.
     RetryConfiguration {
         /// The machine.
         machine: MachineName,
@@ -98,20 +98,20 @@ pub enum Action {
         /// The value of the annotation.
         request: String,
     },
-    /// Notes on a Node of the new cluster that it is being drained, and cordons it.
+    /// Cordons a Node of the workload cluster and annotates it as being drained.
     DrainNode {
         /// The machine.
         machine: MachineName,
         /// Name of the Node.
         node: String,
-        /// Since when.
+        /// The start time of the drain.
         since: Timestamp,
-        /// Names the rollout.
+        /// The hash that identifies the rollout.
         attempt: String,
-        /// Whether it has to be cordoned.
+        /// Whether the Node has to be cordoned; false if it already is.
         cordon: bool,
     },
-    /// Evicts a Pod of the new cluster.
+    /// Evicts a Pod of the workload cluster.
     EvictPod {
         /// The machine.
         machine: MachineName,
@@ -119,28 +119,28 @@ pub enum Action {
         namespace: String,
         /// Name of the Pod.
         name: String,
-        /// Its uid, so that no other is evicted in its place.
+        /// The Pod's uid, so that a new Pod with the same name is not evicted.
         uid: String,
     },
-    /// Takes the note off a Node of the new cluster, and the cordon if it came with the note.
+    /// Removes the drain annotations from a Node, and uncordons it if NICO cordoned it.
     RestoreNode {
         /// The machine.
         machine: MachineName,
         /// Name of the Node.
         node: String,
-        /// Whether to uncordon it.
+        /// Whether to uncordon the Node.
         uncordon: bool,
     },
-    /// Removes a Node from the new cluster.
+    /// Deletes a Node from the workload cluster.
     DeleteNode {
         /// The machine.
         machine: MachineName,
         /// Name of the Node.
         node: String,
-        /// Its uid, so that no other is deleted in its place.
+        /// The Node's uid, so that a new Node with the same name is not deleted.
         uid: String,
     },
-    /// Deletes the password that k3s or RKE2 remembers of a machine without a Node.
+    /// Deletes the node password that k3s or RKE2 still stores for a machine without a Node.
     DeleteNodePassword {
         /// The machine.
         machine: MachineName,
@@ -151,7 +151,7 @@ pub enum Action {
     },
     /// Creates a MachineOperation that removes an etcd member.
     RemoveEtcdMember {
-        /// The operation, for a control plane that stays.
+        /// The operation, which runs on one of the remaining control plane nodes.
         operation: Box<MachineOperation>,
         /// The member's name.
         member: String,
@@ -183,59 +183,59 @@ pub enum Action {
         /// The operation's uid.
         uid: String,
     },
-    /// Deletes the NixosConfiguration of a machine, which takes it off the machine.
+    /// Deletes the NixosConfiguration of a machine, which resets the machine.
     DeleteConfiguration {
         /// The machine.
         machine: MachineName,
         /// Name of the NixosConfiguration.
         name: String,
-        /// Its uid, so that no other is deleted in its place.
+        /// The object's uid, so that a new object with the same name is not deleted.
         uid: String,
     },
-    /// Notes on a machine that it was installed from scratch.
+    /// Annotates a Machine to record that its full installation has completed.
     MarkInstalled {
         /// The machine.
         machine: MachineName,
         /// Name of the NixosConfiguration that installed it.
         configuration: String,
-        /// resourceVersion that was read.
+        /// The Machine's observed resourceVersion.
         version: String,
     },
-    /// Makes the Secret with the kubeconfig.
+    /// Creates the kubeconfig Secret.
     PublishKubeconfig(Kubeconfig),
-    /// Puts another kubeconfig into its Secret, provided that this is still as it was read.
+    /// Replaces the kubeconfig in its Secret, unless the Secret has changed since it was read.
     RenewKubeconfig {
         /// The kubeconfig.
         kubeconfig: Kubeconfig,
-        /// resourceVersion that was read.
+        /// The Secret's observed resourceVersion.
         version: String,
-        /// Why.
+        /// The reason for the replacement.
         cause: Cause,
     },
-    /// Deletes a Secret that the cluster made.
+    /// Deletes a Secret that the cluster created.
     DeleteSecret {
-        /// Its name.
+        /// Name of the Secret.
         name: String,
-        /// Its uid, so that no other is deleted in its place.
+        /// The Secret's uid, so that a new Secret with the same name is not deleted.
         uid: String,
     },
-    /// Takes the finalizer off the cluster. Last of all.
+    /// Removes the finalizer from the cluster. Runs last.
     RemoveFinalizer,
 }
 
-/// An action in words.
+/// A human-readable description of an action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// The machine that it concerns.
+    /// The affected machine.
     pub machine: Option<String>,
-    /// What it does, in the imperative.
+    /// The action, in the imperative.
     pub what: String,
-    /// Its usual reason, to follow "because".
+    /// The usual reason for the action, worded to follow "because".
     pub why: String,
 }
 
 impl Action {
-    /// Describes the action, which is one of the cluster with this name.
+    /// Describes the action. `cluster` is the name of the cluster that it belongs to.
     pub fn describe(&self, cluster: &str) -> Description {
         let step = |machine: Option<&MachineName>, what: String, why: String| Description {
             machine: machine.map(ToString::to_string),
@@ -245,29 +245,30 @@ impl Action {
         match self {
             Self::AddFinalizer => step(
                 None,
-                "put the finalizer on the cluster".to_owned(),
-                "nothing may be left behind when the cluster is deleted".to_owned(),
+                "add the finalizer to the cluster".to_owned(),
+                "deleting the cluster must also clean up its machines and Secrets".to_owned(),
             ),
             Self::Adopt { orphan, .. } => step(
                 None,
-                format!("take {} over", orphan.name),
-                "the cluster made it before it was restored".to_owned(),
+                format!("adopt NixosConfiguration {}", orphan.name),
+                "the cluster created it before being restored from a backup".to_owned(),
             ),
             Self::SetSecretOwner {
                 secret,
                 owned: true,
             } => step(
                 None,
-                format!("make the cluster the owner of Secret {}", secret.name),
-                "it goes with the cluster, which is being deleted".to_owned(),
+                format!("set the cluster as the owner of Secret {}", secret.name),
+                "the Secret must be deleted together with the cluster".to_owned(),
             ),
             Self::SetSecretOwner {
                 secret,
                 owned: false,
             } => step(
                 None,
-                format!("take the owner off Secret {}", secret.name),
-                "Kubernetes would delete it when it is restored from a backup".to_owned(),
+                format!("remove the owner reference from Secret {}", secret.name),
+                "Kubernetes would garbage-collect the Secret after a restore from backup"
+                    .to_owned(),
             ),
             Self::Claim { machine, role, .. } => step(
                 Some(machine),
@@ -276,45 +277,46 @@ impl Action {
             ),
             Self::Release { machine, .. } => step(
                 Some(machine),
-                format!("give Machine {machine} back"),
-                "the cluster does not use it, and nothing of the cluster is on it".to_owned(),
+                format!("release Machine {machine}"),
+                "the cluster no longer uses it, and it has no configuration of the cluster"
+                    .to_owned(),
             ),
             Self::CreateJoinToken => step(
                 None,
                 format!(
-                    "make Secret {} with a join token",
+                    "create Secret {} with a join token",
                     naming::join_token(cluster)
                 ),
-                "there is none".to_owned(),
+                "the cluster has no join token yet".to_owned(),
             ),
             Self::RestoreJoinToken { copy } => step(
                 None,
                 format!(
-                    "make Secret {} again, from its copy {copy}",
+                    "restore Secret {} from its copy {copy}",
                     naming::join_token(cluster)
                 ),
-                "it is gone, and the machines know its token".to_owned(),
+                "the Secret was deleted, and the machines still use its token".to_owned(),
             ),
             Self::CopySecret { secret, copy } => step(
                 None,
-                format!("copy what Secret {secret} has for machines to {copy}"),
-                "a copy never changes: another value reaches one machine after the other"
+                format!("copy Secret {secret} to {copy}"),
+                "machines use immutable copies, so that a new value can be rolled out node by node"
                     .to_owned(),
             ),
             Self::PublishKubeconfig(kubeconfig) => step(
                 Some(kubeconfig.machine()),
                 format!(
-                    "make Secret {} with the kubeconfig",
+                    "create Secret {} with the kubeconfig",
                     naming::kubeconfig(cluster)
                 ),
-                format!("it was found on {} and works", kubeconfig.machine()),
+                format!("a working kubeconfig was found on {}", kubeconfig.machine()),
             ),
             Self::RenewKubeconfig {
                 kubeconfig, cause, ..
             } => step(
                 Some(kubeconfig.machine()),
                 format!(
-                    "put the kubeconfig of {} into Secret {}",
+                    "publish the kubeconfig of {} in Secret {}",
                     kubeconfig.machine(),
                     naming::kubeconfig(cluster)
                 ),
@@ -323,17 +325,17 @@ impl Action {
             Self::DeleteSecret { name, .. } => step(
                 None,
                 format!("delete Secret {name}"),
-                "no machine uses this copy any more".to_owned(),
+                "no machine uses this copy anymore".to_owned(),
             ),
             Self::RemoveFinalizer => step(
                 None,
-                "take the finalizer off the cluster".to_owned(),
-                "nothing of it is left".to_owned(),
+                "remove the finalizer from the cluster".to_owned(),
+                "the cleanup is complete".to_owned(),
             ),
             Self::DeleteNode { machine, node, .. } => step(
                 Some(machine),
-                format!("remove Node {node} from the cluster"),
-                format!("{machine} leaves the cluster"),
+                format!("delete Node {node} from the workload cluster"),
+                format!("{machine} is leaving the cluster"),
             ),
             Self::DeleteNodePassword { machine, name, .. } => step(
                 Some(machine),
@@ -344,14 +346,15 @@ impl Action {
                 let host = &operation.spec.machine_ref.name;
                 Description {
                     machine: Some(host.clone()),
-                    what: format!("remove the etcd member {member}, from {host}"),
-                    why: "its machine leaves the cluster, or has lost the member's data".to_owned(),
+                    what: format!("remove etcd member {member} through {host}"),
+                    why: "the member's machine is leaving the cluster or has lost its etcd data"
+                        .to_owned(),
                 }
             }
             Self::ApproveOperation { machine, name, .. } => step(
                 Some(machine),
                 format!("approve MachineOperation {name}"),
-                format!("the cluster can spare {machine}"),
+                format!("the cluster can tolerate {machine} going down"),
             ),
             Self::RecordOperationHealth { machine, name, .. } => step(
                 Some(machine),
@@ -373,8 +376,8 @@ impl Action {
             }
             Self::DeleteConfiguration { machine, name, .. } => step(
                 Some(machine),
-                format!("delete NixosConfiguration {name}, which puts #minimal on {machine}"),
-                format!("{machine} leaves the cluster"),
+                format!("delete NixosConfiguration {name}, which resets {machine} to #minimal"),
+                format!("{machine} is leaving the cluster"),
             ),
             Self::MarkInstalled {
                 machine,
@@ -382,13 +385,15 @@ impl Action {
                 ..
             } => step(
                 Some(machine),
-                format!("note on Machine {machine} that it was installed from scratch"),
-                format!("NixosConfiguration {configuration} says so; it is never wiped again"),
+                format!("mark Machine {machine} as installed"),
+                format!(
+                    "NixosConfiguration {configuration} has installed it, and its disk must not be wiped again"
+                ),
             ),
             Self::RetryConfiguration { machine, name, .. } => step(
                 Some(machine),
-                format!("try NixosConfiguration {name} again"),
-                "it is stalled, and the annotation reconcile-at of the cluster asks for it"
+                format!("retry NixosConfiguration {name}"),
+                "it is stalled, and the cluster's reconcile-at annotation requests a retry"
                     .to_owned(),
             ),
             Self::DrainNode {
@@ -400,9 +405,9 @@ impl Action {
                 Some(machine),
                 match cordon {
                     true => format!("cordon and drain Node {node}"),
-                    false => format!("drain Node {node}, which is cordoned already"),
+                    false => format!("drain Node {node}, which is already cordoned"),
                 },
-                format!("it is the turn of {machine}"),
+                format!("{machine} is the next machine to be taken down"),
             ),
             Self::EvictPod {
                 machine,
@@ -412,7 +417,7 @@ impl Action {
             } => step(
                 Some(machine),
                 format!("evict Pod {namespace}/{name}"),
-                format!("{machine} is being drained, and nothing forbids it"),
+                format!("{machine} is being drained, and nothing blocks the eviction"),
             ),
             Self::RestoreNode {
                 machine,
@@ -422,15 +427,15 @@ impl Action {
                 Some(machine),
                 match uncordon {
                     true => format!("uncordon Node {node}"),
-                    false => format!("take the notes of the drain off Node {node}"),
+                    false => format!("remove the drain annotations from Node {node}"),
                 },
-                format!("{machine} is not being changed any more"),
+                format!("{machine} no longer needs to be drained"),
             ),
             Self::CreateConfiguration(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     let (name, notes) = (configuration.name_any(), creation_notes(configuration));
                     (
-                        format!("make NixosConfiguration {name} at {revision}{notes}"),
+                        format!("create NixosConfiguration {name} at {revision}{notes}"),
                         format!("{machine} has no configuration"),
                     )
                 })
@@ -438,29 +443,30 @@ impl Action {
             Self::UpdateConfiguration(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (
-                        format!("bring {machine} to {revision}"),
-                        "it runs something else".to_owned(),
+                        format!("update {machine} to {revision}"),
+                        "it does not run the desired revision".to_owned(),
                     )
                 })
             }
             Self::StageConfiguration(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (
-                        format!("have {revision} copied to {machine}, where it waits"),
-                        "it runs something else".to_owned(),
+                        format!("stage {revision} on {machine}"),
+                        "it does not run the desired revision".to_owned(),
                     )
                 })
             }
             Self::InformMachine(configuration) => Description::of(configuration, |machine, _| {
                 (
-                    format!("tell {machine} of another server to join, should its disk be empty"),
-                    "the one that it knows is not the one to join any more".to_owned(),
+                    format!("update the join target of {machine}"),
+                    "the control plane node that it would join after a reinstall has changed"
+                        .to_owned(),
                 )
             }),
             Self::SettleConfiguration(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (
-                        format!("note that {machine} is back"),
+                        format!("mark the update of {machine} as complete"),
                         format!("it runs {revision} and is ready"),
                     )
                 })
@@ -469,14 +475,17 @@ impl Action {
                 configuration,
                 failure,
             } => Description::of(configuration, |machine, revision| {
-                (format!("put {machine} back to {revision}"), failed(failure))
+                (
+                    format!("roll back {machine} to {revision}"),
+                    failed(failure),
+                )
             }),
             Self::NoteFailure {
                 configuration,
                 failure,
             } => Description::of(configuration, |machine, _| {
                 (
-                    format!("stop the rollout at {machine}, which stays as it is"),
+                    format!("stop the rollout at {machine} without rolling it back"),
                     failed(failure),
                 )
             }),
@@ -485,7 +494,7 @@ impl Action {
 }
 
 impl Description {
-    /// `words` gets the machine and the revision of the configuration.
+    /// Describes an action on a configuration. `words` receives the machine and the short revision.
     fn of(
         configuration: &NixosConfiguration,
         words: impl FnOnce(&str, &str) -> (String, String),
@@ -509,8 +518,6 @@ fn creation_notes(configuration: &NixosConfiguration) -> String {
     let wipe = spec
         .full_install
         .then_some(", which WIPES its disk and installs it from scratch");
-    let hold = spec
-        .hold
-        .then_some(", which waits on the machine for its turn");
+    let hold = spec.hold.then_some(", staged but not yet activated");
     wipe.into_iter().chain(hold).collect()
 }

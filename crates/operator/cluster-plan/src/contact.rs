@@ -1,20 +1,20 @@
-//! Time for which a new cluster has answered, or has not. Pure.
+//! Tracks how long a workload cluster has been reachable or unreachable.
 //!
-//! One failed request may be a moment's trouble. After a minute the state of the cluster is unknown,
-//! and its first answers afterwards are not reliable: a Node that went away while the API was down is
-//! Ready there until the cluster has noticed.
+//! A single failed request may be transient. After a minute of failures the state of the cluster is
+//! unknown, and its first responses afterwards are unreliable: a Node that went down during the API
+//! outage stays Ready until Kubernetes notices.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
-/// How long a cluster may be silent before nothing is known of it any more.
+/// The time for which a cluster may be unreachable before its state counts as unknown.
 pub const SILENCE: SignedDuration = SignedDuration::from_secs(60);
 
-/// How long a cluster must have answered after that before its Nodes are what they say: 50 s are
-/// Kubernetes' own patience with a Node of which nothing is heard, and its controllers have to
-/// elect a leader before, which takes 17 s.
+/// The time for which a cluster must be reachable again before the status of its Nodes is trusted.
+/// Kubernetes' node monitor grace period is 50 s, and starts only after the controller manager has
+/// elected a leader, which takes 17 s.
 pub const NOTICING: SignedDuration = SignedDuration::from_secs(90);
 
-/// When a cluster was asked with and without success.
+/// The history of successful and failed requests to a workload cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Contact {
     was_in_doubt: bool,
@@ -23,8 +23,8 @@ pub struct Contact {
 }
 
 impl Contact {
-    /// What an operator knows that has not asked yet: whether the last one was in doubt when it
-    /// wrote the status. Then the first answer counts as one after a long silence.
+    /// The history before this process has made a request. If the last status reported the cluster's
+    /// state as unknown, the first response counts as a recovery from a long outage.
     pub fn new(was_in_doubt: bool) -> Self {
         Self {
             was_in_doubt,
@@ -32,9 +32,9 @@ impl Contact {
         }
     }
 
-    /// Notes an answer. Gives since when the cluster answers again, if it had been silent for so
-    /// long that nothing was known of it. A short silence soon after that counts too: the cluster
-    /// begins to notice anew.
+    /// Records a successful request, and returns the time of the last recovery from a long outage.
+    /// A short outage soon after a recovery counts as a new recovery, because it restarts the node
+    /// monitor grace period.
     pub fn answered(&mut self, now: Timestamp) -> Option<Timestamp> {
         if std::mem::take(&mut self.was_in_doubt) {
             self.back_since = Some(now);
@@ -49,7 +49,7 @@ impl Contact {
         self.back_since
     }
 
-    /// Notes that there was no answer. Gives since when there is none.
+    /// Records a failed request, and returns the start time of the outage.
     pub fn failed(&mut self, now: Timestamp) -> Timestamp {
         *self.silent_since.get_or_insert(now)
     }
@@ -61,19 +61,19 @@ mod tests {
     use crate::fixtures::at;
 
     #[test]
-    fn only_the_end_of_a_long_silence_is_a_return() {
+    fn only_the_end_of_a_long_outage_is_a_recovery() {
         let mut contact = Contact::default();
         assert_eq!(contact.answered(at(0)), None);
         assert_eq!(contact.failed(at(10)), at(10));
         assert_eq!(contact.failed(at(69)), at(10));
-        assert_eq!(contact.answered(at(69)), None, "that was not long");
+        assert_eq!(contact.answered(at(69)), None, "the outage was short");
         assert_eq!(contact.failed(at(100)), at(100));
         assert_eq!(contact.answered(at(160)), Some(at(160)));
         assert_eq!(contact.answered(at(200)), Some(at(160)));
     }
 
     #[test]
-    fn the_first_answer_to_an_operator_counts_as_a_return_if_the_last_one_was_in_doubt() {
+    fn the_first_response_after_a_restart_is_a_recovery_if_the_state_was_unknown() {
         let mut contact = Contact::new(true);
         assert_eq!(contact.answered(at(10)), Some(at(10)));
         assert_eq!(contact.answered(at(20)), Some(at(10)));
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silence_soon_after_a_return_makes_another_return_of_it() {
+    fn a_short_outage_soon_after_a_recovery_restarts_the_grace_period() {
         let mut contact = Contact::default();
         contact.failed(at(0));
         assert_eq!(contact.answered(at(100)), Some(at(100)));
@@ -94,7 +94,7 @@ mod tests {
         assert_eq!(
             contact.answered(at(281)),
             Some(at(190)),
-            "that was long ago"
+            "the recovery was long ago"
         );
     }
 }

@@ -1,6 +1,6 @@
-//! Clusters and machines for the tests of pure decisions.
+//! Clusters and machines for tests of the planner.
 
-#![allow(clippy::unwrap_used, reason = "a test may end here")]
+#![allow(clippy::unwrap_used, reason = "a test may panic here")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-/// A machine that runs NixOS and answers, with the label `role` from its name.
+/// A reachable NixOS machine, whose `role` label is its name without the number.
 pub fn machine(name: &str) -> Machine {
     let mut machine = Machine::new(
         name,
@@ -71,7 +71,7 @@ pub fn cluster(name: &str) -> KubernetesCluster {
     cluster
 }
 
-/// A kubeconfig with an authority, a credential, and the seconds from and until which it is good.
+/// A kubeconfig with a CA, a credential, and a validity period in seconds since the epoch.
 pub fn contents(authority: &str, key: &str, life: Option<(i64, i64)>) -> Contents {
     let contents = Contents::read(&kubeconfig_text(authority, key)).unwrap();
     contents.good_during(life.map(|(from, until)| Validity {
@@ -80,7 +80,7 @@ pub fn contents(authority: &str, key: &str, life: Option<(i64, i64)>) -> Content
     }))
 }
 
-/// The same as one that was found on a machine.
+/// A kubeconfig with these contents that was read from `machine`.
 pub fn kubeconfig(machine: &str, contents: Contents) -> Kubeconfig {
     let text = kubeconfig_text("ca", "key");
     let found = Found::parse(&text, &name(machine)).unwrap();
@@ -96,7 +96,7 @@ fn kubeconfig_text(authority: &str, key: &str) -> String {
     )
 }
 
-/// A plane of machines that are named.
+/// A plane that lists its machines by name.
 pub fn named(machines: &[&str]) -> Plane {
     Plane {
         machines: Some(machines.iter().map(|name| (*name).to_owned()).collect()),
@@ -116,7 +116,7 @@ pub fn chosen(role: &str, count: i32) -> Plane {
     }
 }
 
-/// A cluster that answers with these Nodes.
+/// A reachable workload cluster with these Nodes.
 pub fn answers(nodes: Vec<Node>) -> Workload {
     Workload::Answers(View {
         nodes,
@@ -124,15 +124,15 @@ pub fn answers(nodes: Vec<Node>) -> Workload {
     })
 }
 
-/// A snapshot that a test can change as the world would.
+/// A snapshot that a test changes the way users, hosts and other controllers would.
 #[derive(Clone, Debug)]
 pub struct World {
-    /// What an operator sees of it.
+    /// The state that the operator observes.
     pub observed: Observed,
 }
 
 impl World {
-    /// A cluster `home` and its machines, nothing done yet.
+    /// A newly created cluster `home` and its machines.
     pub fn new(control_plane: Plane, data_plane: Option<Plane>, machines: &[&str]) -> Self {
         let mut cluster = cluster("home");
         cluster.spec.control_plane = control_plane;
@@ -183,8 +183,8 @@ impl World {
         )
     }
 
-    /// Claims everything, creates every configuration, and has the machines apply it, each when it
-    /// is let in.
+    /// Claims all machines, creates their configurations, and applies each one as soon as the planner
+    /// allows it.
     pub fn applied(mut self) -> Self {
         for _ in 0..4 {
             self.step();
@@ -194,7 +194,7 @@ impl World {
         self
     }
 
-    /// Lets the control planes that wait join, while the cluster answers.
+    /// Joins the waiting control plane nodes, with the workload cluster temporarily reachable.
     pub fn join(&mut self) {
         for round in 0.. {
             if self
@@ -230,7 +230,7 @@ impl World {
         .collect()
     }
 
-    /// Both Secrets, made by the cluster.
+    /// Adds the join token and kubeconfig Secrets, as if the cluster had created them.
     pub fn with_secrets(mut self) -> Self {
         self.observed.join_token = OwnedSecret::Ours {
             uid: "token-uid".to_owned(),
@@ -246,19 +246,19 @@ impl World {
         self
     }
 
-    /// Puts something else into a Secret that machines use. `content` stands for what is in it.
+    /// Changes a Secret that machines use. `content` takes the place of the content's hash.
     pub fn fill_secret(&mut self, secret: &str, content: &str) {
         let copy = crate::naming::secret_copy(secret, "home", content);
         let current = &mut self.observed.secrets.current;
         current.insert(secret.to_owned(), copy);
     }
 
-    /// What is to be done about it.
+    /// Plans the next actions.
     pub fn plan(&self) -> Plan {
         plan::plan(&self.observed, &Intervals::default(), at(1000))
     }
 
-    /// Plans, does everything that the plan says, and writes the status.
+    /// Plans, executes all actions, and stores the status.
     pub fn step(&mut self) -> Plan {
         use crate::action::Action;
         let plan = self.plan();
@@ -332,7 +332,7 @@ impl World {
         self.observed.configurations.insert(key, stored);
     }
 
-    /// Every machine applies the configuration that it has.
+    /// Applies every machine's configuration.
     pub fn apply_all(&mut self) {
         let machines: Vec<String> = self
             .observed
@@ -345,16 +345,15 @@ impl World {
         }
     }
 
-    /// A machine applies the configuration that it has, or stages it. Without a Machine nothing
-    /// happens to the host.
+    /// Applies or stages a machine's configuration. Does nothing if the Machine does not exist.
     pub fn apply(&mut self, machine: &str) {
         if !self.observed.machines.contains_key(&name(machine)) {
             return;
         }
         if self.configuration(machine).spec.hold {
-            return self.say(machine, "Staged", "waits for its turn");
+            return self.say(machine, "Staged", "staged, waiting for activation");
         }
-        self.report(machine, Truth::True, "Applied", "runs what is wanted");
+        self.report(machine, Truth::True, "Applied", "runs the desired system");
         let configuration = self.configuration(machine);
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
@@ -363,7 +362,7 @@ impl World {
         });
     }
 
-    /// The machine layer says why a machine is not ready.
+    /// Sets the `Ready` condition of a machine's configuration to false, with this reason.
     pub fn say(&mut self, machine: &str, reason: &str, message: &str) {
         self.report(machine, Truth::False, reason, message);
     }
@@ -384,7 +383,7 @@ impl World {
         );
     }
 
-    /// The configuration of a machine, which it has.
+    /// The configuration of a machine. Panics if there is none.
     pub fn configuration(&mut self, machine: &str) -> &mut NixosConfiguration {
         self.observed
             .configurations
@@ -393,12 +392,12 @@ impl World {
             .unwrap()
     }
 
-    /// Begins to take the configuration off a machine.
+    /// Marks the configuration of a machine as being deleted.
     pub fn start_removal(&mut self, machine: &str) {
         self.configuration(machine).metadata.deletion_timestamp = Some(Time(at(900)));
     }
 
-    /// The configuration of a machine is gone.
+    /// Completes the deletion of a machine's configuration.
     pub fn finish_removal(&mut self, machine: &str) {
         self.observed
             .configurations
@@ -408,12 +407,12 @@ impl World {
         });
     }
 
-    /// Notes the cluster's claim on a machine.
+    /// Claims a machine for the cluster.
     pub fn claim(&mut self, machine: &str, role: Role) {
         self.claim_for(machine, role, "home");
     }
 
-    /// Another cluster claims the machine.
+    /// Claims a machine for the cluster with this name.
     pub fn claim_for(&mut self, machine: &str, role: Role, cluster: &str) {
         self.change(machine, |machine| {
             let labels = machine.labels_mut();
@@ -425,7 +424,7 @@ impl World {
         });
     }
 
-    /// Takes the claim back.
+    /// Releases the claim on a machine.
     pub fn release(&mut self, machine: &str) {
         self.change(machine, |machine| {
             machine.labels_mut().remove(labels::CLUSTER);

@@ -1,14 +1,14 @@
-//! The decisions of the cluster layer: pure functions from what is seen to what is to be done.
+//! The planner of the cluster controller: pure functions from observed state to actions.
 //!
-//! Nothing here reads a clock, a file or a socket, so that everything can be tried by tables, properties
-//! and a simulator, which drives these decisions through 500,000 steps.
+//! This crate reads no clock, file or socket, so every decision can be tested with tables, property
+//! tests and a simulator, which drives the planner through 500,000 steps.
 //!
-//! - [`observed`]: all that a decision knows
-//! - [`plan`]: what to do about it; [`action`]: the things that can be done
-//! - [`contact`]: how long a cluster has answered, or has not
-//! - [`kubeconfig`]: the text, taken apart and put together anew
-//! - [`secrets`]: what machines are given of the Secrets that they use
-//! - [`naming`], [`role`]: how things are called
+//! - [`observed`]: the snapshot that is the planner's only input
+//! - [`plan`]: the planner; [`action`]: the actions that it returns
+//! - [`contact`]: tracks how long a workload cluster has been reachable or unreachable
+//! - [`kubeconfig`]: parses, validates and rewrites kubeconfigs
+//! - [`secrets`]: the immutable copies of Secrets that are delivered to machines
+//! - [`naming`]: the names of a cluster's objects; [`role`]: control plane node or worker
 
 pub mod action;
 pub mod contact;

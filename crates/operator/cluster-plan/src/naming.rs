@@ -1,5 +1,5 @@
-//! Names of what a cluster owns. The same cluster and machine always give the same name, so
-//! nothing is ever created twice.
+//! The names of the objects that a cluster owns. Names are deterministic, so a repeated action never
+//! creates a duplicate.
 
 use sha2::{Digest, Sha256};
 
@@ -29,14 +29,14 @@ pub fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String
     shorten(format!("{cluster}-remove-etcd-{member}"), MAX_NAME)
 }
 
-/// Name of the copy of a Secret for the machines of a cluster. Another content has another name.
+/// Name of the copy of a Secret that a cluster's machines use. The name changes with the content.
 pub fn secret_copy(secret: &str, cluster: &str, content_hash: &str) -> String {
     let hash = content_hash.trim_start_matches("sha256:");
     let hash = hash.get(..10).unwrap_or(hash);
     shorten(format!("{secret}.{cluster}.{hash}"), MAX_NAME)
 }
 
-/// Whether one of two Secrets is a copy of the other, by their names.
+/// Whether one of two Secrets is a copy of the other, judging by their names.
 pub fn are_copies(one: &str, other: &str) -> bool {
     let is_copy_of = |copy: &str, secret: &str| {
         let rest = copy.strip_prefix(secret);
@@ -50,7 +50,7 @@ pub fn label_value(cluster: &str) -> String {
     shorten(cluster.to_owned(), MAX_LABEL_VALUE)
 }
 
-/// `text`, or, when it has more than `max` bytes, its beginning and a hash of all of it.
+/// Returns `text`, or, if it is longer than `max` bytes, a prefix followed by a hash of the whole.
 fn shorten(text: String, max: usize) -> String {
     if text.len() <= max {
         return text;
@@ -73,7 +73,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The first seven digits of a commit; another reference as it is.
+/// Shortens a commit ID to seven digits. Other references are returned unchanged.
 pub fn short(revision: &str) -> &str {
     let is_commit = revision.len() >= 40 && revision.bytes().all(|byte| byte.is_ascii_hexdigit());
     match is_commit {
@@ -89,7 +89,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn short_names_stay_as_people_expect_them() {
+    fn short_names_are_not_hashed() {
         assert_eq!(configuration("home", "cp-01"), "home-cp-01");
         assert_eq!(join_token("home"), "home-join-token");
         assert_eq!(kubeconfig("home"), "home-kubeconfig");
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn two_long_names_with_the_same_beginning_stay_apart() {
+    fn long_names_with_the_same_prefix_stay_distinct() {
         let machine = |last: char| format!("{}{last}", "m".repeat(250));
         let name = |last| configuration("home", &machine(last));
         assert_ne!(name('a'), name('b'));
@@ -106,7 +106,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_name_is_a_name(
+        fn every_generated_name_is_valid(
             cluster in "[a-z0-9]([-a-z0-9.]{0,250}[a-z0-9])?",
             machine in "[a-z0-9]([-a-z0-9.]{0,250}[a-z0-9])?",
         ) {

@@ -1,6 +1,6 @@
-//! One owned snapshot of the world, as the decisions see it.
+//! The snapshot of observed state on which the planner decides.
 //!
-//! Nothing in here reads anything: the cluster layer fills it, [`crate::plan`] decides by it.
+//! This module only defines data: the cluster controller fills it in, and [`crate::plan`] reads it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,167 +21,168 @@ use crate::secrets::Secrets;
 
 pub use nico_drain::DrainedPod;
 
-/// Everything that decides what becomes of one cluster.
+/// All the state that the planner needs for one cluster.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    /// The cluster, as it is in the Kubernetes API.
+    /// The KubernetesCluster, as stored in the management cluster.
     pub cluster: KubernetesCluster,
-    /// All Machines of the namespace. Those that the cluster holds are as fresh as the
-    /// snapshot; the others may be a little older, so every claim is proven by its write.
+    /// All Machines of the namespace. Those that the cluster has claimed are as fresh as the
+    /// snapshot. The others may be slightly stale, so a claim counts only once its write succeeds.
     pub machines: BTreeMap<MachineName, Arc<Machine>>,
-    /// Machines that are there and cannot be understood, with what is wrong.
+    /// The Machines that exist but cannot be deserialized, each with its error.
     pub unreadable_machines: BTreeMap<String, String>,
     /// The other clusters of the namespace.
     pub rivals: Vec<Rival>,
-    /// uids of clusters that hold claims and are no more.
+    /// The uids of deleted clusters whose claims are still on Machines.
     pub gone_clusters: BTreeSet<String>,
     /// The NixosConfigurations of the cluster, by name.
     pub configurations: BTreeMap<String, NixosConfiguration>,
-    /// Those whose owner is no more: the cluster was restored from a backup, or copied from another API.
+    /// The NixosConfigurations whose owner uid no longer exists, because the cluster was restored
+    /// from a backup or copied from another management cluster.
     pub orphans: Vec<ObjectVersion>,
-    /// Secrets of the cluster whose owner is not [as it should be](crate::secrets::have_owner).
+    /// The cluster's Secrets whose owner reference does not match [`crate::secrets::have_owner`].
     pub misowned_secrets: Vec<ObjectVersion>,
-    /// Machines for which others made a NixosConfiguration, with its name. May be a little
-    /// older than the snapshot.
+    /// The machines with a NixosConfiguration that this cluster did not create, each with that
+    /// configuration's name. May be slightly stale.
     pub configured_by_others: BTreeMap<MachineName, String>,
-    /// What `spec.gitRepo` and `spec.ref` lead to.
+    /// The result of resolving `spec.gitRepo` and `spec.ref`.
     pub source: Source,
-    /// The Secret with the join token.
+    /// The join token Secret.
     pub join_token: OwnedSecret,
-    /// Whether that Secret has a token for kubeadm, too, or will have one as soon as it is made.
+    /// Whether the join token Secret also has a kubeadm bootstrap token, or will be created with one.
     pub has_bootstrap_token: bool,
-    /// What the machines are given of the Secrets that they use.
+    /// The Secrets that the machines use, and their copies.
     pub secrets: Secrets,
-    /// The Secret with the kubeconfig, or what stands in its way.
+    /// The kubeconfig Secret, or the reason why it does not exist yet.
     pub kubeconfig: KubeconfigState,
-    /// What the new cluster says of itself.
+    /// The state of the workload cluster, as its API server reports it.
     pub workload: Workload,
-    /// The state of Kubernetes on the hosts that [were to be
-    /// inspected](crate::plan::questions::hosts_to_inspect), or the SSH error.
+    /// The state of Kubernetes on each [inspected host](crate::plan::questions::hosts_to_inspect),
+    /// or the SSH error.
     pub inspections: BTreeMap<MachineName, Result<Inspection, String>>,
-    /// The inspected hosts whose API server has been failing for so short a time that it may only be
-    /// slow or restarting.
+    /// The inspected hosts whose API server began to fail so recently that it may only be slow or
+    /// restarting.
     pub just_failed: BTreeSet<MachineName>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
 }
 
-/// An object as it was read.
+/// The name and version of an observed object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ObjectVersion {
-    /// Its name.
+    /// The object's name.
     pub name: String,
-    /// resourceVersion that was read.
+    /// The observed resourceVersion.
     pub version: String,
 }
 
-/// Another cluster of the namespace, as far as it competes for machines.
+/// Another cluster of the namespace, which may compete for the same machines.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rival {
-    /// Its uid.
+    /// The cluster's uid.
     pub uid: String,
-    /// When it was created.
+    /// The cluster's creation time.
     pub created: Timestamp,
-    /// The control plane that it wants.
+    /// The cluster's `spec.controlPlane`.
     pub control_plane: Plane,
-    /// The workers that it wants.
+    /// The cluster's `spec.dataPlane`.
     pub data_plane: Plane,
-    /// Whether something was created on a machine for it, after which it gives nothing back.
+    /// Whether the cluster has configured a machine. From then on it yields no claims to others.
     pub started: bool,
 }
 
-/// What a repository and a reference lead to.
+/// The result of resolving a Git repository and reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// To a commit.
+    /// The reference resolves to a commit.
     Resolved {
         /// The repository.
         repository: GitUrl,
         /// The commit.
         commit: CommitId,
     },
-    /// To nothing yet.
+    /// The reference could not be resolved yet.
     Unresolved(Problem),
 }
 
-/// Something that stands in the way, for a condition.
+/// A problem to report in a condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The reason of the condition.
     pub reason: ClusterReason,
-    /// What a person must know.
+    /// The message of the condition.
     pub message: String,
-    /// Whether it stays until a person changes something.
+    /// Whether the problem persists until a user changes something.
     pub needs_change: bool,
 }
 
-/// A Secret that the cluster makes.
+/// The state of a Secret that the cluster normally creates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OwnedSecret {
-    /// It is not there.
+    /// The Secret does not exist.
     Missing,
-    /// It is there and the cluster made it.
+    /// The Secret exists, and the cluster created it.
     Ours {
-        /// Its uid, so that no other is deleted in its place.
+        /// The Secret's uid, so that a new Secret with the same name is not deleted.
         uid: String,
     },
-    /// Somebody else made a usable Secret of that name: it is used and left alone.
+    /// Someone else created a usable Secret with that name. The cluster uses it but never changes it.
     Foreign,
-    /// It is there and cannot be used.
+    /// The Secret exists but cannot be used.
     Unusable(Problem),
 }
 
-/// The kubeconfig of the new cluster.
+/// The state of the workload cluster's kubeconfig.
 #[derive(Clone, Debug)]
 pub enum KubeconfigState {
-    /// It is in its Secret.
+    /// The kubeconfig is stored in its Secret.
     Published(Published),
-    /// It was read from a machine and a request with it was answered.
+    /// The kubeconfig was read from a machine and verified with a request, but is not stored yet.
     Proven(Kubeconfig),
-    /// There is none.
+    /// No working kubeconfig has been found.
     Missing(Option<Problem>),
 }
 
 /// A kubeconfig in its Secret.
 #[derive(Clone, Debug)]
 pub struct Published {
-    /// uid of the Secret.
+    /// The Secret's uid.
     pub uid: String,
-    /// resourceVersion of the Secret.
+    /// The Secret's resourceVersion.
     pub version: String,
-    /// The machine on which it was found, if the Secret says that.
+    /// The machine that the kubeconfig was read from, if the Secret records it.
     pub machine: Option<MachineName>,
-    /// What is in it, or what is wrong with that.
+    /// The parsed kubeconfig, or the parse error.
     pub contents: Result<Contents, String>,
-    /// What a machine has now, proven by a request, if one was just asked.
+    /// A kubeconfig that was read from a machine and verified during this reconcile, if any.
     pub found: Option<Kubeconfig>,
-    /// Why no machine gave one when they were last asked.
+    /// The reason why the last attempt to read a kubeconfig from the machines failed.
     pub problem: Option<Problem>,
 }
 
-/// What the new cluster says of itself.
+/// The state of the workload cluster, as its API server reports it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Workload {
-    /// It cannot be asked, for want of a kubeconfig.
+    /// The API server was not queried, because there is no kubeconfig.
     NotAsked,
-    /// It answers.
+    /// The API server responded.
     Answers(View),
-    /// It does not answer.
+    /// The request to the API server failed.
     Unreachable {
-        /// The first time that it was asked in vain since it answered last.
+        /// The time of the first failed request since the last successful one.
         since: Timestamp,
-        /// The Nodes of its last answer, if it ever gave one to this process.
+        /// The Nodes in the last response, if this process has ever received one.
         last_nodes: Option<Vec<Node>>,
-        /// Whether somebody answered, and it was the credentials or the certificate that would
-        /// not do.
+        /// Whether a server responded, but the credentials or its certificate were rejected.
         is_refusal: bool,
-        /// What went wrong.
+        /// The error message.
         message: String,
     },
 }
 
 impl Workload {
-    /// Why it is not sure how the cluster is; `None` when it is, and while there is no way to ask.
+    /// The reason why the state of the workload cluster is unknown or may be stale. `None` if the
+    /// state is reliable, and also while there is no kubeconfig.
     pub fn doubt(&self, now: Timestamp) -> Option<String> {
         match self {
             Self::NotAsked => None,
@@ -189,19 +190,19 @@ impl Workload {
             Self::Answers(view) => {
                 let since = view.back_since?;
                 let begun = match since == now {
-                    true => "only now".to_owned(),
-                    false => format!("only since {since:.0}"),
+                    true => "just now".to_owned(),
+                    false => format!("at {since:.0}"),
                 };
                 (now.duration_since(since) < NOTICING).then(|| {
                     format!(
-                        "the API of the workload cluster answers again {begun}, so the status of its Nodes may be stale"
+                        "the workload cluster became reachable again {begun}, so the status of its Nodes may be stale"
                     )
                 })
             }
         }
     }
 
-    /// Whether the cluster has been silent for so long that nothing is known of it any more.
+    /// Whether the cluster has been unreachable for so long that its state is unknown.
     pub fn is_long_silent(&self, now: Timestamp) -> bool {
         match self {
             Self::NotAsked | Self::Answers(_) => false,
@@ -210,106 +211,105 @@ impl Workload {
     }
 }
 
-/// A cluster as its API shows it.
+/// The state that was read from the workload cluster's API server.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
-    /// Its Nodes.
+    /// The cluster's Nodes.
     pub nodes: Vec<Node>,
-    /// Why its API says that it is not ready; `None` when it is.
+    /// The reason why the API server reports that it is not ready; `None` if it is ready.
     pub not_ready: Option<String>,
-    /// The etcd members that its Nodes and Pods suggest, for hosts that cannot be inspected.
+    /// The etcd members inferred from Nodes and Pods, for hosts that cannot be inspected.
     pub etcd: Etcd,
-    /// When an etcd member got its vote last, if that is told.
+    /// The last time an etcd member became a voter, if the cluster reports it.
     pub voted: Option<Timestamp>,
-    /// The Pods that a drain has to move, by the name of the Node, for the Nodes that are being
-    /// drained.
+    /// The Pods left to evict from each Node that is being drained, by Node name.
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
-    /// The Secrets with the passwords of k3s or RKE2 nodes: their uids by name.
+    /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
     pub node_passwords: BTreeMap<String, String>,
-    /// Since when it answers again, if nothing was known of it for a while.
+    /// The time at which the cluster became reachable again after its state had been unknown.
     pub back_since: Option<Timestamp>,
 }
 
-/// The etcd members that the API of a cluster shows.
+/// The etcd members that are visible through the workload cluster's API.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Etcd {
-    /// It shows none: the distribution keeps them to itself, or uses another database.
+    /// No members are visible: the distribution does not expose them, or uses another datastore.
     #[default]
     Unseen,
-    /// How each member is, by the name of its Node.
+    /// The state of each member, by Node name.
     Members(BTreeMap<String, EtcdMember>),
 }
 
-/// How an etcd member is.
+/// The state of an etcd member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EtcdMember {
-    /// It votes, and works.
+    /// A healthy voting member.
     Healthy,
-    /// It votes, and does not work.
+    /// An unhealthy voting member.
     Unhealthy,
-    /// It does not vote yet: it is a learner, or its Node is there and it is not shown.
+    /// Not a voter yet: the member is a learner, or its Node exists but the member is not visible.
     Joining,
 }
 
 impl EtcdMember {
-    /// Whether the quorum is counted with it.
+    /// Whether the member counts toward the size of the quorum.
     pub fn votes(self) -> bool {
         self != Self::Joining
     }
 }
 
-/// A Node of the new cluster.
+/// A Node of the workload cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Node {
-    /// Its name.
+    /// The Node's name.
     pub name: String,
-    /// Its uid, so that no other is deleted in its place.
+    /// The Node's uid, so that a new Node with the same name is not deleted.
     pub uid: String,
-    /// Host names and addresses by which it says it can be found.
+    /// The host names and IP addresses in the Node's status.
     pub addresses: Vec<String>,
-    /// Whether its condition `Ready` is `True`.
+    /// Whether the `Ready` condition is `True`.
     pub ready: bool,
-    /// Why it is not.
+    /// The reason why the Node is not Ready.
     pub message: String,
-    /// Whether it is cordoned.
+    /// Whether the Node is cordoned.
     pub unschedulable: bool,
     /// Whether a taint keeps ordinary Pods away.
     pub repels_pods: bool,
-    /// Version of its kubelet, such as `v1.31.4+k3s1`.
+    /// The kubelet's version, such as `v1.31.4+k3s1`.
     pub kubelet_version: Option<String>,
-    /// The content of `/etc/machine-id`, which is another one after each installation.
+    /// The content of `/etc/machine-id`, which changes with each installation.
     pub machine_id: Option<String>,
     /// The `renewTime` of the kubelet's Lease, by the node's clock. Read only during changes.
     pub lease: Option<Timestamp>,
     /// Whether the Node has been deleted, and only waits for a finalizer.
     pub is_deleted: bool,
-    /// The drain that this controller began, if there is one.
+    /// The drain that this controller started, if any.
     pub drain: Option<Drain>,
 }
 
-/// A drain that this controller began.
+/// A drain that this controller started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Drain {
-    /// When.
+    /// The start time.
     pub since: Timestamp,
-    /// For which rollout.
+    /// The hash of the rollout that started the drain.
     pub attempt: String,
-    /// Whether this controller cordoned the Node for it, and not somebody else before.
+    /// Whether this controller cordoned the Node; false if it was already cordoned.
     pub cordoned: bool,
 }
 
-/// Who has a machine.
+/// The claim on a Machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Claim<'a> {
-    /// Nobody, or a cluster that is no more.
+    /// The Machine is unclaimed, or claimed by a cluster that no longer exists.
     None,
-    /// This cluster.
+    /// The Machine is claimed by this cluster.
     Ours(Role),
-    /// Another cluster.
+    /// The Machine is claimed by another cluster.
     Other {
-        /// Its name.
+        /// The other cluster's name.
         cluster: &'a str,
-        /// Its uid, if the claim has one.
+        /// The other cluster's uid, if the claim has one.
         uid: Option<&'a str>,
     },
 }
@@ -325,7 +325,7 @@ impl Observed {
         self.cluster.metadata.uid.as_deref().unwrap_or_default()
     }
 
-    /// Who has the machine.
+    /// The claim on a Machine.
     pub fn claim<'a>(&self, machine: &'a Machine) -> Claim<'a> {
         let Some(cluster) = machine.label(labels::CLUSTER) else {
             return Claim::None;
@@ -342,7 +342,7 @@ impl Observed {
         }
     }
 
-    /// The machines that the cluster holds in a role, by name.
+    /// The machines that the cluster has claimed for a role, sorted by name.
     pub fn held(&self, role: Role) -> impl Iterator<Item = &MachineName> {
         self.machines
             .iter()
@@ -350,8 +350,8 @@ impl Observed {
             .map(|(name, _)| name)
     }
 
-    /// Whether a machine had this role in the cluster before that was restored: it carries its claim, which
-    /// is that of a cluster that is no more.
+    /// Whether a machine had this role before the cluster was restored from a backup: its claim has
+    /// this cluster's name, but a uid that no longer exists.
     pub fn had(&self, machine: &Machine, role: Role) -> bool {
         let cluster = naming::label_value(&self.name());
         let is_gone = claimant_uid(machine).is_some_and(|uid| self.gone_clusters.contains(uid));
@@ -360,14 +360,14 @@ impl Observed {
             && machine.label(labels::ROLE) == Some(role.as_str())
     }
 
-    /// The NixosConfiguration of a machine, if it is there.
+    /// The NixosConfiguration of a machine, if it exists.
     pub fn configuration_of(&self, machine: &MachineName) -> Option<&NixosConfiguration> {
         self.configurations
             .values()
             .find(|configuration| configuration.spec.machine_ref.name == machine.as_str())
     }
 
-    /// Whether it was not sure how the cluster is when the status was last written.
+    /// Whether the last status reported the state of the workload cluster as unknown.
     pub fn was_in_doubt(&self) -> bool {
         let status = self.cluster.status.as_ref();
         let mut conditions = status.into_iter().flat_map(|status| &status.conditions);
@@ -377,17 +377,17 @@ impl Observed {
         })
     }
 
-    /// Whether the API of the cluster ever answered.
+    /// Whether the workload cluster has ever been reachable, which a published kubeconfig proves.
     pub fn has_answered(&self) -> bool {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
     }
 
-    /// Whether machines know a join token, so that no other is made for them.
+    /// Whether machines already have a join token, in which case no new one may be generated.
     pub fn has_token_on_machines(&self) -> bool {
         !self.configurations.is_empty() || self.has_answered()
     }
 
-    /// Whether anything was created on a machine for this cluster.
+    /// Whether this cluster has ever created a configuration for a machine.
     pub fn has_started(&self) -> bool {
         !self.configurations.is_empty()
             || self

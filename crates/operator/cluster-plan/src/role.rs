@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// What a machine is in a cluster.
+/// The role of a machine in a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// Runs the Kubernetes API.
@@ -20,14 +20,14 @@ impl Role {
         }
     }
 
-    /// The role that a label value stands for.
+    /// Parses the value of the role label.
     pub fn from_label(value: &str) -> Option<Self> {
         [Self::ControlPlane, Self::Worker]
             .into_iter()
             .find(|role| role.as_str() == value)
     }
 
-    /// What the role is called in messages.
+    /// The name of this role's group of machines, for messages.
     pub const fn plane(self) -> &'static str {
         match self {
             Self::ControlPlane => "control plane",

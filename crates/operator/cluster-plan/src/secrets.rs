@@ -1,8 +1,9 @@
-//! The Secrets that the machines of a cluster use, and the copies that they are given.
+//! The Secrets that the machines of a cluster use, and the copies that are delivered to them.
 //!
-//! A NixosConfiguration follows its Secrets at once: those of a cluster would all change at the same
-//! moment. So they name copies, which never change. Another value in a Secret makes another copy, and a
-//! rollout brings that to one machine after the other; a Secret that is lost changes nothing.
+//! A NixosConfiguration is reapplied as soon as a Secret that it references changes, so all machines
+//! of a cluster would change at once. The configurations therefore reference immutable copies. A new
+//! value in a Secret creates a new copy, which a rollout delivers to one machine at a time. Deleting
+//! a Secret changes nothing on the machines.
 
 use std::collections::BTreeMap;
 
@@ -11,23 +12,23 @@ use kube::ResourceExt;
 use nico_api::labels::PREVIOUS_SPEC;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 
-/// Whether the Secrets of a cluster have it as their owner: only while it is being deleted.
+/// Whether a cluster's Secrets should have an owner reference: only while it is being deleted.
 ///
-/// Kubernetes deletes an object whose owner has another uid, as each has after it was restored from a
-/// backup. Without its Secrets no cluster can be taken up again, so they go by hand, and with their owner
-/// only when somebody takes the finalizer off the cluster.
+/// A restore from backup gives the cluster a new uid, and Kubernetes would then garbage-collect the
+/// Secrets, without which the cluster cannot be readopted. The controller therefore deletes them
+/// itself. The owner reference matters only if someone removes the cluster's finalizer.
 pub fn have_owner(cluster: &KubernetesCluster) -> bool {
     cluster.metadata.deletion_timestamp.is_some()
 }
 
-/// The copies that machines are given, by the names of the Secrets.
+/// The names of the copies that are delivered to machines, by the name of the original Secret.
 pub type Given = BTreeMap<String, String>;
 
-/// What is known of the Secrets that the machines use.
+/// The observed state of the Secrets that the machines use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Secrets {
-    /// The name of the copy with the present content of each Secret, by the name of the Secret. One that
-    /// does not exist, or has nothing for machines, is not there.
+    /// The name of the copy for each Secret's current content, by Secret name. Omits Secrets that do
+    /// not exist or have no keys that machines use.
     pub current: BTreeMap<String, String>,
     /// The copies that exist, by name.
     pub copies: BTreeMap<String, SecretCopy>,
@@ -36,23 +37,23 @@ pub struct Secrets {
 /// A copy of a Secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretCopy {
-    /// The Secret of which it is one.
+    /// The name of the original Secret.
     pub of: String,
-    /// Its uid, so that no other is deleted in its place.
+    /// The copy's uid, so that a new Secret with the same name is not deleted.
     pub uid: String,
-    /// When it was made.
+    /// The copy's creation time.
     pub made: Option<Timestamp>,
 }
 
 impl Secrets {
-    /// The copy that machines are given of a Secret: that with its present content, or the last one when it
-    /// is lost.
+    /// The copy of a Secret to deliver to machines: the one with the current content, or the newest
+    /// one if the Secret was deleted.
     pub fn given_for(&self, secret: &str) -> Option<&str> {
         let current = self.current.get(secret).map(String::as_str);
         current.or_else(|| self.last_copy(secret))
     }
 
-    /// The copy of a Secret that was made last.
+    /// The newest copy of a Secret.
     pub fn last_copy(&self, secret: &str) -> Option<&str> {
         let copies = self.copies.iter().filter(|(_, copy)| copy.of == secret);
         let last = copies.max_by_key(|(_, copy)| copy.made)?;
@@ -60,15 +61,15 @@ impl Secrets {
     }
 }
 
-/// The Secret with the key of a machine, where a file of `cluster` can come from it: one of the same
-/// namespace.
+/// The name of the Secret with a machine's SSH key, if it is in the cluster's namespace. A
+/// configuration cannot deliver files from Secrets in other namespaces.
 pub fn key_of<'a>(cluster: &KubernetesCluster, machine: &'a Machine) -> Option<&'a str> {
     let reference = machine.spec.ssh_key_secret_ref.as_ref()?;
     let is_near = reference.namespace.is_none() || reference.namespace == cluster.namespace();
     is_near.then_some(&*reference.name)
 }
 
-/// Whether a machine runs with a Secret, or a copy of it: what waits on it does not count.
+/// Whether a machine's active configuration references the Secret. A staged one does not count.
 pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
     match previous.filter(|_| configuration.spec.hold) {
@@ -77,9 +78,9 @@ pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
     }
 }
 
-/// Whether a configuration asks for files from a Secret, or did before the rollout that it is in.
+/// Whether a configuration references a Secret, or did before the current rollout.
 pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
-    // Read as text, for it holds the whole topology.
+    // The previous spec contains the whole topology, so it is searched instead of parsed.
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
     asks_for(configuration, secret)
         || previous.is_some_and(|text| text.contains(&format!("\"{secret}\"")))

@@ -1,62 +1,64 @@
-//! Causes that actions carry: of a rollback, and of the renewal of a kubeconfig.
+//! The reasons for a rollback and for the renewal of a kubeconfig.
 
 use std::fmt;
 
 use nico_api::names::MachineName;
 use serde::{Deserialize, Serialize};
 
-/// How a rollout failed on a machine.
+/// The failure of a rollout on one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
-    /// The rollout, as [`crate::plan::rollout::RolloutInput::attempt`] names it.
+    /// The hash of the rollout: [`crate::plan::rollout::RolloutInput::attempt`].
     pub attempt: String,
-    /// What was being done: a step of an apply, `Drain`, or `NodeReady`.
+    /// The step that failed: a step of applying the configuration, `Drain`, or `NodeReady`.
     pub step: String,
-    /// What was said.
+    /// The error message.
     pub message: String,
 }
 
 impl Failure {
-    /// What failed, for a person.
+    /// Describes the failure for a status message.
     pub fn sentence(&self, machine: &MachineName) -> String {
         format!("{machine} failed at {}: {}", self.step, self.message)
     }
 }
 
-/// What is wrong with the published kubeconfig, the worst first.
+/// A problem with the published kubeconfig. The variants are ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// The Secret holds nothing that can be used.
+    /// The Secret does not contain a usable kubeconfig.
     Unusable,
-    /// The new cluster does not take it.
+    /// The workload cluster rejects the kubeconfig.
     Refused,
-    /// Nobody answered at its address for a while.
+    /// The kubeconfig's server has been unreachable for a minute or more.
     Silent,
-    /// Its client certificate has less than a quarter of its life left.
+    /// The client certificate has less than a quarter of its lifetime left.
     Ending,
 }
 
-/// Why the published kubeconfig is replaced.
+/// The reason for replacing the published kubeconfig.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// Something is wrong with it.
+    /// The published kubeconfig has a problem.
     Need(Need),
-    /// The file on the machine that it came from changed.
+    /// The kubeconfig file on the source machine has changed.
     Changed,
-    /// The machine that it came from is not known, or no control plane of the cluster any more.
+    /// The source machine is unknown, or is no longer a control plane node of the cluster.
     MachineLeft,
 }
 
 impl fmt::Display for Cause {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::Need(Need::Unusable) => "what is in the Secret cannot be used",
-            Self::Need(Need::Refused) => "the new cluster does not take the one in the Secret",
-            Self::Need(Need::Silent) => "nobody answers at the address in the Secret",
-            Self::Need(Need::Ending) => "the client certificate in the Secret ends before long",
-            Self::Changed => "the file on the machine changed",
-            Self::MachineLeft => "the one in the Secret came from no control plane of today",
+            Self::Need(Need::Unusable) => "the published kubeconfig is invalid",
+            Self::Need(Need::Refused) => "the workload cluster rejects the published kubeconfig",
+            Self::Need(Need::Silent) => "the server in the published kubeconfig is unreachable",
+            Self::Need(Need::Ending) => "the published client certificate expires soon",
+            Self::Changed => "the kubeconfig file on the machine has changed",
+            Self::MachineLeft => {
+                "the published kubeconfig is not from a current control plane node"
+            }
         })
     }
 }

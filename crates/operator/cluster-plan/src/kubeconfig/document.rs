@@ -1,7 +1,7 @@
-//! The text of a kubeconfig: taken apart, checked, put together anew.
+//! Parses, validates and rewrites kubeconfigs.
 //!
-//! A kubeconfig from a machine is trusted no further than needed: only known fields are taken over.
-//! It could otherwise name a program for whoever uses it to run.
+//! A kubeconfig from a machine is untrusted, so only known fields are copied. Otherwise it could name
+//! an exec plugin that runs on the host of whoever uses the kubeconfig.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -13,14 +13,14 @@ use nico_api::names::MachineName;
 
 use super::validity::Validity;
 
-/// A kubeconfig that was found on a machine and works from where the operator is.
+/// A kubeconfig that was read from a machine and rewritten to work from the operator's host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kubeconfig {
     contents: Contents,
     machine: MachineName,
 }
 
-/// A kubeconfig as a text, and what of it decides how long it is good. `Debug` shows no text.
+/// The text of a kubeconfig, with its CA and validity period. `Debug` omits the text.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Contents {
     text: String,
@@ -28,44 +28,46 @@ pub struct Contents {
     validity: Option<Validity>,
 }
 
-/// Why a text is no kubeconfig that can be used.
+/// The reason why a text is not a usable kubeconfig.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DocumentError {
-    /// It is no YAML of the right form.
-    #[error("it cannot be parsed as a kubeconfig: {0}")]
+    /// The text is not YAML with the structure of a kubeconfig.
+    #[error("the file cannot be parsed as a kubeconfig: {0}")]
     Syntax(String),
-    /// It refers to an entry that it does not have.
-    #[error("it has no {kind} {name:?}")]
+    /// The kubeconfig references an entry that it does not contain.
+    #[error("the kubeconfig has no {kind} {name:?}")]
     Dangling {
         /// `context`, `cluster` or `user`.
         kind: &'static str,
-        /// What is referred to.
+        /// The name of the missing entry.
         name: String,
     },
-    /// It lacks something.
-    #[error("it has no {0}")]
+    /// A required field is missing.
+    #[error("the kubeconfig has no {0}")]
     Missing(&'static str),
-    /// The server is no URL.
-    #[error("its server {0:?} is not an https URL")]
+    /// The server is not an HTTPS URL.
+    #[error("the kubeconfig's server {0:?} is not an https URL")]
     Server(String),
-    /// It asks not to check who answers.
-    #[error("it has no certificate authority to check the server with; set one in the flake")]
-    Unverified,
-    /// It logs in by something that lies on the machine.
+    /// The kubeconfig has no embedded CA, so the server cannot be verified.
     #[error(
-        "its user logs in by {0}, which works on the machine only; it needs certificate and key, or a token, in the file itself"
+        "the kubeconfig has no certificate authority to verify the server with; set one in the flake"
+    )]
+    Unverified,
+    /// The credentials depend on something that exists only on the machine.
+    #[error(
+        "the kubeconfig authenticates with {0}, which works only on that machine; embed a client certificate and key, or a token"
     )]
     NotSelfContained(&'static str),
 }
 
-/// A kubeconfig as a machine has it, taken apart.
+/// A parsed kubeconfig as it was found on a machine.
 #[derive(Clone, Debug)]
 pub struct Found {
     parts: Parts,
     machine: MachineName,
 }
 
-/// The fields of a kubeconfig that are understood.
+/// The fields of a kubeconfig that NICO keeps.
 #[derive(Clone, Debug)]
 struct Parts {
     cluster: Cluster,
@@ -80,17 +82,17 @@ impl Kubeconfig {
         &self.contents.text
     }
 
-    /// What is in it.
+    /// The kubeconfig's contents.
     pub fn contents(&self) -> &Contents {
         &self.contents
     }
 
-    /// The machine on which it was found.
+    /// The machine that the kubeconfig was read from.
     pub fn machine(&self) -> &MachineName {
         &self.machine
     }
 
-    /// The same machine with something else in its file.
+    /// Replaces the contents, for tests.
     #[doc(hidden)]
     pub fn with(self, contents: Contents) -> Self {
         Self { contents, ..self }
@@ -103,16 +105,16 @@ impl Kubeconfig {
 }
 
 impl Contents {
-    /// Reads a kubeconfig that lies in a Secret.
+    /// Parses a kubeconfig that is stored in a Secret.
     ///
     /// # Errors
-    /// When it could not be used by anybody but the machine that it came from, or at all.
+    /// If the kubeconfig is invalid, or works only on the machine that it came from.
     pub fn read(text: &str) -> Result<Self, DocumentError> {
         let parts = Parts::of(text)?;
         Ok(Self::of(text.to_owned(), &parts.cluster, &parts.user))
     }
 
-    /// The same with another life.
+    /// Replaces the validity period, for tests.
     #[doc(hidden)]
     pub fn good_during(self, validity: Option<Validity>) -> Self {
         Self { validity, ..self }
@@ -130,13 +132,12 @@ impl Contents {
         }
     }
 
-    /// The certificate authority, in PEM form under base64.
+    /// The CA certificate, as base64-encoded PEM.
     pub fn authority(&self) -> &str {
         &self.authority
     }
 
-    /// From when to when the client certificate is good; `None` when there is none, as with a
-    /// token.
+    /// The validity period of the client certificate; `None` without one, as with a token.
     pub fn validity(&self) -> Option<Validity> {
         self.validity
     }
@@ -152,7 +153,7 @@ impl fmt::Debug for Contents {
 }
 
 impl Parts {
-    /// Takes a kubeconfig apart.
+    /// Parses a kubeconfig.
     fn of(text: &str) -> Result<Self, DocumentError> {
         let document: kube::config::Kubeconfig =
             serde_saphyr::from_str(text).map_err(|error| DocumentError::Syntax(syntax(&error)))?;
@@ -197,7 +198,7 @@ impl Parts {
 }
 
 impl Found {
-    /// Takes a kubeconfig apart that was found on `machine`.
+    /// Parses a kubeconfig that was read from `machine`.
     pub fn parse(text: &str, machine: &MachineName) -> Result<Self, DocumentError> {
         Ok(Self {
             parts: Parts::of(text)?,
@@ -205,9 +206,8 @@ impl Found {
         })
     }
 
-    /// Host and port at which the API is reached from elsewhere than the machine: what the
-    /// kubeconfig says, or, if that leads back to the machine itself or nowhere, the endpoint
-    /// of the cluster, or `address`, the machine's own.
+    /// The host and port at which other hosts reach the API server. This is the kubeconfig's server
+    /// if that is routable, otherwise the cluster's endpoint, and otherwise the machine's `address`.
     pub fn reachable_at(&self, endpoint: Option<&Endpoint>, address: &str) -> (String, u16) {
         if is_routable(&self.parts.host) {
             return (self.parts.host.clone(), self.parts.port);
@@ -221,12 +221,12 @@ impl Found {
         }
     }
 
-    /// The host that the kubeconfig names, which the server's certificate is sure to name too.
+    /// The host in the kubeconfig's server URL, for which the server's certificate is certainly valid.
     pub fn host(&self) -> &str {
         &self.parts.host
     }
 
-    /// The certificate authority, in PEM form under base64.
+    /// The CA certificate, as base64-encoded PEM.
     pub fn certificate_authority(&self) -> &str {
         self.parts
             .cluster
@@ -235,8 +235,8 @@ impl Found {
             .unwrap_or_default()
     }
 
-    /// Puts the kubeconfig together for use from elsewhere. `server_name` is the name by which
-    /// the server's certificate is checked when it does not name `host`.
+    /// Builds the kubeconfig for use on other hosts. `server_name` is the name to verify the server's
+    /// certificate against, if that certificate is not valid for `host`.
     pub fn rewrite(
         &self,
         cluster_name: &str,
@@ -305,7 +305,7 @@ fn context(document: &kube::config::Kubeconfig) -> Result<&Context, DocumentErro
         .ok_or_else(|| dangling("context", &named.name))
 }
 
-/// The user with what lies in the file itself, and nothing else.
+/// Keeps only the credentials that are embedded in the file.
 fn self_contained(user: &AuthInfo) -> Result<AuthInfo, DocumentError> {
     let certificate = user
         .client_certificate_data
@@ -322,7 +322,7 @@ fn self_contained(user: &AuthInfo) -> Result<AuthInfo, DocumentError> {
         return Ok(kept);
     }
     Err(if user.exec.is_some() {
-        DocumentError::NotSelfContained("a program")
+        DocumentError::NotSelfContained("an exec plugin")
     } else if user.client_certificate.is_some()
         || user.client_key.is_some()
         || user.token_file.is_some()
@@ -359,7 +359,7 @@ fn host_and_port(server: &str) -> Result<(String, u16), DocumentError> {
     Ok((host.to_owned(), port))
 }
 
-/// Whether a host can be reached from another computer, as far as its name tells.
+/// Whether a host can be reached from other hosts, judging by its name or address.
 fn is_routable(host: &str) -> bool {
     match host.parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => {
@@ -380,10 +380,10 @@ fn is_routable(host: &str) -> bool {
     }
 }
 
-/// What is wrong with the syntax, without the lines that the parser quotes: they may hold a key.
+/// The location of a syntax error. The lines that the parser quotes are omitted: they may contain a key.
 fn syntax(error: &serde_saphyr::Error) -> String {
     error.location().map_or_else(
-        || "it is not a map of the known fields".to_owned(),
+        || "unexpected document structure".to_owned(),
         |location| format!("line {}, column {}", location.line(), location.column()),
     )
 }
@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_leads_back_to_the_machine_becomes_the_endpoint_or_the_machine() {
+    fn a_local_server_address_is_replaced_by_the_endpoint_or_the_machines_address() {
         let endpoint = Endpoint {
             host: "10.0.0.10".to_owned(),
             port: 8443,
@@ -467,12 +467,15 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_a_machine_names_is_never_taken_over() {
+    fn an_exec_plugin_is_never_copied() {
         let text = kubeconfig(
             "https://10.0.0.1:6443",
             "{exec: {command: /bin/evil, apiVersion: v1}}",
         );
-        assert_eq!(refused(&text), DocumentError::NotSelfContained("a program"));
+        assert_eq!(
+            refused(&text),
+            DocumentError::NotSelfContained("an exec plugin")
+        );
         let both = kubeconfig(
             "https://10.0.0.1:6443",
             "{token: abc, exec: {command: /bin/evil, apiVersion: v1}}",
@@ -486,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_used_says_why() {
+    fn an_unusable_kubeconfig_is_rejected_with_its_cause() {
         let with = |user| kubeconfig("https://10.0.0.1:6443", user);
         assert_eq!(
             refused(&with("{client-certificate: /a, client-key: /b}")),
@@ -517,7 +520,7 @@ mod tests {
     }
 
     #[test]
-    fn a_syntax_error_quotes_nothing_of_the_text() {
+    fn a_syntax_error_does_not_quote_the_file() {
         let text = "users:\n- name: a\n  user: {client-key-data: SECRET\n";
         assert!(!refused(text).to_string().contains("SECRET"));
     }

@@ -1,7 +1,7 @@
-//! A kubeconfig as a text.
+//! Kubeconfig files.
 //!
-//! - [`document`]: taken apart and put together anew
-//! - [`validity`]: how long a client certificate is good
+//! - [`document`]: parsing, validation and rewriting
+//! - [`validity`]: the validity period of a client certificate
 
 mod document;
 mod validity;

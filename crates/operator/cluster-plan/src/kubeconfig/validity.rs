@@ -4,17 +4,17 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::jiff::Timestamp;
 
-/// From when to when a certificate is good.
+/// The validity period of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
-    /// Its first second.
+    /// The certificate's `notBefore`.
     pub from: Timestamp,
-    /// Its last second.
+    /// The certificate's `notAfter`.
     pub until: Timestamp,
 }
 
 impl Validity {
-    /// That of the first certificate in a PEM text under base64; `None` when there is none.
+    /// The validity of the first certificate in base64-encoded PEM; `None` if there is no certificate.
     pub fn of_certificate(encoded: &str) -> Option<Self> {
         let pem = STANDARD.decode(encoded.trim()).ok()?;
         let (_, pem) = x509_parser::pem::parse_x509_pem(&pem).ok()?;
@@ -26,14 +26,14 @@ impl Validity {
         })
     }
 
-    /// Whether less than a quarter of its life is left.
+    /// Whether less than a quarter of the certificate's lifetime is left.
     pub fn is_ending(&self, now: Timestamp) -> bool {
         let life = self.until.as_second().saturating_sub(self.from.as_second());
         let rest = self.until.as_second().saturating_sub(now.as_second());
         rest.saturating_mul(4) < life
     }
 
-    /// Whether it is over.
+    /// Whether the certificate has expired.
     pub fn is_over(&self, now: Timestamp) -> bool {
         now > self.until
     }
@@ -45,7 +45,7 @@ mod tests {
     use crate::fixtures::at;
 
     #[test]
-    fn a_certificate_is_ending_in_the_last_quarter_of_its_life() {
+    fn a_certificate_is_expiring_in_the_last_quarter_of_its_lifetime() {
         let validity = Validity {
             from: at(1000),
             until: at(1400),
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_has_no_validity() {
+    fn text_that_is_not_a_certificate_has_no_validity() {
         for text in ["", "!", "Q0VSVA==", "LS0tLS1CRUdJTg=="] {
             assert_eq!(Validity::of_certificate(text), None, "{text}");
         }

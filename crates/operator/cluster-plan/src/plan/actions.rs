@@ -1,4 +1,4 @@
-//! From what was concluded to what is done: the actions of a plan, in their order.
+//! Turns an assessment into the ordered actions of a plan.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -23,8 +23,8 @@ use super::rollout::Move;
 use super::secret_actions;
 use super::{Assessment, deletion, founding, has_finalizer, renewal};
 
-/// What is done now about a cluster that is to be. Machines are given back and claimed before
-/// anything is made for one.
+/// The next actions for a cluster that is not being deleted. Machines are released and claimed
+/// before any configuration is created.
 pub(super) fn of(
     inventory: &Inventory<'_>,
     assessment: &Assessment,
@@ -66,8 +66,8 @@ pub(super) fn of(
     actions
 }
 
-/// Whether a machine ran a configuration that was restored without its status. A backup may have been made while
-/// the cluster was formed.
+/// Whether a machine has run a configuration that was restored without its status. The backup may
+/// have been taken while the cluster was still being created.
 fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
     let observed = inventory.observed;
     let Some(configuration) = observed.configurations.get(configuration) else {
@@ -76,13 +76,13 @@ fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
     let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
     match (&observed.workload, machine) {
         (Workload::Answers(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
-        // What waits on a machine before the API ever answered waits for its turn to join.
+        // Before the API server was first reachable, a staged configuration was waiting to join.
         (Workload::NotAsked, _) => !configuration.spec.hold,
         _ => true,
     }
 }
 
-/// Another try for machines that never joined. Those that run something get theirs from a rollout.
+/// Retries stalled machines that have never joined. The rollout retries all other machines.
 fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let cluster = &inventory.observed.cluster;
     let request = cluster.annotations().get(RECONCILE_AT);
@@ -113,7 +113,7 @@ fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
         .collect()
 }
 
-/// Publishes the kubeconfig, or another one in its place.
+/// Publishes or renews the kubeconfig.
 fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Option<Action> {
     match &observed.kubeconfig {
         KubeconfigState::Proven(kubeconfig) => Some(Action::PublishKubeconfig(kubeconfig.clone())),
@@ -131,7 +131,7 @@ fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> O
     }
 }
 
-/// The Secrets that machines use, and what the rollout does now.
+/// The actions on the Secrets that machines use, and the next actions of the rollout.
 fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
     let observed = inventory.observed;
     let token = naming::join_token(&observed.name());
@@ -139,13 +139,13 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
     let join_token = match &observed.join_token {
         OwnedSecret::Unusable(_) => return vec![],
         OwnedSecret::Ours { .. } | OwnedSecret::Foreign => None,
-        // No machine is told of a token before its copy is there.
+        // No configuration may reference a token before its copy exists.
         OwnedSecret::Missing if observed.configurations.is_empty() && last_copy.is_none() => {
             let may_make_one = !observed.has_token_on_machines() && !observed.cluster.spec.paused;
             let create = may_make_one.then_some(Action::CreateJoinToken);
             return create.into_iter().collect();
         }
-        // The machines that run know this one, and no other.
+        // The running machines accept only the old token, so it is restored from its copy.
         OwnedSecret::Missing => last_copy.map(|copy| Action::RestoreJoinToken {
             copy: copy.to_owned(),
         }),
@@ -170,7 +170,7 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
         .collect()
 }
 
-/// The action of one move. None while what the machine should run is not known.
+/// The action for one move; `None` while the machine's desired configuration is unknown.
 fn change(
     inventory: &Inventory<'_>,
     assessment: &Assessment,
@@ -189,7 +189,7 @@ fn change(
         }
         Some(Box::new(configuration))
     };
-    // Another spec than the desired one, which has its own join target.
+    // A spec other than the desired one has its own join target.
     let with_spec = |spec: NixosConfigurationSpec, marks: &Marks| {
         let mut configuration = desired(false, marks)?;
         let annotations = configuration.annotations_mut();
@@ -210,7 +210,7 @@ fn change(
         Move::StageJoin => match existing {
             None => desired(true, &Marks::default()).map(Action::CreateConfiguration),
             Some(_) => {
-                // It may have tried to join.
+                // The machine may already have tried to join.
                 let marks = Marks {
                     changing_since: Some(now),
                     ..Marks::default()
@@ -222,7 +222,7 @@ fn change(
             desired(false, &Marks::default()).map(Action::UpdateConfiguration)
         }
         Move::UpdateJoinTarget => desired(false, &marks).map(Action::InformMachine),
-        // The machine may have applied the earlier one since it was looked at.
+        // The machine may have applied the earlier spec since the snapshot was taken.
         Move::Correct => {
             let marks = Marks {
                 changing_since: Some(now),
@@ -313,20 +313,20 @@ fn note_that_it_runs(configuration: &mut NixosConfiguration) {
     annotations.insert(labels::RESTORED.to_owned(), "true".to_owned());
 }
 
-/// The notes on a machine whose configuration is about to ask for something else: what it was
-/// last seen to run, and since when it is in an unknown state, if it is.
+/// The annotations for a configuration whose spec is about to change: the spec that the machine
+/// last ran and, if a change is in progress, the start time of that change.
 fn marks_before_a_change(existing: Option<&NixosConfiguration>, marks: Marks) -> Marks {
     let Some(existing) = existing else {
         return Marks::default();
     };
-    // A held spec was never activated, so it says nothing about what the machine runs.
+    // A spec with `hold` was never activated, so the machine does not run it.
     if existing.spec.hold || (marks.changing_since.is_some() && marks.previous().is_some()) {
         return marks;
     }
     marks.with_previous(&without_fields_of_the_user(&existing.spec))
 }
 
-/// Notes on machines that their installation from scratch succeeded.
+/// Annotates the Machines whose full installation has succeeded.
 fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let is_installed = |configuration: &NixosConfiguration| {
         let status = configuration.status.as_ref();
@@ -350,8 +350,8 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
         .collect()
 }
 
-/// Gives machines back that carry no configuration any more. The etcd member and the Node go first,
-/// because nothing would remember them afterwards.
+/// Releases the machines that no longer have a configuration. Their etcd member and Node are removed
+/// first, because nothing links those to the cluster after the release.
 fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let observed = inventory.observed;
     if has_unseen_nodes(observed) {
@@ -391,8 +391,8 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     all.filter(|it| !has_member(it)).flat_map(release).collect()
 }
 
-/// Whether there may be Nodes of which nobody can say anything now. While there are, every claim
-/// stays. Before a control plane runs there is none.
+/// Whether Nodes may exist that cannot be listed right now. No claim is released in that case. No
+/// Nodes exist before the first control plane node runs.
 pub(super) fn has_unseen_nodes(observed: &Observed) -> bool {
     let runs_a_control_plane = |configuration: &NixosConfiguration| {
         let status = configuration.status.as_ref();

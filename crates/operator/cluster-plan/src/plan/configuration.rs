@@ -1,4 +1,4 @@
-//! The NixosConfiguration of each machine.
+//! Builds the desired NixosConfiguration of each machine.
 
 use std::collections::BTreeMap;
 
@@ -20,20 +20,20 @@ use crate::secrets::{Given, key_of};
 use super::founding::CLUSTER_NIX;
 use super::topology::{self, Topology, with_join, without_join};
 
-/// The key of the Secret with the join token that holds the one for k3s, RKE2 and k0s.
+/// The key of the join token Secret that contains the token for k3s, RKE2 and k0s.
 pub const JOIN_TOKEN: &str = "token";
 
-/// The key of the Secret with the join token, and the file beside the flake, that hold a token in
-/// the form that kubeadm asks for.
+/// The key of the join token Secret that contains a token in kubeadm's format, and the name of the
+/// file in which that token is delivered.
 pub const BOOTSTRAP_TOKEN: &str = "bootstrap-token";
 
-/// The key of a Secret that holds the SSH key of a machine.
+/// The key of a Secret that contains a machine's SSH key.
 pub const SSH_KEY: &str = "ssh-privatekey";
 
-/// The flake output that a machine gets when it leaves the cluster.
+/// The flake output of the reset configuration, which a machine gets when it leaves the cluster.
 const ON_REMOVE_FLAKE: &str = "#minimal";
 
-/// Everything that is the same for all machines of a cluster: what a rollout brings to them.
+/// The desired state that all machines of a cluster share, and that a rollout delivers to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
     repository: GitUrl,
@@ -41,35 +41,35 @@ pub struct Wanted {
     subdirectory: Option<String>,
     credentials: Option<LocalReference>,
     delivery: Delivery,
-    /// What `cluster.nix` says to all machines.
+    /// The part of `cluster.nix` that is the same for all machines.
     topology: String,
-    /// Whether the Secret with the join token has one for kubeadm, too.
+    /// Whether the join token Secret also has a kubeadm bootstrap token.
     has_bootstrap_token: bool,
-    /// What the machines are given of the Secrets that they use.
+    /// The copies of Secrets that are delivered to the machines.
     secrets: Given,
     reboot: RebootPolicy,
     revision: Revision,
 }
 
-/// A machine for which a configuration is made.
+/// The per-machine input for building a configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigurationInput<'a> {
-    /// Its name.
+    /// The Machine's name.
     pub name: &'a MachineName,
     /// The machine.
     pub machine: &'a Machine,
-    /// What it is in the cluster.
+    /// The machine's role in the cluster.
     pub role: Role,
-    /// The server that it joins with an empty disk; itself where it founds the cluster.
+    /// The join target: the node to join from an empty disk, or the machine itself if it is the init node.
     pub server: Option<&'a topology::Member>,
-    /// Whether its disk is wiped.
+    /// Whether the machine's disk is wiped.
     pub full_install: bool,
-    /// The configuration that it has.
+    /// The machine's existing configuration.
     pub existing: Option<&'a NixosConfiguration>,
 }
 
 impl Wanted {
-    /// What `cluster` wants on its machines, with its source resolved.
+    /// The desired state of `cluster` at the resolved commit.
     pub fn new(
         cluster: &KubernetesCluster,
         repository: &GitUrl,
@@ -97,18 +97,18 @@ impl Wanted {
         wanted
     }
 
-    /// The copies that the machines are given of Secrets.
+    /// The copies of Secrets that are delivered to the machines.
     pub fn secrets(&self) -> &Given {
         &self.secrets
     }
 
-    /// Commit and hash of everything that is generated.
+    /// The commit, and the hash of all generated inputs.
     pub fn revision(&self) -> Revision {
         self.revision.clone()
     }
 
-    /// Everything that is generated. What came later is left out where it is the default, so that a new
-    /// version of NICO rolls no cluster.
+    /// All generated inputs. Fields that later versions added are omitted at their default value, so
+    /// that upgrading NICO does not start a rollout.
     fn generated(&self) -> Value {
         let mut generated = json!({
             "gitRepo": self.repository.as_str(),
@@ -194,7 +194,7 @@ impl Wanted {
             secret_ref: Some(SecretKeyReference {
                 name: match self.secrets.get(name) {
                     Some(copy) => copy.clone(),
-                    // Whoever has a copy that is lost does not follow the Secret instead.
+                    // If the Secret and its copies were deleted, the machine keeps referencing its copy.
                     None => lost_copy(member.existing, path, name)
                         .unwrap_or(name)
                         .to_owned(),
@@ -209,8 +209,8 @@ impl Wanted {
         let bootstrap_token = self
             .has_bootstrap_token
             .then(|| secret(BOOTSTRAP_TOKEN, &tokens, BOOTSTRAP_TOKEN));
-        // A file can only come from a Secret of the same namespace; a machine whose key lies
-        // elsewhere, or that has a password only, does without.
+        // Files can only come from Secrets in the same namespace. A machine whose key is in another
+        // namespace, or that only has a password, gets no key file.
         let key =
             key_of(cluster, member.machine).map(|name| secret("machine-ssh-key", name, SSH_KEY));
         [topology, join_token]
@@ -221,7 +221,7 @@ impl Wanted {
     }
 }
 
-/// The copy of a Secret that a machine was given as a file.
+/// The copy of a Secret from which the existing configuration delivers the file at `path`.
 fn lost_copy<'a>(
     existing: Option<&'a NixosConfiguration>,
     path: &str,
@@ -233,7 +233,7 @@ fn lost_copy<'a>(
     naming::are_copies(name, secret).then_some(name)
 }
 
-/// The part of `activation` that is the cluster's: everything else in it is the user's.
+/// The part of `activation` that the cluster manages. All other fields belong to the user.
 fn with_reboot(reboot: RebootPolicy) -> Option<Activation> {
     (reboot != RebootPolicy::Never).then(|| Activation {
         reboot,
@@ -241,7 +241,7 @@ fn with_reboot(reboot: RebootPolicy) -> Option<Activation> {
     })
 }
 
-/// What `existing` asks for, without the fields that are the user's.
+/// The spec without the fields that belong to the user.
 pub fn without_fields_of_the_user(existing: &NixosConfigurationSpec) -> NixosConfigurationSpec {
     let activation = existing.activation.as_ref();
     NixosConfigurationSpec {
@@ -250,8 +250,8 @@ pub fn without_fields_of_the_user(existing: &NixosConfigurationSpec) -> NixosCon
     }
 }
 
-/// The reference by which everything that a cluster makes goes with it. `None` only for an
-/// object that the API never stored.
+/// The owner reference for the objects that a cluster creates. `None` only for a cluster that the
+/// API server never stored.
 pub fn owner(cluster: &KubernetesCluster) -> Option<OwnerReference> {
     Some(OwnerReference {
         block_owner_deletion: Some(true),
@@ -259,18 +259,20 @@ pub fn owner(cluster: &KubernetesCluster) -> Option<OwnerReference> {
     })
 }
 
-/// Whether machines were told of a token for kubeadm.
+/// Whether the configuration delivers a kubeadm bootstrap token.
 pub fn uses_bootstrap_token(configuration: &NixosConfiguration) -> bool {
     let mut files = configuration.spec.additional_files.iter();
     files.any(|file| file.path == BOOTSTRAP_TOKEN)
 }
 
-/// Whether `existing` asks for the same as `desired`.
+/// Whether `existing` specifies the same revision as `desired`.
 ///
-/// `fullInstall` does not count: it is decided once, and what comes of it is told by the
-/// machine. Nor do `hold`, which says when, not what, and the server that a machine joins, which
-/// matters only to an empty disk. Nor does it whether a machine follows a Secret or has a copy of it. Of
-/// `activation` only that a reboot is allowed counts: all else is the user's.
+/// These differences are ignored:
+/// - `fullInstall`, which is decided once and then recorded on the Machine
+/// - `hold`, which only controls the time of activation
+/// - the join target, which matters only on an empty disk
+/// - referencing a Secret instead of its copy, or the reverse
+/// - `activation`, which belongs to the user, unless only `desired` allows a reboot
 pub fn asks_for_the_same(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
@@ -294,7 +296,7 @@ pub fn asks_for_the_same(
         && (files(existing) == files(&naming_the_same_secrets(existing, desired)))
 }
 
-/// `desired` with the Secrets that `existing` names, where only one of the two names a copy.
+/// Returns `desired` with the Secret names of `existing` wherever one is a copy of the other.
 fn naming_the_same_secrets(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
@@ -314,7 +316,7 @@ fn naming_the_same_secrets(
     desired
 }
 
-/// Whether a machine follows a Secret of which it should have a copy.
+/// Whether `existing` references a Secret directly where `desired` references a copy.
 pub fn follows_a_secret(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
@@ -374,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_is_what_the_specification_says() {
+    fn a_configuration_has_the_documented_form() {
         let mut cluster = cluster("home");
         cluster.spec.configuration_subdir = Some("clusters/home".to_owned());
         cluster.spec.secret_delivery = Delivery::Host;
@@ -417,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_in_another_namespace_cannot_be_a_file() {
+    fn an_ssh_key_in_another_namespace_is_not_delivered() {
         let mut machine = machine("w-01");
         machine.spec.ssh_key_secret_ref = Some(SecretReference {
             name: "key".to_owned(),
@@ -430,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_this_controller_asks_for_counts_as_a_difference() {
+    fn only_fields_that_the_cluster_manages_count_as_a_difference() {
         let desired = configuration(&cluster("home"), &machine("w-01")).spec;
         let mut existing = desired.clone();
         existing.full_install = true;
@@ -441,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn the_server_to_join_is_no_difference_and_a_reboot_that_is_allowed_is_one() {
+    fn the_join_target_is_not_a_difference_but_allowing_a_reboot_is() {
         let mut cluster = cluster("home");
         let desired = configuration(&cluster, &machine("w-01")).spec;
         let mut existing = desired.clone();
@@ -458,12 +460,12 @@ mod tests {
         assert_eq!(
             activation,
             json!({"reboot": "IfNeeded"}),
-            "the rest is the user's"
+            "the other fields belong to the user"
         );
     }
 
     #[test]
-    fn the_revision_changes_with_everything_that_is_generated() {
+    fn the_revision_changes_with_every_generated_input() {
         let revision = |change: fn(&mut KubernetesCluster)| {
             let mut cluster = cluster("home");
             change(&mut cluster);

@@ -1,7 +1,7 @@
 //! The etcd members of a cluster, matched with its machines.
 //!
-//! The member list comes from etcd itself, through the control planes' hosts. Only where that is
-//! impossible, as with an unknown distribution, it is inferred from Nodes and Pods.
+//! The member list comes from etcd itself, queried on the control plane hosts. If that is impossible,
+//! as with an unknown distribution, the list is inferred from Nodes and Pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +17,14 @@ use super::identity::is_same;
 use super::inventory::{Inventory, MachineView};
 use super::readiness::has_run;
 
-/// The etcd cluster of the control planes.
+/// The etcd cluster on the control plane nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
     /// The members.
     pub peers: Vec<Peer>,
     /// The types of the active alarms.
     pub alarms: Vec<String>,
-    /// Whether hosts answered, and none of their members has a leader.
+    /// Whether hosts responded, but none of their members has a leader.
     pub is_leaderless: bool,
 }
 
@@ -41,9 +41,9 @@ pub struct Peer {
     pub is_learner: bool,
     /// Whether the member is the leader.
     pub is_leader: bool,
-    /// Whether the member follows a leader, and so counts towards the quorum.
+    /// Whether the member follows a leader, and so counts toward the quorum.
     pub is_up: bool,
-    /// The reason why the member is unhealthy, to follow its name.
+    /// The reason why the member is unhealthy, worded to follow its name.
     pub problem: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl Membership {
         }
     }
 
-    /// Whether the list is etcd's own.
+    /// Whether the list came from etcd itself, as opposed to being inferred.
     pub fn is_observed(&self) -> bool {
         self.peers.iter().any(|peer| peer.id.is_some())
     }
@@ -75,7 +75,7 @@ impl Membership {
         }
     }
 
-    /// The part of the cluster's status; `None` for inferred members.
+    /// The value of `status.etcd`; `None` for inferred members.
     pub fn status(&self) -> Option<EtcdClusterStatus> {
         let member = |peer: &Peer| {
             Some(EtcdMemberStatus {
@@ -128,8 +128,8 @@ fn report_of<'a>(view: &MachineView<'a>) -> Option<&'a Report> {
     }
 }
 
-/// The answers of this cluster's members. A machine may run another etcd: before it has joined, or
-/// after it was reinstalled and initialized a cluster of its own.
+/// The reports from this cluster's members. A machine may run a different etcd cluster: before it has
+/// joined, or after it was reinstalled and initialized a cluster of its own.
 fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     let has_activated =
         |configuration: &NixosConfiguration| has_run(configuration) || !configuration.spec.hold;
@@ -154,7 +154,7 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     {
         reports.retain(is_known);
     }
-    // Any other host may still report on a member that these list.
+    // A report from any other host counts if its member is in one of these member lists.
     let listed = reports.iter().flat_map(|report| &report.members);
     let listed: Vec<MemberId> = listed.map(|member| member.id).chain(known).collect();
     let others = others.into_iter().map(|(_, report)| report);
@@ -194,7 +194,7 @@ fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
     }
 }
 
-/// Explains why a member gave no answer. A member that NICO has no way to ask is judged by its Node.
+/// Explains why a member did not respond. A member that NICO cannot query is judged by its Node.
 fn silence(
     inventory: &Inventory<'_>,
     machine: Option<&MachineName>,
@@ -202,7 +202,7 @@ fn silence(
 ) -> Option<String> {
     let view = machine.map(|machine| inventory.get(machine));
     match view.and_then(|view| view.inspection) {
-        Some(Err(_)) => return Some("is on a host that does not answer over SSH".to_owned()),
+        Some(Err(_)) => return Some("is on a host that is unreachable over SSH".to_owned()),
         Some(Ok(inspection)) if inspection.etcd == LocalEtcd::NoData => {
             return Some("has no data on its host".to_owned());
         }
@@ -222,7 +222,7 @@ fn silence(
     (!node.is_some_and(|node| node.ready)).then(|| Health::NoAnswer.to_string())
 }
 
-/// The machine that answered with the member's ID, or else the one with its name or address.
+/// The machine that reported the member's ID, or else the one with the member's name or address.
 fn machine_of<'a>(
     inventory: &'a Inventory<'_>,
     status: &EtcdStatus,
@@ -269,8 +269,8 @@ fn goes_by<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> boo
     names.any(|name| own.iter().any(|own| is_same(own, name)))
 }
 
-/// The members of the last status, when no member answers now. `nico plan` inspects no hosts, and
-/// takes their health from the status too.
+/// The members in the last status, for use when no member responds. `nico plan` inspects no hosts,
+/// so it takes the members' health from the status too.
 fn remembered(inventory: &Inventory<'_>) -> Option<Membership> {
     let last = inventory.observed.cluster.status.as_ref()?.etcd.as_ref()?;
     let is_asked = !inventory.observed.inspections.is_empty();

@@ -1,9 +1,10 @@
-//! The control plane that founds a cluster, and the server that every other machine joins.
+//! Chooses the init node of a cluster, and the join target of every other machine.
 //!
-//! A server of k3s or RKE2 that starts with an empty disk founds a cluster or joins one, as its flake
-//! says. So each machine is told one server in its `cluster.nix`: itself, where it founds the cluster,
-//! and else a control plane that has the cluster's data. Once a cluster exists, nobody is told to
-//! found it: a machine that is installed again joins its old cluster, the first control plane too.
+//! A k3s or RKE2 server that starts with an empty disk either initializes a cluster or joins one,
+//! depending on its flake. Each machine's `cluster.nix` therefore names a join target: the machine
+//! itself on the init node, and otherwise a control plane node that has the cluster's data. Once the
+//! cluster exists, a reinstalled machine rejoins it instead of initializing a new one. That includes
+//! the former init node.
 
 use std::net::IpAddr;
 
@@ -19,14 +20,14 @@ use super::inventory::Inventory;
 use super::readiness;
 use super::topology::{Member as Server, server_name};
 
-/// The path of the file with the topology, beside the flake.
+/// The path of the topology file, relative to the flake.
 pub const CLUSTER_NIX: &str = "cluster.nix";
 
-/// The control plane whose cluster `machine` joins when it starts with an empty disk; the machine
-/// itself, where it founds the cluster. `None` when there is no control plane.
+/// The control plane node that `machine` joins when it starts with an empty disk, or the machine
+/// itself if it initializes the cluster. `None` if the cluster has no control plane nodes.
 ///
-/// A server that it was told before is kept while it works, so that rollouts change no more than they
-/// have to. One that leaves has the cluster's data until others have them, too.
+/// The current join target is kept while it is healthy, to avoid needless changes. A node that is
+/// leaving remains a candidate, because it may be the only one with the cluster's data.
 pub fn server_of(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
@@ -47,7 +48,7 @@ pub fn server_of(
         .or_else(|| others().filter(has_data).find(works))
         .or_else(|| others().find(has_data))
         .or_else(|| match has_joined(inventory, machine) {
-            // The init node has created the cluster, and the next control plane is about to join.
+            // The init node has created the cluster, and the next control plane node is about to join.
             true if has_ever_answered(inventory) => others().next(),
             // A configuration that was applied may still have failed to create a cluster.
             true => control_plane.iter().find(|it| *it == machine),
@@ -62,8 +63,8 @@ fn has_ever_answered(inventory: &Inventory<'_>) -> bool {
     inventory.observed.has_answered() || status.is_some_and(|status| status.revision.is_some())
 }
 
-/// Control planes that have a configuration of the cluster and are no part of it any more. Before its
-/// API ever answered there is nothing on them that others could join.
+/// The control plane nodes that are leaving the cluster but still have its configuration. Empty
+/// until the API server has been reachable, because before that there is no cluster to join.
 fn leaving(inventory: &Inventory<'_>, control_plane: &[MachineName]) -> Vec<MachineName> {
     let all = inventory
         .iter()
@@ -74,7 +75,7 @@ fn leaving(inventory: &Inventory<'_>, control_plane: &[MachineName]) -> Vec<Mach
         .collect()
 }
 
-/// How a server is reached. Where its Machine is no more, its Node tells.
+/// The name and address of a join target. If its Machine was deleted, the address comes from its Node.
 fn as_server(inventory: &Inventory<'_>, name: &MachineName) -> Server {
     let view = inventory.get(name);
     if let Some(machine) = view.machine {
@@ -89,7 +90,7 @@ fn as_server(inventory: &Inventory<'_>, name: &MachineName) -> Server {
     }
 }
 
-/// The control plane that the machine of a configuration is told to join.
+/// The join target of a configuration.
 pub fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
     let annotation = configuration.annotations().get(labels::JOIN_TARGET);
     annotation
@@ -105,14 +106,14 @@ pub fn told_by(spec: &NixosConfigurationSpec) -> Option<&str> {
     server_name(topology.inline.as_deref()?)
 }
 
-/// Whether a configuration of the cluster ever ran on the machine: then it has the cluster's data.
+/// Whether the machine has ever run a configuration of the cluster, and so has the cluster's data.
 fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
     let view = inventory.get(machine);
     match view.configuration {
         Some(configuration) => {
             configuration.metadata.deletion_timestamp.is_none() && readiness::has_run(configuration)
         }
-        // It may have lost its configuration.
+        // A running machine may have lost its NixosConfiguration, for example in a restore.
         None => {
             matches!(inventory.observed.workload, Workload::Answers(_))
                 && view.node.is_some_and(|node| node.ready)
@@ -156,24 +157,28 @@ mod tests {
     }
 
     #[test]
-    fn the_first_control_plane_founds_a_cluster_that_is_not_there() {
+    fn the_first_control_plane_node_initializes_a_new_cluster() {
         assert_eq!(servers(&world()), ["cp-01"; 4]);
     }
 
     #[test]
-    fn the_init_node_joins_another_control_plane_only_once_the_api_has_answered() {
+    fn the_init_node_gets_another_join_target_only_once_the_api_has_responded() {
         let mut world = world();
         for _ in 0..4 {
             world.step();
         }
         world.apply("cp-01");
-        assert_eq!(servers(&world), ["cp-01"; 4], "no API has answered yet");
+        assert_eq!(
+            servers(&world),
+            ["cp-01"; 4],
+            "the API has not responded yet"
+        );
         let world = world.with_secrets();
         assert_eq!(servers(&world), ["cp-02", "cp-01", "cp-01", "cp-01"]);
     }
 
     #[test]
-    fn a_server_that_works_is_joined_and_kept() {
+    fn a_healthy_join_target_is_preferred_and_kept() {
         let mut world = world().applied();
         assert_eq!(servers(&world), ["cp-02", "cp-01", "cp-01", "cp-01"]);
         let nodes = |first| {
@@ -187,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn an_only_control_plane_founds_its_cluster_whenever_its_disk_is_empty() {
+    fn a_single_control_plane_node_remains_the_init_node() {
         let world = World::of_one_control_plane().applied();
         let only = [name("cp-01")];
         let server = server_of(&Inventory::of(&world.observed), &only, &name("cp-01"));
@@ -195,15 +200,15 @@ mod tests {
     }
 
     #[test]
-    fn who_takes_the_place_of_an_only_control_plane_joins_it() {
+    fn the_replacement_of_a_single_control_plane_node_joins_the_old_one() {
         let mut world = World::of_one_control_plane_and_one_worker().applied();
         let new = [name("cp-02")];
         let server =
             |world: &World| server_of(&Inventory::of(&world.observed), &new, &new[0]).unwrap();
-        assert_eq!(server(&world).name, "cp-02", "the API never answered");
+        assert_eq!(server(&world).name, "cp-02", "the API has never responded");
         world = world.with_secrets();
         assert_eq!(server(&world).ip, "10.0.0.1");
-        // Its Machine was deleted, and the host goes on.
+        // The Machine was deleted, but its host keeps running.
         world.observed.machines.remove(&name("cp-01"));
         world.observed.workload = answers(vec![Node {
             addresses: vec!["cp-01".to_owned(), "10.0.0.1".to_owned()],

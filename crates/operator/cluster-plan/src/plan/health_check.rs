@@ -1,7 +1,7 @@
 //! The evidence that a node is healthy after a change.
 //!
 //! A Node stays Ready for 50 s without its kubelet, so its status proves nothing about a change
-//! that has just ended. The kubelet has to renew its Lease afterwards, and keep renewing it while
+//! that has just finished. The kubelet has to renew its Lease afterwards, and keep renewing it while
 //! the node stays healthy. Lease times are only compared with each other, so the clocks of operator
 //! and node need not agree.
 
@@ -10,8 +10,8 @@ use std::time::Duration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// How long a kubelet may take to renew its Lease before that counts as a failure. It renews every
-/// 10 s by default.
+/// The time within which a kubelet must renew its Lease to pass the check. By default a kubelet
+/// renews its Lease every 10 s.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The progress of a health check, stored in an annotation.
@@ -51,14 +51,14 @@ pub enum Phase {
     Passed,
 }
 
-/// One observation of a node whose change has ended.
+/// One observation of a node whose change has finished.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
     /// The operator's time.
     pub now: Timestamp,
     /// The `renewTime` of the node's Lease.
     pub lease: Option<Timestamp>,
-    /// Whether the Node, and on a control plane the API server and the etcd member, are healthy.
+    /// Whether the Node is healthy and, on a control plane node, also the API server and etcd member.
     pub is_healthy: bool,
 }
 
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unhealthy_moment_restarts_the_time() {
+    fn an_unhealthy_sample_restarts_the_timer() {
         let mut samples = vec![(0, 0, true), (10, 10, true), (30, 30, false)];
         samples.extend([(40, 40, true), (60, 60, true)]);
         assert!(!passes(30, &samples));

@@ -12,7 +12,7 @@ use super::inventory::Inventory;
 /// The state of a host, apart from its Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Host {
-    /// Whether NICO can change the host: it answers over SSH, and is not in maintenance.
+    /// Whether NICO can change the host: it is reachable over SSH, and is not in maintenance.
     pub is_available: bool,
     /// The host's own API server.
     pub api_server: ApiServer,
@@ -57,14 +57,14 @@ pub struct Operation {
     pub uid: String,
     /// Whether the operation may run.
     pub is_approved: bool,
-    /// The time at which it succeeded or failed.
+    /// The time at which the operation succeeded or failed.
     pub finished_at: Option<Timestamp>,
     /// The evidence that the node is healthy afterwards.
     pub health_check: HealthCheck,
 }
 
 impl Operation {
-    /// `None` for an operation that disrupts nothing.
+    /// Returns `None` for an operation that is not disruptive.
     pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
         let status = operation.status.as_ref();
         operation.spec.type_.is_disruptive().then(|| Self {

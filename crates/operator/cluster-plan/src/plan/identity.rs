@@ -1,9 +1,9 @@
 //! Matches the Nodes of a cluster with its machines.
 //!
-//! Nothing ties the two together but what they are called, and a kubelet names its Node after the host: in small
-//! letters, with or without the domain, unless somebody gave it a name. So all that is known of both is compared,
-//! and a Node is that of the machine for which most speaks. Where as much speaks for another one it is nobody's:
-//! Nodes are drained and deleted by this.
+//! A Node has no reference to its Machine. The kubelet names the Node after the host, in lower case
+//! and with or without the domain, unless a name is configured. All known names and addresses are
+//! therefore compared, and a Node belongs to the machine with the strongest evidence. In a tie the
+//! Node belongs to no machine, because Nodes are drained and deleted based on this match.
 
 use std::net::IpAddr;
 
@@ -12,27 +12,27 @@ use nico_api::names::MachineName;
 
 use crate::observed::{Claim, Node, Observed};
 
-/// How many Nodes a message names.
+/// The maximum number of Nodes that a message lists.
 const SHOWN_NODES: usize = 5;
 
-/// What speaks for a Node being that of a machine. What comes first decides, the rest where that is the same.
+/// The evidence that a Node belongs to a machine. Earlier fields take precedence over later ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Evidence {
-    /// It is called like the Machine, as the flake of a cluster should have it.
+    /// The Node has the Machine's name, as a cluster's flake should arrange.
     by_machine_name: bool,
-    /// It is called as the host calls itself, which is what a kubelet does that is told nothing else.
+    /// The Node has the host name that the host itself reports, which is the kubelet's default.
     by_own_name: bool,
-    /// It is called by the host name or the address in the spec.
+    /// The Node's name is the host name or the address in the Machine's spec.
     by_host_name: bool,
-    /// It has the `/etc/machine-id` of the host. Hosts made from one image have the same: then it says nothing.
+    /// The Node has the host's `/etc/machine-id`, and that ID is unique. Cloned hosts share an ID.
     by_machine_id: bool,
-    /// It says that it is found under a name or an address of the machine.
+    /// One of the Node's addresses is a name or an address of the machine.
     by_address: bool,
-    /// It is called like the machine, but for a domain that one of the names lacks.
+    /// The Node's name is one of the machine's names with a domain added or removed.
     by_first_name: bool,
 }
 
-/// What is known of a machine.
+/// The known names and identifiers of a machine.
 #[derive(Clone, Copy, Default)]
 struct Known<'a> {
     machine: &'a str,
@@ -42,19 +42,20 @@ struct Known<'a> {
     id: Option<&'a str>,
 }
 
-/// The Nodes of a cluster, and those who may have one of them.
+/// The Nodes of a cluster, and the machines that they may belong to.
 struct Search<'a, 'n> {
     observed: &'a Observed,
     nodes: &'n [Node],
 }
 
-/// The Node of a machine in an answer of its cluster.
+/// Finds the Node of a machine among `nodes`.
 pub fn node_of<'n>(
     observed: &Observed,
     nodes: &'n [Node],
     machine: &MachineName,
 ) -> Option<&'n Node> {
-    // Nothing is stronger, and no other machine can have that. It is the rule, and there may be hundreds.
+    // Fast path for large clusters: a Node with the Machine's name is the usual case, and is both
+    // the strongest evidence and unique.
     let named = nodes
         .iter()
         .find(|node| is_same(&node.name, machine.as_str()));
@@ -72,7 +73,7 @@ pub fn node_of<'n>(
     })
 }
 
-/// What was looked for when a machine has no Node, and which Nodes there are that might be its own.
+/// Describes the failed search for a machine's Node: the names tried, and the possible candidates.
 pub fn describe_search(observed: &Observed, nodes: &[Node], machine: &MachineName) -> String {
     let search = Search { observed, nodes };
     let known = Known::of(
@@ -88,7 +89,7 @@ pub fn describe_search(observed: &Observed, nodes: &[Node], machine: &MachineNam
     let contested = search.most_likely(&known).and_then(|(evidence, node)| {
         let rival = search.rival(&known, evidence, node)?;
         Some(format!(
-            "Node {} may as well be that of {}",
+            "Node {} matches Machine {} at least as well",
             node.name, rival.machine
         ))
     });
@@ -122,7 +123,7 @@ impl<'a> Known<'a> {
 }
 
 impl<'a, 'n> Search<'a, 'n> {
-    /// The Node for which most speaks; `None` where that are several.
+    /// The Node with the strongest evidence; `None` in a tie.
     fn most_likely(&self, known: &Known<'_>) -> Option<(Evidence, &'n Node)> {
         let mut best = (Evidence::default(), None);
         for node in self.nodes {
@@ -153,7 +154,7 @@ impl<'a, 'n> Search<'a, 'n> {
         }
     }
 
-    /// Whether one Node and one Machine at most have this `/etc/machine-id`.
+    /// Whether at most one Node and at most one Machine have this `/etc/machine-id`.
     fn is_unique(&self, id: &str) -> bool {
         let nodes = self.nodes.iter();
         let mut nodes = nodes.filter(|node| node.machine_id.as_deref() == Some(id));
@@ -165,7 +166,7 @@ impl<'a, 'n> Search<'a, 'n> {
         nodes.nth(1).is_none() && machines.nth(1).is_none()
     }
 
-    /// Another machine of the cluster for whose having `node` no less speaks, and nothing for another Node.
+    /// Another machine of the cluster whose best match is also `node`, with at least as much evidence.
     fn rival(&self, known: &Known<'_>, evidence: Evidence, node: &Node) -> Option<Known<'a>> {
         self.members()
             .filter(|other| other.machine != known.machine)
@@ -176,7 +177,8 @@ impl<'a, 'n> Search<'a, 'n> {
             })
     }
 
-    /// The machines that may have a Node: those that the cluster holds, and those that were deleted and go on.
+    /// The machines that may have a Node: the claimed ones, and deleted ones that still have a
+    /// configuration.
     fn members(&self) -> impl Iterator<Item = Known<'a>> {
         let observed = self.observed;
         let held = observed.machines.iter();
@@ -189,10 +191,10 @@ impl<'a, 'n> Search<'a, 'n> {
             .chain(deleted.map(|name| Known::of(name, None)))
     }
 
-    /// The Nodes that are not called like a Machine.
+    /// Describes the Nodes that are not named after a Machine.
     fn strangers(&self) -> String {
         if self.nodes.is_empty() {
-            return "it has no Nodes".to_owned();
+            return "the cluster has no Nodes".to_owned();
         }
         let names = self.nodes.iter().map(|node| node.name.as_str());
         let strangers = names.filter(|name| !is_machine(self.observed, name));
@@ -200,10 +202,10 @@ impl<'a, 'n> Search<'a, 'n> {
         let shown = strangers.iter().take(SHOWN_NODES).copied();
         let shown = shown.collect::<Vec<_>>().join(", ");
         match strangers.len() {
-            0 => "all its Nodes are called like other Machines".to_owned(),
-            1..=SHOWN_NODES => format!("it has Nodes that are called like no Machine: {shown}"),
+            0 => "all Nodes are named after other Machines".to_owned(),
+            1..=SHOWN_NODES => format!("Nodes not named after a Machine: {shown}"),
             count => format!(
-                "it has Nodes that are called like no Machine: {shown} and {} more",
+                "Nodes not named after a Machine: {shown} and {} more",
                 count - SHOWN_NODES
             ),
         }
@@ -215,8 +217,8 @@ fn is_machine(observed: &Observed, name: &str) -> bool {
     name.is_ok_and(|name| observed.machines.contains_key(&name))
 }
 
-/// Whether two texts are the same address, or the same name: DNS knows no capitals, and a full stop at the end
-/// only says that the name is complete.
+/// Whether two strings are the same IP address or the same DNS name. Case and a trailing dot are
+/// ignored.
 pub(super) fn is_same(one: &str, other: &str) -> bool {
     let (one, other) = (without_root(one), without_root(other));
     let is_ipv6 = one.contains(':') || other.contains(':');
@@ -240,7 +242,7 @@ fn without_root(name: &str) -> &str {
     name.strip_suffix('.').unwrap_or(name)
 }
 
-/// IPv6 can be written in many ways, and IPv4 as a part of it.
+/// Parses an IP address into canonical form: IPv6 has many spellings, and may embed an IPv4 address.
 fn address(text: &str) -> Option<IpAddr> {
     text.parse()
         .ok()

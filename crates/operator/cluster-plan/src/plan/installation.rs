@@ -1,26 +1,26 @@
-//! Decides whether a machine may be wiped to install it.
+//! Decides whether a machine's disk may be wiped to install NixOS.
 //!
-//! Decided once for each machine, because it cannot be undone: a machine that was installed
-//! from scratch carries an annotation and is never installed so again.
+//! Wiping cannot be undone, so the decision is made once per machine: after a full installation the
+//! Machine is annotated, and is never wiped again.
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::InstallMode;
 use nico_api::{Machine, NixosConfiguration, labels};
 
-/// How a machine gets its first configuration.
+/// The method by which a machine gets its first configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Installation {
-    /// From scratch: the disk is wiped.
+    /// A full installation, which wipes the disk.
     Full,
-    /// Onto the NixOS that is there.
+    /// The configuration is applied to the existing NixOS.
     OntoNixos,
-    /// Not at all: it runs something else, which nobody said may be wiped. With what it runs.
+    /// No installation: the machine runs another operating system, and wiping was not allowed.
     Refused,
-    /// Not yet: it is not known what the machine runs.
+    /// No installation yet: the machine's operating system is still unknown.
     FactsMissing,
 }
 
-/// Decides for a machine whose configuration is `existing`, if it has one already.
+/// Decides the installation method. `existing` is the machine's configuration, if it has one.
 pub fn decide(
     mode: InstallMode,
     machine: &Machine,
@@ -46,19 +46,19 @@ pub fn decide(
     }
 }
 
-/// What to do about a machine that is not touched, for people.
+/// The message for a machine that cannot be installed, worded to follow its name.
 pub fn advice(machine: &Machine, installation: Installation) -> Option<String> {
     match installation {
         Installation::Full | Installation::OntoNixos => None,
         Installation::Refused => Some(format!(
-            "runs {}, neither NixOS nor an installer: boot it from a NixOS installer, \
+            "runs {}, which is neither NixOS nor an installer: boot it from a NixOS installer, \
              or set installMode: Always to wipe its disk",
             text(machine, "os.name")
                 .or_else(|| text(machine, "os.id"))
                 .unwrap_or("an unknown system")
         )),
         Installation::FactsMissing => {
-            Some("was not inspected yet: it is not known what it runs".to_owned())
+            Some("has not been inspected yet, so its operating system is unknown".to_owned())
         }
     }
 }
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn auto_wipes_only_what_runs_an_installer_from_memory() {
+    fn auto_wipes_only_a_machine_that_runs_an_installer() {
         let table = [
             (
                 json!({"id": "nixos", "variantId": "installer"}),
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn never_wipes_nothing_and_always_wipes_once() {
+    fn mode_never_wipes_nothing_and_mode_always_wipes_once() {
         let mut machine = running(&json!({"id": "debian"}));
         assert_eq!(
             decide(InstallMode::Never, &machine, None),
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_is_not_touched_says_what_to_do() {
+    fn the_message_for_a_refused_installation_names_the_fix() {
         let debian = running(&json!({"id": "debian", "name": "Debian GNU/Linux"}));
         let text = advice(&debian, Installation::Refused).unwrap();
         assert!(

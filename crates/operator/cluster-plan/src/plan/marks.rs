@@ -1,4 +1,5 @@
-//! Annotations of rollouts on a NixosConfiguration, by which another operator goes on with them.
+//! The annotations that store a rollout's progress on a NixosConfiguration, so that the rollout
+//! survives a restart of the operator.
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
@@ -10,23 +11,23 @@ pub use crate::action::Failure;
 
 use super::health_check::HealthCheck;
 
-/// The notes on one configuration. What cannot be read counts as absent: then nothing is gone
-/// back to, and nothing waits for it.
+/// The rollout annotations of one configuration. An annotation that cannot be parsed counts as
+/// absent, so it causes no rollback and blocks nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Marks {
-    /// What the machine was seen to run before the rollout. Read only where it matters, for it holds
-    /// the whole topology.
+    /// The spec that the machine ran before the rollout, as JSON. Parsed only on demand, because it
+    /// contains the whole topology.
     pub(super) previous: Option<String>,
-    /// Since when a rollout has the machine in hand.
+    /// The start time of the update that is in progress on the machine.
     pub changing_since: Option<Timestamp>,
     /// The evidence that the machine is healthy after the change.
     pub health_check: HealthCheck,
-    /// How a rollout failed on the machine.
+    /// The failure of a rollout on the machine.
     pub failure: Option<Failure>,
 }
 
 impl Marks {
-    /// The notes on `configuration`.
+    /// Reads the annotations of `configuration`.
     pub fn of(configuration: &NixosConfiguration) -> Self {
         let annotations = configuration.annotations();
         let json = |key| annotations.get(key).map(String::as_str);
@@ -38,12 +39,12 @@ impl Marks {
         }
     }
 
-    /// What the machine was seen to run before the rollout.
+    /// The spec that the machine ran before the rollout.
     pub fn previous(&self) -> Option<NixosConfigurationSpec> {
         serde_json::from_str(self.previous.as_ref()?).ok()
     }
 
-    /// The same notes on a machine that was seen to run `previous`.
+    /// Records `previous` as the spec that the machine ran before the rollout.
     pub fn with_previous(self, previous: &NixosConfigurationSpec) -> Self {
         Self {
             previous: Some(json(previous)),
@@ -69,7 +70,7 @@ impl Marks {
 }
 
 fn json(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("it is made of strings and lists of them")
+    serde_json::to_string(value).expect("strings and lists of strings always serialize")
 }
 
 #[cfg(test)]
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn annotations_survive_a_round_trip() {
         let mut configuration = NixosConfiguration::default();
         let previous = NixosConfigurationSpec {
             reference: "a".repeat(40),
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_counts_as_absent() {
+    fn a_malformed_annotation_counts_as_absent() {
         let mut configuration = NixosConfiguration::default();
         for key in [PREVIOUS_SPEC, CHANGING_SINCE, FAILED_ROLLOUT] {
             configuration

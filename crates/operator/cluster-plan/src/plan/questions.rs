@@ -1,6 +1,7 @@
-//! Questions to the new cluster and to machines, chosen by what the management cluster says.
+//! Decides which queries to send to the workload cluster and the hosts, from the state in the
+//! management cluster.
 //!
-//! Observation asks them and adds the answers; it decides nothing itself.
+//! The controller runs the queries and adds the results to the snapshot; it makes no decisions itself.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use super::marks::Marks;
 use super::renewal::{self, Need};
 use super::{deletion, leaving, readiness, selection};
 
-/// Whether a rollout may need more of the new cluster than its Nodes: Pods to evict, members of etcd.
+/// Whether a rollout may need more from the workload cluster than its Nodes: Pods and etcd members.
 pub fn is_rollout_under_way(observed: &Observed) -> bool {
     let changes = |configuration: &NixosConfiguration| {
         configuration.spec.hold || Marks::of(configuration) != Marks::default()
@@ -50,8 +51,8 @@ fn is_open(operation: &MachineOperation) -> bool {
     })
 }
 
-/// The hosts on which to check the API server and etcd: the control planes, and any other machine
-/// that has an etcd member. None before the first control plane has been configured.
+/// The hosts on which to check the API server and etcd: the control plane nodes, and any other
+/// machine that has an etcd member. Empty until the first control plane node has been configured.
 pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     let is_running = |configuration: &NixosConfiguration| {
         deletion::role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
@@ -74,8 +75,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     machines.map(|(name, _)| name.clone()).collect()
 }
 
-/// How long an inspection is reused. It costs an SSH session on each control plane, so it is repeated
-/// quickly only while a change waits for its result, or a control plane is unhealthy.
+/// The time for which an inspection is reused. Each one costs an SSH session per control plane node,
+/// so the interval is short only while a change waits for the result or such a node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
     const AWAITED: [BlockerReason; 6] = [
         BlockerReason::ControlPlaneUnhealthy,
@@ -99,30 +100,30 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
     Duration::from_secs(if is_awaited { 3 } else { 20 })
 }
 
-/// The machines to ask for the first kubeconfig, in this order.
+/// The machines from which to read the first kubeconfig, in order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let control_plane = selection::select(&inventory).control_plane.members;
     readiness::kubeconfig_sources(&inventory, &control_plane)
 }
 
-/// The question for a kubeconfig to put in the place of the published one.
+/// A query for a kubeconfig that could replace the published one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnotherKubeconfig {
-    /// The machines to ask, in this order.
+    /// The machines to try, in order.
     pub machines: Vec<MachineName>,
     need: Option<Need>,
 }
 
 impl AnotherKubeconfig {
-    /// Whether no other machine has to be asked after this answer.
+    /// Whether `found` is good enough that the remaining machines need not be tried.
     pub fn is_answered_by(&self, published: &Published, found: &Contents) -> bool {
         renewal::is_best(published, self.need, found)
     }
 }
 
-/// Asks for another kubeconfig: every `interval`, and each time while the published one does not work. `last` is
-/// when machines were last asked.
+/// Returns a query for a replacement kubeconfig once per `interval`, and on every reconcile while the
+/// published one is broken. `last` is the time of the previous query.
 pub fn another_kubeconfig(
     observed: &Observed,
     published: &Published,

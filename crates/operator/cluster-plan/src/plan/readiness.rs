@@ -1,4 +1,4 @@
-//! Readiness of a machine for its cluster.
+//! Determines the state and readiness of each machine of a cluster.
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
@@ -27,107 +27,107 @@ use super::marks::Marks;
 pub struct MachineState {
     /// The machine.
     pub machine: MachineName,
-    /// What it is in the cluster.
+    /// The machine's role in the cluster.
     pub role: Role,
-    /// Its configuration.
+    /// The state of the machine's NixosConfiguration.
     pub configuration: ConfigurationState,
-    /// Whether the configuration asks for the wanted revision. Also true while it is not known
-    /// which revision is wanted: then no change is.
+    /// Whether the configuration specifies the desired revision. Also true while the desired
+    /// revision is unknown, because nothing is to be changed then.
     pub updated: bool,
-    /// Whether the machine runs the wanted revision although its configuration asks for
-    /// another: that one was never activated.
+    /// Whether the machine runs the desired revision although its configuration specifies another
+    /// one, which was staged but never activated.
     pub runs_wanted: bool,
-    /// Whether what was last seen to work on the machine is of the wanted commit, whatever else
-    /// has changed.
+    /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
-    /// How its Node in the new cluster is.
+    /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
-    /// Whether the new cluster was asked for it just now, if it can be asked at all.
+    /// Whether `node` is current: false if the workload cluster is unreachable or its kubeconfig is lost.
     pub is_fresh: bool,
-    /// Its Node, as it was last seen.
+    /// The machine's Node, as last observed.
     pub seen: Option<Node>,
-    /// Whether its configuration waits on the host, or is to.
+    /// Whether the configuration has `spec.hold` set: it is staged but not activated.
     pub is_held: bool,
-    /// What matters when it starts with an empty disk.
+    /// The facts that matter if the machine starts with an empty disk.
     pub disk: EmptyDisk,
-    /// Whether its configuration follows a Secret, as those of earlier versions do, instead of having a copy.
+    /// Whether the configuration references a Secret directly, as earlier versions of NICO did,
+    /// instead of a copy.
     pub follows_a_secret: bool,
-    /// Whether it runs with another join token than the wanted one.
+    /// Whether the machine runs with an outdated join token.
     pub has_old_token: bool,
     /// Whether the applied system only runs after the next reboot.
     pub awaits_reboot: bool,
-    /// The state of its host.
+    /// The state of the machine's host.
     pub host: Host,
-    /// The reboots and restarts that were requested for it, oldest first.
+    /// The reboots and restarts that were requested for the machine, oldest first.
     pub operations: Vec<Operation>,
-    /// What rollouts noted on its configuration.
+    /// The rollout annotations on the machine's configuration.
     pub marks: Marks,
 }
 
-/// What matters when a machine starts with an empty disk.
+/// The facts that matter when a machine starts with an empty disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EmptyDisk {
-    /// Whether it founds the cluster then.
+    /// Whether the machine would initialize the cluster instead of joining it.
     pub founds: bool,
-    /// Whether its configuration names a server that is not the one to join any more.
+    /// Whether the join target in the machine's configuration has to be replaced.
     pub has_old_server: bool,
-    /// Whether its first configuration wipes the disk.
+    /// Whether the machine's first configuration wipes the disk.
     pub is_wiped: bool,
-    /// Whether it was installed anew since its Node registered.
+    /// Whether the machine has been reinstalled since its Node registered.
     pub is_new: bool,
 }
 
-/// How far the configuration of a machine is.
+/// The progress of a machine's NixosConfiguration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigurationState {
-    /// There is none.
+    /// The machine has no configuration.
     Absent,
-    /// It is being taken off.
+    /// The configuration is being deleted.
     Removing,
-    /// It was never on the machine yet.
+    /// The configuration has never been applied.
     New(Progress),
-    /// An earlier state of it is on the machine, the present one is being copied there.
+    /// The machine runs an earlier spec, and the current one is being staged.
     Staging(Progress),
-    /// An earlier state of it is on the machine, and the present one waits there.
+    /// The machine runs an earlier spec, and the current one is staged.
     Staged(Prepared),
-    /// An earlier state of it is on the machine, the present one is not.
+    /// An earlier spec was applied, and the current one is released for activation but not applied yet.
     Behind(Progress),
-    /// The machine runs it.
+    /// The machine runs the current spec.
     Applied,
 }
 
-/// A system that is on a machine and waits for its turn.
+/// A system that is staged on a machine and not yet activated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Prepared {
-    /// The version of Kubernetes in it, if that can be told.
+    /// The system's Kubernetes version, if it could be determined.
     pub kubernetes_version: Option<String>,
-    /// Whether it is the very system that the machine runs, and no reboot is due: most commits change
-    /// nothing for most machines.
+    /// Whether the machine already runs this exact system and needs no reboot. Most commits change
+    /// nothing on most machines.
     pub is_running: bool,
 }
 
-/// What the machine layer says of a configuration that is not applied.
+/// The status of a NixosConfiguration that is not applied yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Reason and message of its condition `Ready`.
+    /// The reason and message of the `Ready` condition.
     pub message: String,
     /// The step that the last attempt reached.
     pub step: Option<Step>,
-    /// What holds it up.
+    /// The error that keeps the configuration from being applied.
     pub obstacle: Obstacle,
 }
 
-/// What holds a configuration up.
+/// The kind of error that keeps a configuration from being applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Obstacle {
-    /// Nothing, or what goes away by itself.
+    /// No error, or a transient one.
     #[default]
     None,
-    /// The machine does not answer over SSH.
+    /// The machine is unreachable over SSH.
     Unreachable,
-    /// The system was not activated, or the host went back. It is tried again by itself.
+    /// The activation failed, or the host rolled back. The activation is retried automatically.
     NotActivated,
-    /// Nothing more is tried until something changes.
+    /// The configuration is not retried until something changes.
     Stalled,
 }
 
@@ -138,28 +138,27 @@ impl Obstacle {
     }
 }
 
-/// How the Node of a machine is.
+/// The state of a machine's Node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeState {
-    /// Nobody can be asked yet.
+    /// The workload cluster cannot be queried yet.
     NotAsked,
-    /// It is Ready.
+    /// The Node is Ready.
     Ready,
-    /// The new cluster has no Node for the machine. Says what was looked for, and what there is.
+    /// The machine has no Node. The text lists the names that were searched and the unmatched Nodes.
     Missing(String),
-    /// It is not Ready, for this reason.
+    /// The Node is not Ready, for the given reason.
     NotReady(String),
-    /// The new cluster did not answer, and never said before how the Node is; it was ready when
-    /// the status was last written, or it was not.
+    /// The workload cluster is unreachable, and this process has never seen the Node.
     Unknown {
-        /// Whether the machine was ready by the last status.
+        /// Whether the last status listed the machine as ready.
         was_ready: bool,
     },
 }
 
 impl MachineState {
-    /// Whether the machine does its work: what was last brought to it runs, it is not in the
-    /// middle of a change, and, once the new cluster can be asked, its Node is Ready.
+    /// Whether the machine is ready: it runs its last activated configuration, is not in the middle
+    /// of a change, and, once the workload cluster can be queried, has a Ready Node.
     pub fn is_ready(&self) -> bool {
         use ConfigurationState::{Absent, Applied, Behind, New, Removing, Staged, Staging};
         let runs_something = match self.configuration {
@@ -169,7 +168,7 @@ impl MachineState {
         runs_something && self.runs_pods() && self.host.api_problem().is_none()
     }
 
-    /// Whether the machine is ready and runs the wanted revision.
+    /// Whether the machine is ready and runs the desired revision.
     pub fn is_current(&self) -> bool {
         self.updated && self.configuration == ConfigurationState::Applied && self.is_ready()
     }
@@ -187,7 +186,7 @@ impl MachineState {
         self.is_verified() && self.node_is_ready()
     }
 
-    /// Whether the Node is Ready, as far as anybody can be asked.
+    /// Whether the Node is Ready, or is assumed to be while the workload cluster cannot be queried.
     pub fn node_is_ready(&self) -> bool {
         matches!(
             self.node,
@@ -195,8 +194,8 @@ impl MachineState {
         )
     }
 
-    /// Whether the machine has passed the health check of its last change. Before the cluster has
-    /// ever answered, an applied configuration is the only evidence.
+    /// Whether the machine has passed the health check of its last change. Until the workload cluster
+    /// is first reachable, an applied configuration is the only evidence.
     fn is_verified(&self) -> bool {
         self.marks.changing_since.is_none()
             || match self.node {
@@ -214,11 +213,11 @@ impl MachineState {
         self.disk.has_old_server && self.updated && !self.is_held && runs_something
     }
 
-    /// What the machine waits for, after its name; `None` when it is ready.
+    /// The reason why the machine is not ready, worded to follow its name; `None` if it is ready.
     pub fn waits_for(&self) -> Option<String> {
         match &self.configuration {
             ConfigurationState::Absent => Some("has no configuration yet".to_owned()),
-            ConfigurationState::Removing => Some("is losing its configuration".to_owned()),
+            ConfigurationState::Removing => Some("is being reset".to_owned()),
             ConfigurationState::New(state) | ConfigurationState::Behind(state) => {
                 Some(state.message.clone())
             }
@@ -245,7 +244,7 @@ impl MachineState {
         }
     }
 
-    /// What the machine layer says, while the wanted state is not on the machine.
+    /// The status of the configuration while its current spec is neither staged nor applied.
     pub fn progress(&self) -> Option<&Progress> {
         match &self.configuration {
             ConfigurationState::New(progress)
@@ -255,19 +254,19 @@ impl MachineState {
         }
     }
 
-    /// Whether the machine runs on undisturbed when what waits on it is activated.
+    /// Whether activating the staged system would leave the running system unchanged.
     pub fn keeps_its_system(&self) -> bool {
         matches!(&self.configuration, ConfigurationState::Staged(prepared) if prepared.is_running)
     }
 
-    /// Whether nothing more is tried on the machine until something changes.
+    /// Whether the machine's configuration is stalled: it is not retried until something changes.
     pub fn is_stalled(&self) -> bool {
         self.progress()
             .is_some_and(|progress| progress.obstacle == Obstacle::Stalled)
     }
 }
 
-/// The state of a machine. `desired` is the configuration that it should have, if that is known.
+/// Determines the state of a machine. `desired` is its desired configuration, if that is known.
 pub fn judge(
     inventory: &Inventory<'_>,
     machine: &MachineName,
@@ -298,8 +297,8 @@ pub fn judge(
             .iter()
             .any(|etcd| etcd.peer_of(machine).is_some());
         let has_data = matches!(host.etcd, LocalEtcd::Down(_) | LocalEtcd::Running(_));
-        // A control plane whose first activation failed after it had joined etcd keeps running,
-        // and its member counts. Its next revision is an update, and no join.
+        // A control plane node whose first activation failed after it had joined etcd keeps running,
+        // and its member counts toward the quorum. Its next revision is an update, not a join.
         let has_joined = matches!(&state, ConfigurationState::New(progress)
             if marks.previous.is_some()
                 || has_data && progress.obstacle.is_failure()
@@ -341,11 +340,12 @@ pub fn judge(
 fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     let secret = naming::join_token(&observed.name());
     let wanted = observed.secrets.given_for(&secret);
-    // Those of earlier versions follow the Secret itself.
+    // Configurations from earlier versions of NICO reference the Secret itself.
     wanted.is_some_and(|wanted| !runs_with(existing, wanted) && !runs_with(existing, &secret))
 }
 
-/// A machine that works needs another server only where it would found a second cluster.
+/// A healthy machine needs a new join target only if the old one would make it initialize a second
+/// cluster.
 fn empty_disk(
     view: &MachineView<'_>,
     machine: &MachineName,
@@ -369,8 +369,8 @@ fn empty_disk(
     }
 }
 
-/// The control planes that may have a kubeconfig, in the order in which to ask them: all that have
-/// ever run, whatever their part in a rollout.
+/// The control plane nodes that may have a kubeconfig, in the order in which to try them: all that
+/// have ever run a configuration, regardless of their state in a rollout.
 pub fn kubeconfig_sources(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
@@ -391,19 +391,19 @@ pub fn kubeconfig_sources(
         .collect()
 }
 
-/// Whether the machine runs what `existing` asks for.
+/// Whether the machine runs the current spec of `existing`.
 pub fn is_applied(existing: &NixosConfiguration) -> bool {
     configuration_state(existing) == ConfigurationState::Applied
 }
 
-/// Whether a configuration of the cluster ever ran on its machine.
+/// Whether the configuration has ever been applied to its machine.
 pub fn has_run(existing: &NixosConfiguration) -> bool {
     let status = existing.status.as_ref();
     status.is_some_and(|status| status.applied_commit.is_some())
         || existing.annotations().contains_key(RESTORED)
 }
 
-/// How far a configuration is on its machine.
+/// The progress of a configuration on its machine.
 pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState {
     state_of(existing, has_run(existing))
 }
@@ -436,7 +436,7 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
     let progress = Progress {
         message: match ready {
             Some(ready) => format!("{}: {}", ready.reason, ready.message),
-            None => "configuration is not taken up yet".to_owned(),
+            None => "configuration has not been reconciled yet".to_owned(),
         },
         step: status
             .last_attempt
@@ -530,13 +530,13 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_without_a_node_says_what_was_looked_for_and_what_there_is() {
+    fn the_message_for_a_missing_node_lists_the_searched_names_and_unmatched_nodes() {
         let member = member(answers(vec![node("cp", &["10.0.0.2"], true)]));
         assert!(!member.is_ready());
         assert_eq!(
             member.waits_for().unwrap(),
-            "has no Node in the workload cluster yet (looked for cp-01, cp-01.lan, 10.0.0.1; it has Nodes that are \
-             called like no Machine: cp)"
+            "has no Node in the workload cluster yet (looked for cp-01, cp-01.lan, 10.0.0.1; \
+             Nodes not named after a Machine: cp)"
         );
     }
 
@@ -548,7 +548,7 @@ mod tests {
     }
 
     #[test]
-    fn while_the_cluster_does_not_answer_its_last_words_count() {
+    fn the_last_known_nodes_count_while_the_cluster_is_unreachable() {
         let silent = |last_nodes| Workload::Unreachable {
             is_refusal: false,
             since: at(1000),
@@ -557,7 +557,10 @@ mod tests {
         };
         assert!(member(silent(Some(vec![node("cp-01", &[], true)]))).is_ready());
         assert!(!member(silent(Some(vec![node("cp-01", &[], false)]))).is_ready());
-        assert!(member(silent(None)).is_ready(), "it was by the status");
+        assert!(
+            member(silent(None)).is_ready(),
+            "the last status lists it as ready"
+        );
     }
 
     #[test]

@@ -1,10 +1,13 @@
-//! Decides when the published kubeconfig is replaced, and by what.
+//! Decides whether to replace the published kubeconfig, and with which one.
 //!
-//! It is only ever replaced in its place, and by one that was just proven by a request, so there
-//! is never a moment without. While it works, it is replaced for three reasons: its client
-//! certificate ends before long and another lasts longer; the file on the machine that it came
-//! from changed; that machine is no control plane of the cluster any more. Each machine has its
-//! own client certificate, so that another machine has something else is no reason.
+//! The Secret is updated in place, and only with a kubeconfig that a request has just verified, so a
+//! kubeconfig is always available. A working kubeconfig is replaced for three reasons:
+//!
+//! - its client certificate expires soon, and another one expires later
+//! - the file on its source machine has changed
+//! - its source machine is no longer a control plane node of the cluster
+//!
+//! Each machine has its own client certificate, so a different file on another machine is not a reason.
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
@@ -13,7 +16,7 @@ pub use crate::action::{Cause, Need};
 use crate::kubeconfig::{Contents, Kubeconfig};
 use crate::observed::{Published, Workload};
 
-/// What is wrong with the published kubeconfig now.
+/// The current problem with the published kubeconfig, if any.
 pub fn need(published: &Published, workload: &Workload, now: Timestamp) -> Option<Need> {
     let Ok(contents) = &published.contents else {
         return Some(Need::Unusable);
@@ -31,9 +34,9 @@ pub fn need(published: &Published, workload: &Workload, now: Timestamp) -> Optio
     is_ending.then_some(Need::Ending)
 }
 
-/// The machines to ask for their kubeconfig, of those that may have one, in this order: the one
-/// that the published came from, whose file may have changed, and, if that will not do, the
-/// others.
+/// Selects and orders the `machines` from which to read a kubeconfig. The source of the published
+/// one comes first, because its file may have changed. The others follow only if the published
+/// kubeconfig has a problem or its source is not among them.
 pub fn sources(
     published: &Published,
     need: Option<Need>,
@@ -48,9 +51,9 @@ pub fn sources(
     first
 }
 
-/// Whether it is useless to ask for a better kubeconfig than `candidate`: it has the certificate
-/// authority that is known, so it is of the same cluster and not of one that a machine which was
-/// made anew began for itself, and lasts longer if that is what is needed.
+/// Whether the search can stop at `candidate`. The candidate must have the known CA, which rules out
+/// a second cluster that a reinstalled machine has initialized. If the published certificate is
+/// expiring, the candidate's must also expire later.
 pub fn is_best(published: &Published, need: Option<Need>, candidate: &Contents) -> bool {
     let Ok(known) = &published.contents else {
         return true;
@@ -59,8 +62,8 @@ pub fn is_best(published: &Published, need: Option<Need>, candidate: &Contents) 
     candidate.authority() == known.authority() && lasts
 }
 
-/// What takes the place of the published kubeconfig, and why; `None` when it stays.
-/// `control_plane` are the control-plane machines of the cluster.
+/// The replacement for the published kubeconfig and the reason for it; `None` to keep the current one.
+/// `control_plane` lists the cluster's control plane nodes.
 pub fn replacement<'a>(
     published: &'a Published,
     workload: &Workload,
@@ -72,7 +75,7 @@ pub fn replacement<'a>(
     let cause = match (&published.contents, need) {
         (Err(_), _) => Cause::Need(Need::Unusable),
         (Ok(known), _) if known == found.contents() => {
-            // Only the note is missing or wrong, or nothing.
+            // The kubeconfig is the same, so at most the recorded source machine needs an update.
             let is_noted = published.machine.as_ref() == Some(found.machine());
             return (!is_noted && is_orphaned(published, control_plane))
                 .then_some((found, Cause::MachineLeft));
@@ -88,7 +91,8 @@ pub fn replacement<'a>(
     Some((found, cause))
 }
 
-/// Whether nobody would see a change of the file that the published kubeconfig came from.
+/// Whether the source machine is unknown or has left the control plane, so that changes to its file
+/// would go unnoticed.
 fn is_orphaned(published: &Published, control_plane: &[MachineName]) -> bool {
     published
         .machine
@@ -110,9 +114,9 @@ mod tests {
     use crate::fixtures::{at, contents, kubeconfig, name};
     use crate::observed::{Problem, View};
 
-    /// The present of every test; see [`LONG`] and [`SHORT`].
+    /// The current time in every test; see [`LONG`] and [`SHORT`].
     const NOW: i64 = 10_000;
-    /// A life that is in its first half, and one that ends sooner and is in its last quarter.
+    /// A validity period that is in its first half, and one that is in its last quarter.
     const LONG: (i64, i64) = (9_000, 90_000);
     const SHORT: (i64, i64) = (1_000, 11_000);
 
@@ -141,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kubeconfig_is_needed_when_the_old_one_ends_or_does_not_work() {
+    fn a_replacement_is_needed_when_the_kubeconfig_is_expiring_or_broken() {
         let unusable = Published {
             contents: Err("it has no user".to_owned()),
             ..published(LONG)
@@ -168,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_its_place() {
+    fn the_kubeconfig_is_replaced_only_for_a_known_cause() {
         const OTHER: (i64, i64) = (9_500, 80_000);
         let mut table: Vec<(&str, Published, Workload, Kubeconfig, Option<Cause>)> = vec![];
         let mut row = |what, published, workload, found, expected| {
@@ -196,14 +200,14 @@ mod tests {
         );
         let new_authority = kubeconfig("cp-01", contents("ca2", "new", Some(LONG)));
         row(
-            "a new authority",
+            "a new CA",
             published(LONG),
             answers(),
             new_authority,
             Some(Cause::Changed),
         );
         row(
-            "it ends",
+            "expiring",
             published(SHORT),
             answers(),
             of_another(),
@@ -211,7 +215,7 @@ mod tests {
         );
         let no_better = found("cp-02", "key2", SHORT);
         row(
-            "it ends, nothing lasts longer",
+            "expiring, and no other expires later",
             published(SHORT),
             answers(),
             no_better,
@@ -219,7 +223,7 @@ mod tests {
         );
         let endless = kubeconfig("cp-02", contents("ca", "token", None));
         row(
-            "it ends, a token lasts",
+            "expiring, and a token never expires",
             published(SHORT),
             answers(),
             endless,
@@ -227,14 +231,14 @@ mod tests {
         );
         let refused = silent(NOW, true);
         row(
-            "refused",
+            "rejected",
             published(LONG),
             refused.clone(),
             of_another(),
             need(Need::Refused),
         );
         row(
-            "refused, and all have the same",
+            "rejected, and all machines have the same one",
             published(LONG),
             refused,
             same(),
@@ -242,7 +246,7 @@ mod tests {
         );
         let long_silent = silent(NOW - 60, false);
         row(
-            "silent",
+            "unreachable for a minute",
             published(LONG),
             long_silent,
             of_another(),
@@ -250,7 +254,7 @@ mod tests {
         );
         let just_silent = silent(NOW - 5, false);
         row(
-            "just silent",
+            "briefly unreachable",
             published(LONG),
             just_silent,
             of_another(),
@@ -273,13 +277,13 @@ mod tests {
         };
         let orphaned = || Some(Cause::MachineLeft);
         row(
-            "its machine left",
+            "the source machine has left",
             left(Some("cp-09")),
             answers(),
             of_another(),
             orphaned(),
         );
-        row("of no machine", left(None), answers(), same(), orphaned());
+        row("unknown source", left(None), answers(), same(), orphaned());
 
         let control_plane = ["cp-01", "cp-02"].map(name);
         for (what, mut published, workload, found, expected) in table {
@@ -290,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn without_one_that_was_just_proven_the_old_one_stays() {
+    fn the_kubeconfig_is_kept_without_a_verified_replacement() {
         let refused = Published {
             problem: Some(Problem {
                 reason: nico_api::reason::ClusterReason::KubeconfigNotProven,
@@ -304,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn its_own_machine_is_asked_first_and_the_others_when_something_is_wrong() {
+    fn the_source_machine_is_tried_first_and_the_others_only_on_a_problem() {
         let machines = || ["cp-02", "cp-01", "cp-03"].map(name).to_vec();
         let asked = |need| sources(&published(LONG), need, machines());
         assert_eq!(asked(None), ["cp-01"].map(name));
@@ -320,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_the_known_authority_is_better_than_one_of_another() {
+    fn a_kubeconfig_with_the_known_ca_is_preferred() {
         let candidate = |authority, life| contents(authority, "new", Some(life));
         for (need, candidate, expected) in [
             (Some(Need::Refused), candidate("ca", SHORT), true),

@@ -9,7 +9,7 @@ use crate::observed::Observed;
 use crate::secrets::{Given, Secrets, have_owner, names};
 
 impl Secrets {
-    /// Makes the copies that are missing of those that are `given` to machines.
+    /// Creates the copies in `given` that do not exist yet.
     pub fn copy(&self, given: &Given) -> impl Iterator<Item = Action> {
         let missing = given.iter();
         let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
@@ -19,7 +19,7 @@ impl Secrets {
         })
     }
 
-    /// Deletes the copies that are not `given` to machines now, and that none has or could go back to.
+    /// Deletes the copies that are not in `given`, not in use, and not needed for a rollback.
     pub fn clean_up(
         &self,
         given: &Given,
@@ -36,7 +36,7 @@ impl Secrets {
     }
 }
 
-/// Sets the owners of Secrets that are not as [`have_owner`] says.
+/// Corrects the owner references of Secrets that do not match [`have_owner`].
 pub(crate) fn set_owners(observed: &Observed) -> Vec<Action> {
     let owned = have_owner(&observed.cluster);
     let set = |secret| Action::SetSecretOwner { secret, owned };

@@ -1,6 +1,6 @@
-//! The status of a cluster, computed from what was observed and nothing else.
+//! The status of a cluster, computed only from observed state.
 //!
-//! - [`rollout`]: what it says of a rollout
+//! - [`rollout`]: the progress of a rollout
 //! - [`control_plane`]: distribution, API servers and etcd
 
 mod control_plane;
@@ -34,7 +34,7 @@ use super::rollout::{Blocked, State};
 use super::selection::{Kept, PlaneSelection};
 use super::{Assessment, actions};
 
-/// What one condition says.
+/// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Verdict {
     truth: Truth,
@@ -56,7 +56,7 @@ impl Verdict {
     }
 }
 
-/// The status of a cluster that is to be.
+/// The status of a cluster that is not being deleted.
 pub fn of(
     inventory: &Inventory<'_>,
     assessment: &Assessment,
@@ -103,7 +103,7 @@ pub fn of(
     status
 }
 
-/// The status of a cluster that is being deleted: what it was, and what holds the deletion up.
+/// The status of a cluster that is being deleted: the last status, plus the deletion's progress.
 pub fn while_deleting(
     observed: &Observed,
     deletion: &Deletion,
@@ -166,7 +166,7 @@ impl Report<'_> {
             .filter(move |member| member.role == role)
     }
 
-    /// What a machine waits for, after its name; `None` when it is ready.
+    /// The machine's name and the reason why it is not ready; `None` if it is ready.
     fn waits_for(&self, member: &MachineState) -> Option<String> {
         let blocked = self.assessment.blocked.get(&member.machine);
         let why = match (&member.configuration, blocked) {
@@ -197,7 +197,7 @@ impl Report<'_> {
         if !selection.releases.is_empty() && actions::has_unseen_nodes(self.observed) {
             let names: Vec<&str> = selection.releases.iter().map(MachineName::as_str).collect();
             messages.push(format!(
-                "{} can be given back once the new cluster says that it has no Node of it",
+                "cannot release {} until the workload cluster is reachable, because a Node may have to be deleted first",
                 names.join(", ")
             ));
         }
@@ -214,7 +214,7 @@ impl Report<'_> {
                 Verdict::new(
                     true,
                     Reason::Resolved,
-                    format!("{reference} of {repository} is commit {commit}"),
+                    format!("{reference} of {repository} resolves to commit {commit}"),
                 )
             }
             Source::Unresolved(problem) => Verdict::new(false, problem.reason, &*problem.message),
@@ -223,7 +223,7 @@ impl Report<'_> {
 
     fn plane_ready(&self, role: Role, plane: &PlaneSelection) -> Verdict {
         if plane.wanted == 0 {
-            return Verdict::new(true, Reason::NoWorkers, "the spec asks for no machines");
+            return Verdict::new(true, Reason::NoWorkers, "the spec requests no machines");
         }
         if let Some(lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
             return lost;
@@ -243,7 +243,9 @@ impl Report<'_> {
             .filter_map(|member| self.waits_for(member))
             .collect();
         if !plane.is_complete() {
-            waiting.push("not all machines are chosen, see MachinesSelected".to_owned());
+            waiting.push(
+                "not all machines are selected yet, see the MachinesSelected condition".to_owned(),
+            );
         }
         let message = format!("{count}; {}", waiting.join("; "));
         Verdict::new(false, self.reason_not_ready(&members, plane), message)
@@ -285,7 +287,7 @@ impl Report<'_> {
                 false,
                 Reason::WaitingForControlPlane,
                 format!(
-                    "it was found on {} and is being written to Secret {secret}",
+                    "the kubeconfig was found on {} and is being written to Secret {secret}",
                     kubeconfig.machine()
                 ),
             ),
@@ -296,49 +298,51 @@ impl Report<'_> {
                 false,
                 Reason::WaitingForControlPlane,
                 format!(
-                    "no control-plane machine is ready yet: {}",
+                    "no control plane node is ready yet: {}",
                     control_plane.message
                 ),
             ),
         }
     }
 
-    /// Whether the kubeconfig in its Secret works. Silence says nothing about it, and a refusal
-    /// that is over soon is none.
+    /// The condition for a published kubeconfig. An unreachable server does not show that the
+    /// kubeconfig is broken, and a brief rejection is ignored.
     fn published(&self, published: &Published, secret: &str) -> Verdict {
         let tried = match &published.problem {
-            Some(problem) => format!("; no machine has another one: {}", problem.message),
+            Some(problem) => format!("; no replacement was found: {}", problem.message),
             None => String::new(),
         };
         match renewal::need(published, &self.observed.workload, self.now) {
             Some(Need::Unusable) => {
                 let why = published.contents.as_ref().err().map_or("", |why| why);
-                let message = format!("what is in Secret {secret} cannot be used: {why}{tried}");
+                let message = format!("the kubeconfig in Secret {secret} is invalid: {why}{tried}");
                 Verdict::new(false, Reason::KubeconfigInvalid, message)
             }
             Some(Need::Refused) if self.observed.workload.is_long_silent(self.now) => Verdict::new(
                 false,
                 Reason::KubeconfigRefused,
-                format!("the new cluster does not take the one in Secret {secret}{tried}"),
+                format!("the workload cluster rejects the kubeconfig in Secret {secret}{tried}"),
             ),
             Some(Need::Ending) => {
                 let contents = published.contents.as_ref().ok();
                 let until = contents.and_then(Contents::validity);
                 let until = until.map(|validity| validity.until.to_string());
                 let message = format!(
-                    "it is in Secret {secret}; its client certificate ends at {} and no control-plane machine has one that lasts longer yet{tried}",
+                    "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}",
                     until.unwrap_or_default()
                 );
                 Verdict::new(true, Reason::KubeconfigEnding, message)
             }
-            Some(Need::Refused | Need::Silent) | None => {
-                Verdict::new(true, Reason::Published, format!("it is in Secret {secret}"))
-            }
+            Some(Need::Refused | Need::Silent) | None => Verdict::new(
+                true,
+                Reason::Published,
+                format!("the kubeconfig is in Secret {secret}"),
+            ),
         }
     }
 
-    /// A verdict that holds by what was last heard of the new cluster. While that is in doubt, it
-    /// goes on for a while where it held before, and does not begin.
+    /// Turns a true condition into Unknown if it rests on stale data from the workload cluster. A
+    /// condition that was already true stays true during a short outage, but none becomes true.
     fn unless_in_doubt(&self, kind: &str, verdict: Verdict) -> Verdict {
         let workload = &self.observed.workload;
         let held = condition::is_true(&last_status(self.observed).conditions, kind);
@@ -355,7 +359,7 @@ impl Report<'_> {
             Workload::NotAsked => Verdict::new(
                 Truth::Unknown,
                 Reason::WaitingForControlPlane,
-                "the new cluster can be asked once its kubeconfig is there",
+                "waiting for a kubeconfig to query the workload cluster",
             ),
             Workload::Unreachable { message, .. }
                 if self.observed.workload.is_long_silent(self.now) =>
@@ -426,7 +430,7 @@ impl Report<'_> {
             .chain([kubeconfig])
             .filter(|verdict| !verdict.holds())
             .collect();
-        // What is known says more than what is not.
+        // A False condition is more informative than an Unknown one.
         stand_in_the_way.sort_by_key(|verdict| verdict.truth == Truth::Unknown);
         match stand_in_the_way.first() {
             Some(verdict) => Verdict::new(verdict.truth, verdict.reason, &*verdict.message),
@@ -439,7 +443,7 @@ impl Report<'_> {
         }
     }
 
-    /// What to do about a join token that only the machines know.
+    /// The message for a join token that was deleted along with its copies, but is still in use.
     fn lost_join_token(&self) -> Option<String> {
         let secret = naming::join_token(&self.observed.name());
         let is_lost = self.observed.join_token == OwnedSecret::Missing
@@ -448,11 +452,11 @@ impl Report<'_> {
         is_lost.then(|| {
             let distribution = self.inventory.distribution.unwrap_or(Distribution::K3s);
             let hint = distribution.token_file().map_or_else(String::new, |file| {
-                format!(". On a control plane of {distribution} the token is in {file}")
+                format!(". On a {distribution} control plane node, the token is in {file}")
             });
             format!(
-                "Secret {secret} is gone, and no copy of it is left. No other token is made, for the \
-                 machines know this one: make the Secret again, with the key \"{JOIN_TOKEN}\"{hint}"
+                "Secret {secret} and its copies were deleted. NICO does not generate a new token, because \
+                 the machines still use the old one: recreate the Secret with the key \"{JOIN_TOKEN}\"{hint}"
             )
         })
     }
@@ -470,7 +474,7 @@ impl Report<'_> {
         let selection = &self.assessment.selection;
         let before = last_status(self.observed).phase;
         let was = |phases: &[Phase]| before.is_some_and(|before| phases.contains(&before));
-        // Once the cluster was ready, a node that changes in its turn is no setback.
+        // Once the cluster has been ready, a node that is being updated does not lower the phase.
         let is_established = last_status(self.observed).revision.is_some();
         let has_served = is_established || was(&[Phase::Ready, Phase::ControlPlaneReady]);
         let serves = [
@@ -478,7 +482,7 @@ impl Report<'_> {
             (Role::Worker, &selection.workers),
         ]
         .map(|(role, plane)| self.serves(role, plane, has_served));
-        // While it is not sure how the cluster is, its phase stays, and does not rise.
+        // The phase does not advance while the state of the workload cluster is unknown or stale.
         let is_in_doubt = self.observed.workload.doubt(self.now).is_some();
         let may_be_ready = !is_in_doubt || was(&[Phase::Ready]);
         let may_serve = !is_in_doubt || was(&[Phase::Ready, Phase::ControlPlaneReady]);
@@ -495,7 +499,8 @@ impl Report<'_> {
         }
     }
 
-    /// Whether every machine of the plane is ready, or, once they were, being updated.
+    /// Whether every machine of the plane is ready. If `has_served`, a machine that is being updated
+    /// counts as ready too.
     fn serves(&self, role: Role, plane: &PlaneSelection, has_served: bool) -> bool {
         let in_progress = match has_served {
             true => &*self.assessment.rollout.in_progress,
@@ -507,7 +512,7 @@ impl Report<'_> {
                 .all(|member| member.is_ready() || in_progress.contains(&member.machine))
     }
 
-    /// What every node runs, or last ran. The first is recorded when the cluster is first ready.
+    /// The last revision that all nodes ran. First recorded when the cluster becomes ready.
     fn revision(&self, ready: &Verdict) -> Option<Revision> {
         let before = last_status(self.observed).revision;
         let members = &self.assessment.members;
@@ -520,7 +525,7 @@ impl Report<'_> {
         }
     }
 
-    /// Everything but phase, revision and conditions.
+    /// All fields of the status except phase, revision and conditions.
     fn counts(&self) -> KubernetesClusterStatus {
         let selection = &self.assessment.selection;
         let names =

@@ -1,4 +1,4 @@
-//! The whole plan, step by step.
+//! Tests of the whole planner, one reconcile at a time.
 
 mod restore;
 mod secrets;
@@ -91,7 +91,7 @@ fn push(world: &mut World, digit: &str) {
 }
 
 #[test]
-fn a_cluster_is_made_in_order_finalizer_claims_token_configurations() {
+fn a_cluster_is_created_in_the_order_finalizer_claims_token_configurations() {
     let mut world = home();
     world.observed.cluster.metadata.finalizers = None;
     assert_eq!(words(&world), ["finalizer"]);
@@ -158,9 +158,9 @@ fn nothing_is_created_while_the_source_is_not_resolved() {
     assert_eq!(world.plan().status.phase, Some(Phase::Failed));
 }
 
-/// A Git server that is away for a moment must not let a commit go on that failed.
+/// A brief outage of the Git server must not resume the rollout of a commit that has failed.
 #[test]
-fn no_machine_is_taken_in_hand_while_the_source_is_not_resolved() {
+fn no_update_starts_while_the_source_is_not_resolved() {
     let mut world = home().applied().with_secrets();
     let away = Source::Unresolved(Problem {
         reason: ClusterReason::GitUnreachable,
@@ -188,7 +188,7 @@ fn no_machine_is_taken_in_hand_while_the_source_is_not_resolved() {
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "NodeFailed");
 }
 
-/// Everything that is done until nothing is left to do, by machines that apply at once.
+/// Plans until no actions remain, with machines that apply immediately. Returns all actions.
 fn run(world: &mut World) -> Vec<String> {
     let mut done = vec![];
     for _ in 0..60 {
@@ -200,11 +200,11 @@ fn run(world: &mut World) -> Vec<String> {
         world.step();
         world.apply_all();
     }
-    panic!("it does not end: {done:?}");
+    panic!("the planner does not converge: {done:?}");
 }
 
 #[test]
-fn a_new_commit_is_prepared_everywhere_then_goes_to_workers_then_to_control_planes() {
+fn a_new_commit_is_staged_everywhere_then_activated_on_workers_then_on_control_planes() {
     let mut world = home().applied().with_secrets();
     push(&mut world, "b");
     let machines = ["w-01", "w-02", "cp-01", "cp-02", "cp-03"];
@@ -222,7 +222,7 @@ fn a_new_commit_is_prepared_everywhere_then_goes_to_workers_then_to_control_plan
 }
 
 #[test]
-fn while_a_rollout_goes_on_the_cluster_is_not_ready_and_its_phase_stays() {
+fn during_a_rollout_the_cluster_is_not_ready_but_keeps_its_phase() {
     let mut world = home().applied().with_secrets();
     world.step();
     assert_eq!(world.plan().status.phase, Some(Phase::Ready));
@@ -236,14 +236,14 @@ fn while_a_rollout_goes_on_the_cluster_is_not_ready_and_its_phase_stays() {
             world.apply_all();
         }
     }
-    assert_eq!(words(&world), [""; 0], "nothing while it is not ready");
+    assert_eq!(words(&world), [""; 0], "no action while w-01 is not ready");
     let status = world.plan().status;
     assert_eq!(status.rollout.unwrap().current, ["w-01"]);
     assert_eq!(status.phase, Some(Phase::Ready));
 }
 
 #[test]
-fn a_node_that_fails_goes_back_to_what_it_ran_and_the_rollout_can_be_given_another_target() {
+fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
     let mut world = home().applied().with_secrets();
     push(&mut world, "b");
     world.step();
@@ -261,7 +261,7 @@ fn a_node_that_fails_goes_back_to_what_it_ran_and_the_rollout_can_be_given_anoth
     world.apply_all();
     assert_eq!(words(&world), ["settle w-01"]);
     world.step();
-    assert_eq!(words(&world), [""; 0], "the others keep what they have");
+    assert_eq!(words(&world), [""; 0], "the other machines are not changed");
     let (_, reason, message) = condition(&world, kind::ROLLING_OUT);
     assert_eq!(reason, "NodeFailed");
     assert!(
@@ -288,7 +288,7 @@ fn a_node_that_fails_goes_back_to_what_it_ran_and_the_rollout_can_be_given_anoth
 }
 
 #[test]
-fn going_back_to_the_old_commit_ends_a_rollout_that_failed() {
+fn reverting_to_the_old_commit_finishes_a_failed_rollout() {
     let mut world = home().applied();
     push(&mut world, "b");
     world.step();
@@ -318,7 +318,7 @@ fn nothing_is_changed_while_the_cluster_is_paused() {
 }
 
 #[test]
-fn a_machine_that_may_not_be_wiped_is_not_touched_and_says_what_to_do() {
+fn a_machine_that_may_not_be_wiped_is_left_alone_and_reported() {
     let mut world = home();
     world.change("cp-02", |machine| {
         let facts = serde_json::json!({"os": {"id": "debian", "name": "Debian"}});
@@ -333,7 +333,7 @@ fn a_machine_that_may_not_be_wiped_is_not_touched_and_says_what_to_do() {
 }
 
 #[test]
-fn an_installation_from_scratch_is_noted_on_the_machine_once() {
+fn a_full_installation_is_recorded_on_the_machine_once() {
     let mut world = World::of_one_control_plane().applied();
     world
         .configuration("cp-01")
@@ -354,7 +354,7 @@ fn an_installation_from_scratch_is_noted_on_the_machine_once() {
 }
 
 #[test]
-fn a_failed_configuration_makes_the_cluster_failed_until_it_is_corrected() {
+fn a_failed_configuration_fails_the_cluster_until_it_is_fixed() {
     let mut world = World::of_one_control_plane();
     for _ in 0..3 {
         world.step();
@@ -390,7 +390,7 @@ fn a_failed_configuration_makes_the_cluster_failed_until_it_is_corrected() {
 }
 
 #[test]
-fn a_cluster_is_ready_when_its_nodes_are_and_its_kubeconfig_is_there() {
+fn a_cluster_is_ready_once_its_nodes_are_ready_and_its_kubeconfig_is_published() {
     let mut world = World::of_one_control_plane_and_one_worker();
     assert_eq!(world.plan().status.phase, Some(Phase::Provisioning));
     for _ in 0..4 {
@@ -427,7 +427,7 @@ fn a_cluster_is_ready_when_its_nodes_are_and_its_kubeconfig_is_there() {
 }
 
 #[test]
-fn a_worker_that_is_no_longer_wanted_leaves_when_all_others_are_well() {
+fn a_removed_worker_leaves_once_all_other_machines_are_healthy() {
     let mut world = World::new(
         named(&["cp-01"]),
         Some(named(&["w-01", "w-02"])),
@@ -449,11 +449,11 @@ fn a_worker_that_is_no_longer_wanted_leaves_when_all_others_are_well() {
         ]
     );
     world.finish_removal("w-02");
-    // It may have a Node until the cluster says that there is none.
+    // The machine may have a Node until the workload cluster shows otherwise.
     assert_eq!(words(&world), Vec::<String>::new());
     let selected = condition(&world, kind::MACHINES_SELECTED);
     assert!(
-        selected.2.contains("w-02 can be given back once"),
+        selected.2.contains("cannot release w-02 until"),
         "{selected:?}"
     );
     world.observed.workload = answers(vec![Node {
@@ -464,7 +464,7 @@ fn a_worker_that_is_no_longer_wanted_leaves_when_all_others_are_well() {
 }
 
 #[test]
-fn the_configuration_of_a_machine_that_is_no_more_is_deleted_and_the_total_stays() {
+fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged() {
     let mut world = World::new(
         named(&["cp-01"]),
         Some(chosen("w", 2)),
@@ -472,7 +472,7 @@ fn the_configuration_of_a_machine_that_is_no_more_is_deleted_and_the_total_stays
     )
     .applied();
     world.observed.machines.remove(&name("w-02"));
-    // It may have a Node until the cluster says that there is none.
+    // The machine may have a Node until the workload cluster shows otherwise.
     assert_eq!(words(&world), ["stage cp-01", "stage w-01"]);
     world.observed.workload = answers(vec![]);
     assert!(
@@ -536,7 +536,7 @@ fn a_deletion_in_the_middle_of_a_creation_finds_everything_without_the_status() 
 }
 
 #[test]
-fn a_kubeconfig_problem_is_told() {
+fn a_kubeconfig_problem_is_reported() {
     let mut world = World::of_one_control_plane().applied();
     world.observed.kubeconfig = KubeconfigState::Missing(Some(Problem {
         reason: ClusterReason::KubeconfigNotFound,
@@ -553,6 +553,6 @@ fn a_kubeconfig_problem_is_told() {
     assert_eq!(
         look_again(5000),
         Intervals::default().unready,
-        "it has long been so"
+        "the cluster has been unready for a long time"
     );
 }

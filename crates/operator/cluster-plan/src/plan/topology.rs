@@ -1,8 +1,8 @@
-//! `cluster.nix`: what every machine is told about all the others.
+//! Generates `cluster.nix`, which describes the cluster's machines to the flake.
 //!
-//! Plain data, so that a flake can `import ./cluster.nix` without a module system. The same
-//! topology always gives the same bytes. The last line, [`join`](with_join), is not the same for all
-//! machines, and a difference in it alone is no change of the cluster.
+//! The file is plain data, so that a flake can `import ./cluster.nix` without a module system. The
+//! same topology always gives the same bytes. Only the last attribute, [`join`](with_join), differs
+//! between machines, and a change to it alone does not start a rollout.
 
 use std::borrow::Cow;
 
@@ -10,10 +10,10 @@ use nico_api::Machine;
 use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::names::MachineName;
 
-/// The port of a Kubernetes API where nothing else is said.
+/// The default port of the Kubernetes API server.
 const API_PORT: i32 = 6443;
 
-/// How the last line begins that says whom a machine joins, and what comes after it.
+/// The prefix of the line with the join target.
 const JOIN: &str = "  join = ";
 const END: &str = "}\n";
 
@@ -22,27 +22,27 @@ const END: &str = "}\n";
 pub struct Topology {
     /// Name of the cluster.
     pub cluster: String,
-    /// The control-plane endpoint, if there is one.
+    /// The control plane endpoint, if the cluster has one.
     pub endpoint: Option<Endpoint>,
-    /// Control-plane machines, in the order in which they were chosen.
+    /// The control plane nodes, in the order in which they were selected.
     pub control_plane: Vec<Member>,
-    /// Workers, in the order in which they were chosen.
+    /// The workers, in the order in which they were selected.
     pub workers: Vec<Member>,
 }
 
-/// A machine as the others see it.
+/// A machine's entry in `cluster.nix`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     /// Name of the Machine.
     pub name: String,
-    /// Its address; its host name when the Machine has no address.
+    /// The machine's address, or its host name if the Machine has no address.
     pub ip: String,
-    /// Its host name; the name of the Machine when it has none.
+    /// The machine's host name, or the name of the Machine if it has none.
     pub hostname: String,
 }
 
 impl Member {
-    /// What the others are told about `machine`.
+    /// The entry for `machine`.
     pub fn new(name: &MachineName, machine: &Machine) -> Self {
         let hostname = machine
             .spec
@@ -59,7 +59,7 @@ impl Member {
 }
 
 impl Topology {
-    /// The text of `cluster.nix`, as far as it is the same for all machines.
+    /// The text of `cluster.nix` without the join target, which is the same for all machines.
     pub fn to_nix(&self) -> String {
         let name = quote(&self.cluster);
         let endpoint = self.endpoint.as_ref().map(endpoint).unwrap_or_default();
@@ -72,14 +72,14 @@ impl Topology {
     }
 }
 
-/// A `cluster.nix` for a machine that joins the cluster of `server` when it starts with an empty disk.
-/// Where that is the machine itself, it founds the cluster.
+/// Adds the join target to a `cluster.nix`. A machine that starts with an empty disk joins `server`,
+/// or initializes the cluster if `server` is the machine itself.
 pub fn with_join(text: &str, server: &Member) -> String {
     let shared = text.strip_suffix(END).unwrap_or(text);
     format!("{shared}{JOIN}{};\n{END}", entry(server))
 }
 
-/// What a `cluster.nix` says apart from whom its machine joins.
+/// Removes the join target from a `cluster.nix`.
 pub fn without_join(text: &str) -> Cow<'_, str> {
     match split_join(text) {
         Some((shared, _)) => Cow::Owned(format!("{shared}{END}")),
@@ -87,21 +87,21 @@ pub fn without_join(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// The name of the server that the machine of a `cluster.nix` joins.
+/// The name of the join target in a `cluster.nix`.
 pub fn server_name(text: &str) -> Option<&str> {
     let (_, server) = split_join(text)?;
     let (_, name) = server.split_once("name = \"")?;
     Some(name.split_once('"')?.0)
 }
 
-/// What is before the line that says whom a machine joins, and what that line says.
+/// Splits a `cluster.nix` into the text before the `join` line and the value of `join`.
 fn split_join(text: &str) -> Option<(&str, &str)> {
     let lines = text.strip_suffix(END)?.strip_suffix('\n')?;
     let start = lines.rfind('\n')? + 1;
     Some((&text[..start], lines[start..].strip_prefix(JOIN)?))
 }
 
-/// The port is left out where it is the usual one: clusters that run keep their text.
+/// The default port is omitted, so that the file does not change for existing clusters.
 fn endpoint(endpoint: &Endpoint) -> String {
     let host = quote(&endpoint.host);
     match endpoint.port {
@@ -130,8 +130,8 @@ fn entry(member: &Member) -> String {
     )
 }
 
-/// A Nix string that stands for exactly `text`, whatever it contains. A NUL character cannot be
-/// part of a Nix string and is left out.
+/// Quotes arbitrary text as a Nix string. NUL characters are dropped, because Nix strings cannot
+/// contain them.
 pub fn quote(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_is_the_one_of_the_specification() {
+    fn the_file_has_the_documented_form() {
         assert_eq!(
             home().to_nix(),
             r#"# Generated by NICO. Do not edit.
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn another_port_than_the_usual_one_is_told() {
+    fn only_a_non_default_port_is_written() {
         let mut topology = home();
         assert!(!topology.to_nix().contains("vipPort"));
         topology.endpoint.as_mut().unwrap().port = 7443;
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_a_machine_joins_is_one_line_that_can_be_left_out() {
+    fn the_join_target_is_one_line_that_can_be_removed() {
         let topology = home();
         let text = with_join(&topology.to_nix(), &topology.control_plane[0]);
         let line = r#"  join = { name = "cp-01"; ip = "10.0.0.11"; hostname = "cp-01.lan"; };"#;
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_without_address_or_host_name_is_found_by_what_it_has() {
+    fn a_missing_address_or_host_name_has_a_fallback() {
         let name: MachineName = "cp-01".parse().unwrap();
         let mut machine = Machine::default();
         machine.spec.hostname = Some("cp-01.lan".to_owned());
@@ -244,7 +244,7 @@ mod tests {
         );
     }
 
-    /// What Nix makes of `expression`; `None`, loudly, when there is no Nix.
+    /// Evaluates `expression` with Nix. Reports a skip and returns `None` if Nix is not installed.
     fn evaluate(expression: &str) -> Option<Value> {
         let state = tempfile::tempdir().unwrap();
         let child = Command::new("nix-instantiate")
@@ -309,7 +309,7 @@ mod tests {
         }
 
         #[test]
-        fn a_quoted_text_ends_where_it_should(text in ".*") {
+        fn quoted_text_has_no_unescaped_special_characters(text in ".*") {
             let quoted = quote(&text);
             let inner = &quoted[1..quoted.len() - 1];
             let mut characters = inner.chars();

@@ -1,6 +1,6 @@
-//! Versions of Kubernetes.
+//! Parses and compares Kubernetes versions.
 
-/// A version of Kubernetes.
+/// A Kubernetes version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version {
     major: u32,
@@ -9,7 +9,7 @@ pub(super) struct Version {
 }
 
 impl Version {
-    /// Reads `v1.31.4+k3s1`, or the same with less around it.
+    /// Parses a version such as `v1.31.4+k3s1`. The `v`, the patch version and the suffix are optional.
     pub(super) fn read(text: &str) -> Option<Self> {
         let text = text.trim().trim_start_matches('v');
         let mut numbers = text.splitn(3, '.').map(|part| {
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_is_read_from_what_distributions_write() {
+    fn the_version_formats_of_distributions_are_parsed() {
         let read = |text| Version::read(text).map(|version| version.to_string());
         for (text, expected) in [
             ("v1.31.4+k3s1", Some("1.31.4")),

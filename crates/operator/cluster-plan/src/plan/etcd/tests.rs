@@ -1,4 +1,4 @@
-//! The member list in the status, from the answers of the hosts.
+//! Tests for the etcd member list in the status, which is built from the hosts' reports.
 
 use nico_api::condition;
 use nico_api::kubernetes_cluster::conditions::{ETCD_HEALTHY, READY};
@@ -9,7 +9,7 @@ use crate::fixtures::{World, answers, at, name, named};
 
 const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
 
-/// The answer of member `id` in a cluster whose member N has the address of the Nth machine.
+/// The report of member `id` in a cluster whose member N has the address of the Nth machine.
 fn running(id: u64, leader: Option<u64>, members: &[u64]) -> LocalEtcd {
     let member = |id: &u64| Member {
         id: MemberId(*id),
@@ -77,7 +77,7 @@ fn the_status_has_the_distribution_the_members_and_the_leader() {
 }
 
 #[test]
-fn a_member_without_a_node_or_machine_is_named() {
+fn a_member_without_a_node_or_machine_is_reported() {
     assert_eq!(
         verdict(&healthy(&[1, 2, 3, 9]), ETCD_HEALTHY),
         "EtcdDegraded: the etcd member member-9 (ID 9) belongs to no machine of the cluster and does not answer"
@@ -95,7 +95,7 @@ fn another_etcd_on_a_control_plane_does_not_replace_the_member_list() {
 }
 
 #[test]
-fn a_lost_quorum_is_called_that_also_while_the_survivor_restarts() {
+fn a_lost_quorum_is_reported_even_while_the_survivor_restarts() {
     let lost = "EtcdQuorumLost: etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03)";
     let mut world = healthy(&[1, 2, 3]);
     world.observed.workload = Workload::Unreachable {

@@ -1,4 +1,4 @@
-//! Names and addresses as networks have them.
+//! Tests for matching Nodes with machines by the names and addresses found in real networks.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -8,8 +8,8 @@ use super::*;
 use crate::fixtures::{World, name, named};
 use crate::role::Role;
 
-/// A machine of the cluster: its name, host name, own name, address and `/etc/machine-id`. What is empty is
-/// not known.
+/// A machine: its name, then its host name in the spec, the host name that it reports, its address and
+/// its `/etc/machine-id`. An empty string means unknown.
 type Machine = (&'static str, [&'static str; 4]);
 
 fn world(machines: &[Machine]) -> World {
@@ -34,7 +34,7 @@ fn world(machines: &[Machine]) -> World {
     world
 }
 
-/// A Node by its name, an address and its `/etc/machine-id`.
+/// A Node with the given name, address and `/etc/machine-id`.
 fn node((name, address, id): (&str, &str, &str)) -> Node {
     Node {
         name: name.to_owned(),
@@ -49,18 +49,18 @@ fn found(world: &World, nodes: &[Node], machine: &str) -> Option<String> {
 }
 
 #[test]
-fn a_node_is_found_by_whatever_name_or_address_the_network_has() {
+fn a_node_is_found_by_any_name_or_address_of_its_machine() {
     for (machine, seen) in [
-        // The kubelet writes small letters.
+        // The kubelet converts the name to lower case.
         (["NAS-Keller", "", "", ""], ("nas-keller", "", "")),
         (["NAS-Keller.lan", "", "", ""], ("nas-keller", "", "")),
         (["nas-keller", "", "", ""], ("nas-keller.lan", "", "")),
         (["nas-keller.lan.", "", "", ""], ("nas-keller.lan", "", "")),
         (["", "", "", ""], ("keller", "", "")),
         (["", "", "", ""], ("keller.lan", "", "")),
-        // The host has a name of its own.
+        // The host reports a different host name.
         (["nas.lan", "Attic", "", ""], ("attic", "", "")),
-        // Somebody gave the Node a name.
+        // The Node has a configured name.
         (["nas.lan", "", "10.0.0.9", ""], ("one", "10.0.0.9", "")),
         (["nas.lan", "", "", ""], ("one", "NAS.lan", "")),
         (["nas.lan", "", "", "4f2a"], ("one", "10.0.0.9", "4f2a")),
@@ -75,7 +75,7 @@ fn a_node_is_found_by_whatever_name_or_address_the_network_has() {
 }
 
 #[test]
-fn what_only_looks_alike_is_no_node_of_a_machine() {
+fn a_node_with_a_merely_similar_name_does_not_match() {
     for (machine, seen) in [
         (["web.a.lan", "", "", ""], ("web.b.lan", "", "")),
         (["web", "", "", ""], ("web-2", "", "")),
@@ -89,7 +89,7 @@ fn what_only_looks_alike_is_no_node_of_a_machine() {
 }
 
 #[test]
-fn machines_with_the_same_first_name_are_told_apart() {
+fn machines_with_the_same_short_name_are_distinguished() {
     let machine = |domain, id| [domain, "web", "", id];
     let pair = |ids: [&'static str; 2]| {
         world(&[
@@ -105,40 +105,38 @@ fn machines_with_the_same_first_name_are_told_apart() {
     assert_eq!(found(&known, &short, "a"), None);
     assert_eq!(found(&known, &short, "b").unwrap(), "web");
 
-    // Made from one image: nothing tells whose it is.
+    // Hosts cloned from one image share their machine ID, so the Node is ambiguous.
     let copied = pair(["2", "2"]);
     assert_eq!(found(&copied, &short, "a"), None);
     assert_eq!(found(&copied, &short, "b"), None);
     let search = describe_search(&copied.observed, &short, &name("a"));
-    let expected = "looked for a, web.a.lan, web; Node web may as well be that of b";
+    let expected = "looked for a, web.a.lan, web; Node web matches Machine b at least as well";
     assert_eq!(search, expected);
 }
 
 #[test]
-fn a_search_that_found_nothing_names_what_there_is_within_bounds() {
+fn a_failed_search_lists_a_limited_number_of_unmatched_nodes() {
     let world = world(&[
         ("keller", ["NAS.lan", "keller", "10.0.0.9", ""]),
         ("w", [""; 4]),
     ]);
     let search = |nodes: &[Node]| describe_search(&world.observed, nodes, &name("keller"));
     let looked = "looked for keller, NAS.lan, 10.0.0.9";
-    assert_eq!(search(&[]), format!("{looked}; it has no Nodes"));
+    assert_eq!(search(&[]), format!("{looked}; the cluster has no Nodes"));
     let of_another = node(("w", "", ""));
     assert_eq!(
         search(std::slice::from_ref(&of_another)),
-        format!("{looked}; all its Nodes are called like other Machines")
+        format!("{looked}; all Nodes are named after other Machines")
     );
     let strangers = (0..300).map(|number| node((&format!("x{number}"), "", "")));
     let nodes: Vec<Node> = std::iter::once(of_another).chain(strangers).collect();
     assert_eq!(
         search(&nodes),
-        format!(
-            "{looked}; it has Nodes that are called like no Machine: x0, x1, x2, x3, x4 and 295 more"
-        )
+        format!("{looked}; Nodes not named after a Machine: x0, x1, x2, x3, x4 and 295 more")
     );
 }
 
-/// Names that are easily taken for each other.
+/// Names that are easily confused.
 const NAMES: [&str; 8] = [
     "",
     "web",
@@ -187,7 +185,7 @@ proptest! {
     }
 
     #[test]
-    fn a_node_that_is_called_like_a_machine_is_its_own(machines in machines(), nodes in nodes()) {
+    fn a_node_named_after_a_machine_belongs_to_it(machines in machines(), nodes in nodes()) {
         let world = world(&machines);
         for (machine, _) in &machines {
             if nodes.iter().any(|node| node.name == *machine) {
@@ -197,7 +195,7 @@ proptest! {
     }
 
     #[test]
-    fn neither_the_order_of_nodes_nor_capitals_matter(machines in machines(), nodes in nodes()) {
+    fn matching_ignores_node_order_and_case(machines in machines(), nodes in nodes()) {
         let one = world(&machines);
         let mut other = one.clone();
         for (machine, _) in &machines {

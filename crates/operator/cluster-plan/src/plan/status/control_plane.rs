@@ -46,8 +46,8 @@ impl Report<'_> {
         self.inventory.etcd.as_ref().filter(|it| it.is_observed())
     }
 
-    /// The verdict on a cluster whose etcd has no leader. The restart of one of two control planes
-    /// looks the same, so the outage has to last as long as one that makes the cluster unreachable.
+    /// The condition for a cluster whose etcd has no leader. Restarting one of two control plane nodes
+    /// looks the same, so this is reported only once the cluster has been unreachable for a minute.
     pub(super) fn quorum_lost(&self) -> Option<Verdict> {
         let etcd = self.observed_etcd()?;
         if !etcd.is_leaderless || !self.observed.workload.is_long_silent(self.now) {
@@ -63,7 +63,7 @@ impl Report<'_> {
             let machine = peer.machine.as_ref();
             machine.map_or_else(|| peer.name.clone(), ToString::to_string)
         };
-        // k3s exits and restarts without a quorum, so its survivors answer only at times.
+        // Without a quorum k3s exits and restarts, so surviving members respond only intermittently.
         let lost: Vec<String> = voters().filter(|it| !has_data(it)).map(name).collect();
         let all = etcd.quorum().voters;
         let cause = match lost.len() {
@@ -83,7 +83,7 @@ impl Report<'_> {
         }
         let unobserved = |cause| Verdict::new(Truth::Unknown, Reason::EtcdNotObserved, cause);
         let Some(etcd) = self.observed_etcd() else {
-            return unobserved("no control plane has reported an etcd member list");
+            return unobserved("no control plane node has reported an etcd member list");
         };
         let answers = matches!(self.observed.workload, Workload::Answers(_));
         if etcd.peers.iter().all(|peer| !peer.is_up) && !answers {

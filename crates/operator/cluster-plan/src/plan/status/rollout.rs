@@ -18,13 +18,13 @@ impl Report<'_> {
                 false,
                 Reason::NotStarted,
                 match last_status(self.observed).revision {
-                    Some(_) => "nothing changed yet since every node was created",
-                    None => "nothing runs yet that could change",
+                    Some(_) => "no rollout has been needed since the cluster was created",
+                    None => "the cluster has not been ready yet, so there is nothing to update",
                 },
             );
         };
         let progress = format!(
-            "{} of {} nodes run the wanted revision",
+            "{} of {} nodes run the desired revision",
             rollout.updated, rollout.total
         );
         let (goes_on, reason, rest) = match &self.assessment.rollout.state {
@@ -50,15 +50,15 @@ impl Report<'_> {
         Verdict::new(goes_on, reason, format!("{progress}; {rest}"))
     }
 
-    /// Whether the last rollout had not finished. A machine that joins is a part of the rollout that
-    /// announces it to the others, but starts none.
+    /// Whether the last rollout had not finished. A joining machine counts as part of the rollout that
+    /// adds it to the other machines' `cluster.nix`, but does not start a rollout itself.
     fn was_rolling_out(&self) -> bool {
         let conditions = last_status(self.observed).conditions;
         let last = condition::find(&conditions, ROLLING_OUT);
         last.is_some_and(|last| last.reason != Reason::Finished.as_str())
     }
 
-    /// Whether machines change that are part of the cluster.
+    /// Whether existing members of the cluster are being updated, as opposed to joining or leaving.
     pub(super) fn is_changing(&self) -> bool {
         let state = &self.assessment.rollout.state;
         !matches!(
@@ -67,7 +67,7 @@ impl Report<'_> {
         )
     }
 
-    /// The rollout that is under way, or the last one.
+    /// The current rollout, or the last one if none is in progress.
     pub(super) fn rollout(&self) -> Option<RolloutStatus> {
         let last = last_status(self.observed).rollout;
         let step = &self.assessment.rollout;
@@ -103,7 +103,7 @@ impl Report<'_> {
     }
 }
 
-/// Machines on which the rollout failed. It stops at the first.
+/// The machines on which the rollout failed: at most one, because it stops at the first failure.
 fn failed(step: &RolloutPlan) -> Vec<String> {
     match &step.state {
         State::Failed { machine, .. } => vec![machine.to_string()],
@@ -111,7 +111,7 @@ fn failed(step: &RolloutPlan) -> Vec<String> {
     }
 }
 
-/// What a rollout does or waits for, for a person.
+/// Describes the progress of a rollout and its blockers.
 fn rollout_message(step: &RolloutPlan) -> String {
     let mut parts = match &step.state {
         State::Finished => vec!["finished".to_owned()],

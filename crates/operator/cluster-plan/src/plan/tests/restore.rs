@@ -10,7 +10,7 @@ use kube::ResourceExt;
 
 const MACHINES: [&str; 5] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
 
-/// A cluster that works, and of which Kubernetes deleted the configurations.
+/// A healthy cluster whose NixosConfigurations Kubernetes has garbage-collected.
 fn without_configurations() -> World {
     let mut world = home().applied().with_secrets();
     world.observed.workload = answers(MACHINES.map(ready).to_vec());
@@ -28,7 +28,7 @@ fn ready(name: &str) -> Node {
 }
 
 #[test]
-fn machines_that_work_get_their_configurations_back_and_none_is_activated() {
+fn running_machines_get_their_configurations_back_without_an_activation() {
     let mut world = without_configurations();
     assert_eq!(words(&world), MACHINES.map(|it| format!("prepare {it}")));
     world.step();
@@ -39,7 +39,7 @@ fn machines_that_work_get_their_configurations_back_and_none_is_activated() {
 }
 
 #[test]
-fn a_machine_that_does_no_work_joins_when_the_others_are_known() {
+fn a_machine_without_a_node_joins_only_after_the_others_are_readopted() {
     let mut world = without_configurations();
     let Workload::Answers(view) = &mut world.observed.workload else {
         unreachable!()
@@ -50,7 +50,7 @@ fn a_machine_that_does_no_work_joins_when_the_others_are_known() {
 }
 
 #[test]
-fn no_token_is_made_for_machines_that_know_one() {
+fn no_new_token_is_generated_for_machines_that_have_one() {
     let mut world = without_configurations();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets = Default::default();

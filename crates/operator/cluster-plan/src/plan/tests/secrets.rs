@@ -8,7 +8,7 @@ use crate::observed::OwnedSecret;
 
 const TOKEN: &str = "home-join-token";
 
-/// A cluster whose machines have copies of the token `one`, and nothing to do.
+/// A converged cluster whose machines use copies of the token `one`.
 fn settled() -> World {
     let mut world = home().applied().with_secrets();
     world.fill_secret(TOKEN, "one");
@@ -24,7 +24,7 @@ fn names(world: &mut World, machine: &str) -> String {
 }
 
 #[test]
-fn machines_that_follow_a_secret_get_copies_one_after_the_other() {
+fn machines_that_reference_a_secret_switch_to_copies_one_at_a_time() {
     let mut world = home().applied().with_secrets();
     assert_eq!(names(&mut world, "cp-01"), TOKEN);
     world.fill_secret(TOKEN, "one");
@@ -37,7 +37,7 @@ fn machines_that_follow_a_secret_get_copies_one_after_the_other() {
 }
 
 #[test]
-fn another_token_is_rolled_out() {
+fn a_new_token_is_rolled_out() {
     let mut world = settled();
     world.fill_secret(TOKEN, "two");
     world.observed.cluster.spec.paused = true;
@@ -58,7 +58,7 @@ fn another_token_is_rolled_out() {
 }
 
 #[test]
-fn a_lost_token_is_made_again_from_its_copy_and_changes_no_machine() {
+fn a_deleted_token_is_restored_from_its_copy_without_changing_machines() {
     let mut world = settled();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets.current.clear();
@@ -66,21 +66,21 @@ fn a_lost_token_is_made_again_from_its_copy_and_changes_no_machine() {
         run(&mut world),
         [format!("join token from {TOKEN}.home.one")]
     );
-    // A copy that is lost is made again as well.
+    // A deleted copy is recreated too.
     world.observed.secrets.copies.clear();
     assert_eq!(run(&mut world), [format!("copy {TOKEN}.home.one")]);
 }
 
 #[test]
-fn a_token_that_only_machines_know_is_never_invented_anew() {
+fn a_token_that_only_machines_have_is_never_regenerated() {
     let mut world = settled();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets = Default::default();
     assert_eq!(words(&world), [""; 0]);
     let (truth, reason, message) = condition(&world, kind::READY);
     assert_eq!((&*truth, &*reason), ("False", "SecretNotFound"));
-    assert!(message.contains("make the Secret again"), "{message}");
-    // A person does.
+    assert!(message.contains("recreate the Secret"), "{message}");
+    // A user recreates the Secret.
     world.observed.join_token = OwnedSecret::Foreign;
     world.fill_secret(TOKEN, "one");
     assert_eq!(run(&mut world), [format!("copy {TOKEN}.home.one")]);

@@ -1,4 +1,4 @@
-//! Plans and statuses of a cluster whose API does not answer, or has not for long.
+//! Plans and statuses of a workload cluster that is unreachable or has just recovered.
 
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 
@@ -6,7 +6,7 @@ use super::{condition, push, words};
 use crate::fixtures::{World, answers, at};
 use crate::observed::{Node, View, Workload};
 
-/// A Node of a machine that is well.
+/// A Ready Node.
 fn well(name: &str) -> Node {
     Node {
         name: name.to_owned(),
@@ -15,7 +15,7 @@ fn well(name: &str) -> Node {
     }
 }
 
-/// A cluster of one control plane that is Ready, and what its Node says.
+/// A Ready cluster with one control plane node, and its list of Nodes.
 fn solo() -> (World, Vec<Node>) {
     let mut world = World::of_one_control_plane().applied().with_secrets();
     let nodes = vec![well("cp-01")];
@@ -24,7 +24,7 @@ fn solo() -> (World, Vec<Node>) {
     (world, nodes)
 }
 
-/// No answer since `since`, where it is second 1000.
+/// A cluster that has been unreachable since second `since`. The current time is second 1000.
 fn silent(since: i64, last_nodes: Option<Vec<Node>>) -> Workload {
     Workload::Unreachable {
         is_refusal: false,
@@ -34,7 +34,7 @@ fn silent(since: i64, last_nodes: Option<Vec<Node>>) -> Workload {
     }
 }
 
-/// Those that hang on what the new cluster says.
+/// The conditions that depend on data from the workload cluster.
 const OF_THE_CLUSTER: [&str; 3] = [kind::READY, kind::CONTROL_PLANE_READY, kind::NODES_HEALTHY];
 
 fn assert_all(world: &World, expected: (&str, &str)) {
@@ -48,7 +48,7 @@ fn assert_all(world: &World, expected: (&str, &str)) {
 }
 
 #[test]
-fn a_cluster_that_is_silent_for_a_minute_is_ready_no_more_and_keeps_its_phase() {
+fn a_cluster_unreachable_for_a_minute_is_no_longer_ready_but_keeps_its_phase() {
     let (mut world, nodes) = solo();
     for (since, last_nodes, expected) in [
         (941, Some(nodes.clone()), ("True", "")),
@@ -64,15 +64,19 @@ fn a_cluster_that_is_silent_for_a_minute_is_ready_no_more_and_keeps_its_phase() 
     assert_eq!(words(&world), ["stage cp-01"]);
     world.step();
     world.apply_all();
-    assert_eq!(words(&world), [""; 0], "no step is taken on doubt");
+    assert_eq!(
+        words(&world),
+        [""; 0],
+        "no update starts while the state is unknown"
+    );
 }
 
 #[test]
-fn an_operator_that_starts_while_a_cluster_is_silent_does_not_call_it_ready() {
+fn an_operator_that_starts_during_an_outage_does_not_report_the_cluster_ready() {
     let (mut world, _) = solo();
     world.observed.workload = silent(900, None);
     world.step();
-    // It has asked once, and knows no earlier answer.
+    // The new operator has made one request, and has no earlier response.
     world.observed.workload = silent(1000, None);
     assert_all(&world, ("Unknown", "ClusterUnreachable"));
     assert_eq!(world.plan().status.phase, Some(Phase::Ready));
@@ -103,7 +107,7 @@ fn a_cluster_is_ready_only_once_its_nodes_were_seen() {
 }
 
 #[test]
-fn what_a_cluster_says_first_after_a_long_silence_is_not_relied_on() {
+fn the_first_responses_after_a_long_outage_are_not_trusted() {
     let (mut world, nodes) = solo();
     world.observed.workload = silent(900, Some(nodes.clone()));
     world.step();
@@ -120,7 +124,7 @@ fn what_a_cluster_says_first_after_a_long_silence_is_not_relied_on() {
     assert!(world.observed.was_in_doubt(), "for the next operator");
     let (_, _, message) = condition(&world, kind::READY);
     assert!(
-        message.contains("again only since 1970-01-01T00:15:11Z"),
+        message.contains("reachable again at 1970-01-01T00:15:11Z"),
         "{message}"
     );
     assert_eq!(world.plan().status.phase, Some(Phase::Ready));
@@ -133,14 +137,18 @@ fn what_a_cluster_says_first_after_a_long_silence_is_not_relied_on() {
     world.observed.workload = back(911, &nodes);
     world.step();
     world.apply_all();
-    assert_eq!(words(&world), [""; 0], "no step is taken on doubt");
+    assert_eq!(
+        words(&world),
+        [""; 0],
+        "no update starts while the state may be stale"
+    );
     world.observed.workload = back(910, &nodes);
     assert_eq!(words(&world), ["update cp-01"]);
 }
 
-/// Its Node may have come since the cluster answered last, and would then stay for ever.
+/// The machine's Node may have registered since the last response, and would then never be deleted.
 #[test]
-fn a_machine_that_left_is_kept_until_its_node_can_be_looked_for() {
+fn a_removed_machine_stays_claimed_until_the_nodes_can_be_listed() {
     let mut world = World::of_one_control_plane_and_one_worker()
         .applied()
         .with_secrets();
