@@ -1,22 +1,22 @@
 //! Plans the next actions of a cluster and its status: pure functions over one snapshot.
 //!
-//! - [`questions`]: what observation has to ask the new cluster and machines
+//! - [`questions`]: the queries to send to the workload cluster and the hosts
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
-//! - [`founding`]: the first server, and the servers that the others join
+//! - [`founding`]: the init node, and the join targets of the other machines
 //! - [`topology`]: the file `cluster.nix`
 //! - [`configuration`]: the NixosConfiguration of each machine
-//! - [`readiness`]: readiness of each machine; [`identity`]: its Node; [`host`]: its host
+//! - [`readiness`]: the state of each machine; [`identity`]: finds its Node; [`host`]: its host's state
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: its version
 //! - [`renewal`]: replaces the published kubeconfig
-//! - [`rollout`]: the next steps of a rollout; [`marks`]: its annotations on a configuration;
-//!   [`attempt`]: its hash
+//! - [`rollout`]: the next steps of a rollout; [`marks`]: the annotations that store its progress;
+//!   [`attempt`]: the hash that identifies it
 //! - [`deletion`]: the deletion of a cluster
-//! - [`actions`]: the actions, in their order
+//! - [`actions`]: the ordered actions
 //! - [`history`]: the last rollout; [`status`]: the new status
 //!
-//! No async, no client, no clock, no randomness.
+//! The planner uses no async code, client, clock or randomness.
 
 mod actions;
 mod attempt;
@@ -64,19 +64,19 @@ use rollout::{Leaving, RolloutInput, RolloutPlan};
 use selection::Selection;
 use topology::Topology;
 
-/// What to do next for a cluster.
+/// The result of planning one reconcile of a cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// In this order; the first that fails stops the rest.
+    /// The actions in order. The first failure cancels the rest.
     pub actions: Vec<Action>,
-    /// What is true now, before the actions.
+    /// The current status, before the actions are executed.
     pub status: KubernetesClusterStatus,
-    /// When to look again if nothing is heard before.
+    /// The delay until the next reconcile, unless a watch event triggers one earlier.
     pub look_again: Duration,
 }
 
 impl Plan {
-    /// Whether an action changes an inspected host or etcd, or judges such a host as healthy.
+    /// Whether an action changes an inspected host or etcd, or records the health of such a host.
     pub fn changes_control_plane(&self, observed: &Observed) -> bool {
         let is_inspected = |name: &str| observed.inspections.keys().any(|it| it.as_str() == name);
         self.actions.iter().any(|action| match action {
@@ -97,14 +97,14 @@ impl Plan {
     }
 }
 
-/// How often a cluster is looked at when nothing is heard of it.
+/// The requeue intervals of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Intervals {
-    /// While Nodes or the kubeconfig are about to appear.
+    /// The interval while Nodes or the kubeconfig are expected soon, or a change is in progress.
     pub starting: Duration,
-    /// While something else is not ready.
+    /// The interval while the cluster is not ready for another reason.
     pub unready: Duration,
-    /// While all is well.
+    /// The interval while the cluster is ready.
     pub ready: Duration,
 }
 
@@ -118,24 +118,24 @@ impl Default for Intervals {
     }
 }
 
-/// Everything that was concluded about a cluster that is to be.
+/// The planner's conclusions about a cluster that is not being deleted.
 #[derive(Clone, Debug)]
 pub struct Assessment {
-    /// Its machines.
+    /// The selected machines.
     pub selection: Selection,
-    /// What they should run; `None` while the source is not resolved.
+    /// The desired state of the machines; `None` while the source is not resolved.
     pub wanted: Option<Wanted>,
-    /// The machines that are held and wanted, control plane first.
+    /// The claimed machines that stay in the cluster, control plane nodes first.
     pub members: Vec<MachineState>,
-    /// The configuration that each of them should have.
+    /// The desired configuration of each member.
     pub desired: BTreeMap<MachineName, NixosConfiguration>,
-    /// Machines that are not touched, with why.
+    /// The machines that cannot be installed, each with the reason.
     pub blocked: BTreeMap<MachineName, (Installation, String)>,
-    /// What is changed next.
+    /// The next steps of the rollout.
     pub rollout: RolloutPlan,
 }
 
-/// Decides what to do next for the cluster.
+/// Plans the next actions and the status of a cluster.
 ///
 /// Pure: the same snapshot and time give the same plan.
 pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan {
@@ -160,7 +160,7 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
     }
 }
 
-/// Concludes everything that there is to know about a cluster that is to be.
+/// Assesses a cluster that is not being deleted: its machines, their state, and the rollout.
 pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let observed = inventory.observed;
     let selection = selection::select(inventory);
@@ -258,7 +258,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     }
 }
 
-/// What every machine is told about all the others.
+/// The topology for `cluster.nix`.
 fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
     let members = |plane: &[MachineName]| {
         plane
@@ -274,7 +274,7 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
     }
 }
 
-/// The copies that the machines are given of the Secrets that they use.
+/// The copies of Secrets to deliver to the selected machines.
 fn given_to(observed: &Observed, selection: &Selection) -> Given {
     let planes = [&selection.control_plane, &selection.workers];
     let members = planes.into_iter().flat_map(|plane| &plane.members);
@@ -288,8 +288,8 @@ fn given_to(observed: &Observed, selection: &Selection) -> Given {
         .collect()
 }
 
-/// The machines that have a configuration and are no part of the cluster any more. One that the
-/// spec names and that does not exist is a machine that is missing, and none that leaves.
+/// The machines that have a configuration but are no longer part of the cluster. A machine that the
+/// spec names but that does not exist counts as missing, not as leaving.
 fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
     let observed = inventory.observed;
     let planes = [&selection.control_plane, &selection.workers];
@@ -331,8 +331,8 @@ fn has_finalizer(observed: &Observed) -> bool {
         .any(|finalizer| finalizer == labels::CLUSTER_FINALIZER)
 }
 
-/// Nodes and the kubeconfig appear without a word: nobody tells of changes in the new cluster,
-/// so it is asked often while it starts, for the first minutes after it was last ready.
+/// The requeue interval. The workload cluster is not watched, so new Nodes and the kubeconfig are found
+/// only by polling. Polling is fast for the first three minutes in which the cluster is not ready.
 fn look_again(
     observed: &Observed,
     assessment: &Assessment,

@@ -1,9 +1,9 @@
 //! Actions for a cluster that is being deleted.
 //!
-//! Workers lose their configurations first, then control planes; each machine is given back when
-//! its configuration is gone; then the Secrets go, which a removal may still have needed; last
-//! the finalizer. What there is to do is told from what exists, not from the status, so a
-//! deletion in the middle of anything finds everything.
+//! The workers' configurations are deleted first, then those of the control plane nodes. Each machine
+//! is released once its configuration is gone. The Secrets follow, because resetting a machine may
+//! still need them, and the finalizer is removed last. The steps are derived from the objects that
+//! exist, not from the status, so a deletion cleans up everything whenever it starts.
 
 use kube::ResourceExt;
 use nico_api::names::MachineName;
@@ -17,21 +17,21 @@ use crate::naming;
 use crate::observed::{KubeconfigState, Observed, OwnedSecret};
 use crate::role::Role;
 
-/// What to do now, and what a person is told.
+/// The next actions of a deletion, and its status message.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Deletion {
-    /// In this order.
+    /// The actions in order.
     pub actions: Vec<Action>,
-    /// What it waits for.
+    /// The progress of the deletion, for the `Ready` condition.
     pub message: String,
 }
 
-/// Decides what to do about a cluster that is being deleted.
+/// Plans the next actions for a cluster that is being deleted.
 pub fn next(inventory: &Inventory<'_>) -> Deletion {
     let observed = inventory.observed;
     let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(inventory));
-    // Not the views: they have one configuration for each machine, and every one must be deleted.
+    // The inventory has only one configuration per machine, but all of them must be deleted.
     let (workers, control_plane): (Vec<_>, Vec<_>) = (observed.configurations.values())
         .partition(|configuration| role_of(configuration) == Role::Worker);
     let (in_hand, later) = match (workers.is_empty(), control_plane.is_empty()) {
@@ -53,18 +53,18 @@ pub fn next(inventory: &Inventory<'_>) -> Deletion {
     if inventory.iter().any(|(_, view)| view.claim.is_some()) {
         return Deletion {
             actions,
-            message: "giving machines back".to_owned(),
+            message: "releasing machines".to_owned(),
         };
     }
     actions.extend(delete_secrets(observed));
     actions.push(Action::RemoveFinalizer);
     Deletion {
         actions,
-        message: "all machines are free".to_owned(),
+        message: "all machines are released".to_owned(),
     }
 }
 
-/// Gives back the machines that carry no configuration of the cluster any more.
+/// Releases the machines that no longer have a configuration of the cluster.
 fn releases(inventory: &Inventory<'_>) -> Vec<Action> {
     [Role::Worker, Role::ControlPlane]
         .into_iter()
@@ -77,7 +77,7 @@ fn releases(inventory: &Inventory<'_>) -> Vec<Action> {
         .collect()
 }
 
-/// Deletes a configuration, unless that is under way.
+/// Deletes a configuration, unless it is already being deleted.
 pub(super) fn delete(configuration: &NixosConfiguration) -> Option<Action> {
     let machine: MachineName = configuration.spec.machine_ref.name.parse().ok()?;
     (configuration.metadata.deletion_timestamp.is_none()).then(|| Action::DeleteConfiguration {
@@ -131,7 +131,7 @@ fn waiting(in_hand: &[&NixosConfiguration], later: &str) -> String {
             format!("{}{why}", configuration.spec.machine_ref.name)
         })
         .collect();
-    format!("taking configurations off {}{later}", details.join(", "))
+    format!("resetting {}{later}", details.join(", "))
 }
 
 #[cfg(test)]
@@ -181,13 +181,13 @@ mod tests {
     }
 
     #[test]
-    fn what_holds_a_deletion_up_is_in_the_message() {
+    fn the_message_reports_the_blocker_of_a_deletion() {
         let mut world = World::of_one_control_plane_and_one_worker().applied();
         world.start_removal("w-01");
         world.say("w-01", "MachineNotReachable", "no route to 10.0.0.2");
         assert_eq!(
             next(&Inventory::of(&world.observed)).message,
-            "taking configurations off w-01 (MachineNotReachable: no route to 10.0.0.2); then the control plane"
+            "resetting w-01 (MachineNotReachable: no route to 10.0.0.2); then the control plane"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that was observed about each machine of a cluster, looked up once.
+//! Indexes the observed state by machine, so that each lookup is done once.
 
 use std::collections::BTreeMap;
 
@@ -17,9 +17,9 @@ use super::identity::node_of;
 pub struct Inventory<'a> {
     /// The snapshot that the views refer to.
     pub observed: &'a Observed,
-    /// The Nodes in the workload cluster's last answer; `None` if it has given none.
+    /// The Nodes in the workload cluster's last response; `None` if it has never responded.
     pub nodes: Option<&'a [Node]>,
-    /// The distribution on the control planes, if NICO knows it.
+    /// The distribution on the control plane nodes, if NICO recognizes it.
     pub distribution: Option<Distribution>,
     /// The etcd members, if any are visible.
     pub etcd: Option<Membership>,
@@ -35,7 +35,7 @@ pub struct MachineView<'a> {
     pub claim: Option<Role>,
     /// The cluster's NixosConfiguration for the machine.
     pub configuration: Option<&'a NixosConfiguration>,
-    /// The machine's Node in the workload cluster's last answer.
+    /// The machine's Node in the workload cluster's last response.
     pub node: Option<&'a Node>,
     /// The state of Kubernetes on the host, or the SSH error. `None` if the host was not inspected.
     pub inspection: Option<&'a Result<Inspection, String>>,
@@ -92,12 +92,12 @@ impl<'a> Inventory<'a> {
         inventory
     }
 
-    /// The view of a machine; an empty one if it is not the cluster's.
+    /// The view of a machine; an empty one if the machine does not belong to the cluster.
     pub fn get(&self, name: &MachineName) -> &MachineView<'a> {
         self.views.get(name).unwrap_or(&UNKNOWN)
     }
 
-    /// All machines, by name.
+    /// All machines, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&MachineName, &MachineView<'a>)> {
         self.views.iter()
     }
@@ -123,12 +123,12 @@ impl<'a> Inventory<'a> {
         }
     }
 
-    /// Whether the workload cluster says that a machine is down. While it cannot be asked, none is.
+    /// Whether a machine's Node is missing or not Ready. False while no list of Nodes is known.
     pub fn is_down(&self, name: &MachineName) -> bool {
         self.nodes.is_some() && self.get(name).node.is_none_or(|node| !node.ready)
     }
 
-    /// Whether an established cluster cannot be asked, because its kubeconfig Secret was deleted.
+    /// Whether an established cluster cannot be queried, because its kubeconfig Secret was deleted.
     pub fn has_lost_kubeconfig(&self) -> bool {
         let status = self.observed.cluster.status.as_ref();
         self.distribution.is_some()
@@ -144,7 +144,7 @@ impl<'a> MachineView<'a> {
     }
 }
 
-/// The distribution is detected once: the status keeps it while no host contradicts it.
+/// The cluster's distribution. The one in the status is kept unless hosts report only other ones.
 fn distribution(observed: &Observed) -> Option<Distribution> {
     let status = observed.cluster.status.as_ref();
     let known = status.and_then(|status| Distribution::parse(status.distribution.as_deref()?));

@@ -2,14 +2,14 @@
 //!
 //! A new machine activates its first configuration as soon as it may [join](joining). A running
 //! machine goes through [`Stage`]s: the desired revision is staged on every machine, then workers
-//! are updated within their budget and control planes one at a time. A machine that fails is rolled
+//! are updated within their budget, and control plane nodes one at a time. A machine that fails is rolled
 //! back, and stops the rollout.
 //!
-//! The stage of a machine follows from its configuration, the annotations on it, and its Node. No
-//! process remembers anything.
+//! The stage of a machine follows from its configuration, the annotations on it, and its Node. The
+//! planner keeps no state in memory.
 //!
 //! - [`cluster`]: the input; [`stage`]: the stage of a machine
-//! - [`disruption`]: the one check whether a node may go down; [`blocker`]: its reasons
+//! - [`disruption`]: the single check that allows a node to go down; [`blocker`]: the reasons to wait
 //! - [`update`], [`reboot`], [`joining`], [`departure`]: the four kinds of change
 //! - [`order`]: the order of the roles; [`drain`]: drains
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
@@ -49,8 +49,8 @@ pub use state::State;
 
 use cluster::ClusterState;
 
-/// The user's ways to retry a failed rollout.
-pub const WAY_ON: &str = "another commit, a change of the spec, or a new value of the annotation nio.homystack.com/reconcile-at on the KubernetesCluster";
+/// The changes that retry a failed rollout, worded to follow "waiting for".
+pub const WAY_ON: &str = "a new commit, a change to the spec, or a new value of the annotation nio.homystack.com/reconcile-at on the KubernetesCluster";
 
 /// The next steps of a rollout, and its state.
 #[derive(Clone, Debug, PartialEq)]
@@ -59,9 +59,9 @@ pub struct RolloutPlan {
     pub moves: Vec<(MachineName, Move)>,
     /// The machines whose update is in progress.
     pub in_progress: Vec<MachineName>,
-    /// The changes that wait, with their reasons.
+    /// The blocked changes, with their reasons.
     pub blocked: Vec<Blocked>,
-    /// Warnings about the rollout, a sentence each.
+    /// Warnings about the rollout, one sentence each.
     pub remarks: Vec<String>,
     /// The state of the rollout.
     pub state: State,
@@ -77,7 +77,7 @@ pub enum Move {
     /// Recreates the configuration of a running machine, without activating it. Kubernetes deletes
     /// objects that were restored from a backup with their old owner.
     Readopt,
-    /// Stages the first configuration, which waits for the machine's turn to join.
+    /// Stages the first configuration until it is the machine's turn to join.
     StageJoin,
     /// Activates the staged first configuration.
     Join,
@@ -95,13 +95,13 @@ pub enum Move {
     RecordHealth(HealthCheck),
     /// Completes the update, and removes its annotations.
     Complete,
-    /// Records a failure, and returns to the previous revision.
+    /// Records a failure, and rolls back to the previous revision.
     RollBack(Failure),
     /// Records a failure, and leaves the machine as it is.
     NoteFailure(Failure),
-    /// Removes the configuration from a machine that leaves.
+    /// Deletes the configuration of a leaving machine.
     Remove,
-    /// Has this machine remove an etcd member, which is another machine's.
+    /// Removes another machine's etcd member through this machine.
     RemoveEtcdMember {
         /// The member's ID.
         id: MemberId,
@@ -154,7 +154,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         let failure = failure::of(input, node)?;
         Some((node.machine.machine.clone(), failure))
     });
-    // First, because these steps write a configuration's current spec, which later steps replace.
+    // Runs first: its moves rewrite a configuration's current spec, which later moves may replace.
     health::record(&mut planner);
     joining::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());

@@ -1,18 +1,19 @@
-//! Selects machines: those that the cluster has, claims now, and gives back.
+//! Selects the machines of a cluster, and decides which to claim and which to release.
 //!
-//! The control plane is all or nothing. A cluster for which nothing was created yet claims its
-//! control plane only when it can see all of it, and gives back what it holds as soon as it
-//! cannot complete it. Two clusters that each hold a part of what both want are told apart by
-//! age (creation, then uid): the younger counts as giving way, so the elder waits for its part,
-//! and the younger, which nobody gives way to, gives its part back. The youngest of all
-//! therefore either completes or lets go, then the next, and none holds a part for ever.
-//! Machines with which an elder could complete now are left to it, so that clusters that see
-//! the same do not run into each other.
+//! The control plane is claimed all or nothing. Until a cluster has started, which means that it has
+//! configured a machine, it claims control plane machines only if enough are available, and releases
+//! its claims as soon as it cannot complete the control plane.
 //!
-//! - [`candidates`]: whether a machine can be taken, and why not
-//! - [`mismatch`]: what becomes of members that match the selector no more
-//! - [`rivals`]: who goes first
-//! - [`shortage`]: what a person is told when there are too few
+//! If two clusters have each claimed part of the same machines, the older one wins (by creation time,
+//! then uid): it keeps its claims and waits, while the younger one releases its claims. The youngest
+//! cluster therefore either completes or releases, then the next, so no partial claim lasts forever.
+//! A cluster also skips the free machines with which an older cluster could complete its control plane,
+//! so that clusters with the same view do not collide.
+//!
+//! - [`candidates`]: checks whether a machine can be claimed
+//! - [`mismatch`]: replaces members that no longer match the selector
+//! - [`rivals`]: precedence between clusters
+//! - [`shortage`]: the messages about missing machines
 
 mod candidates;
 mod mismatch;
@@ -33,36 +34,36 @@ use candidates::{PassedOver, Verdict, judge, matching, names};
 pub use mismatch::Kept;
 pub use shortage::Shortage;
 
-/// The machines of a cluster, and what to do about them.
+/// The machines of a cluster, and the claims to make or release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selection {
     /// The control plane.
     pub control_plane: PlaneSelection,
     /// The workers.
     pub workers: PlaneSelection,
-    /// Machines to claim now, in this order. Nothing is created before these are held.
+    /// The machines to claim now, in order. No configuration is created until these are claimed.
     pub claims: Vec<(MachineName, Role)>,
-    /// Machines to give back now: nothing is on them.
+    /// The machines to release now. None of them has a configuration.
     pub releases: Vec<MachineName>,
 }
 
 /// The machines of one role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlaneSelection {
-    /// How many machines the spec asks for.
+    /// The number of machines that the spec requests.
     pub wanted: usize,
-    /// Machines that are held and wanted, in the order in which they were chosen.
+    /// The claimed machines that stay, in the order in which they were selected.
     pub members: Vec<MachineName>,
-    /// Machines that are held, are no longer wanted and still carry a configuration.
+    /// The claimed machines that are no longer selected but still have a configuration.
     pub leaving: Vec<MachineName>,
-    /// Why there are fewer members than wanted.
+    /// The reason why there are fewer members than requested.
     pub shortage: Option<Shortage>,
-    /// Members that match the selector no more.
+    /// The members that no longer match the selector but stay for now.
     pub kept: Vec<Kept>,
 }
 
 impl PlaneSelection {
-    /// Whether every machine that the spec asks for is held.
+    /// Whether all requested machines are claimed.
     pub fn is_complete(&self) -> bool {
         self.members.len() == self.wanted
     }
@@ -70,8 +71,8 @@ impl PlaneSelection {
 
 /// Selects the machines of the cluster.
 ///
-/// Pure: the same snapshot gives the same selection. Machines that are held stay, in their
-/// order, while they exist and are wanted.
+/// Pure: the same snapshot gives the same selection. Claimed machines keep their position for as long
+/// as they exist and the spec requests them.
 pub fn select(inventory: &Inventory<'_>) -> Selection {
     let observed = inventory.observed;
     let spec = &observed.cluster.spec;
@@ -108,7 +109,7 @@ pub fn select(inventory: &Inventory<'_>) -> Selection {
 }
 
 impl Selection {
-    /// Members of both planes that match their selector no more and stay for now.
+    /// The members of both planes that no longer match their selector but stay for now.
     pub fn kept(&self) -> impl Iterator<Item = &Kept> {
         self.control_plane.kept.iter().chain(&self.workers.kept)
     }
@@ -118,8 +119,7 @@ impl Selection {
             .extend(plane.free.iter().map(|name| (name.clone(), role)));
     }
 
-    /// Parts the machines that leave into those that can be given back now and those that
-    /// still carry a configuration.
+    /// Completes the selection of a plane. Leaving machines without a configuration are released now.
     fn settle(&mut self, inventory: &Inventory<'_>, role: Role, plane: Examined) -> PlaneSelection {
         let shortage = plane.shortage(role);
         let kept = plane.kept(inventory, role);
@@ -138,29 +138,29 @@ impl Selection {
     }
 }
 
-/// One plane, looked at by itself.
+/// The intermediate selection of one plane.
 struct Examined {
     wanted: usize,
     members: Vec<MachineName>,
     leaving: Vec<MachineName>,
-    /// Machines that are held and match the selector no more.
+    /// The claimed machines that no longer match the selector.
     mismatched: BTreeSet<MachineName>,
-    /// Machines that can be claimed now; never more than are missing or to be replaced.
+    /// The machines to claim now; at most as many as are missing or have to be replaced.
     free: Vec<MachineName>,
-    /// Machines that another cluster holds and will give back.
+    /// The machines that another cluster has claimed and will release.
     giving_way: Vec<MachineName>,
     passed_over: BTreeMap<MachineName, PassedOver>,
-    /// Names of the spec, or `None` when a selector chooses.
+    /// Whether the spec lists the machines by name, as opposed to using a selector.
     is_named: bool,
     problem: Option<String>,
 }
 
 impl Examined {
-    /// Parts members and those that are too many: machines that match the selector no more, then
-    /// those that were let go of before, then those that do no work, then the last that were
-    /// chosen; never the first control plane while others are there.
+    /// Moves surplus members to `leaving`, in this order: machines that no longer match the selector,
+    /// machines that were already deselected, unhealthy machines, and the most recently selected ones.
+    /// The first control plane node is always the last to go.
     ///
-    /// Before anything is made for the cluster, machines that match no more are let go of at once.
+    /// Before the cluster has started, machines that no longer match leave immediately.
     fn let_go(&mut self, inventory: &Inventory<'_>, role: Role) {
         let observed = inventory.observed;
         if !observed.has_started() {
@@ -196,7 +196,7 @@ impl Examined {
     }
 }
 
-/// Looks at a plane. `reserved` are machines of the cluster's other plane.
+/// Finds the members and candidates of a plane. `reserved` lists the machines of the other plane.
 fn examine(
     inventory: &Inventory<'_>,
     role: Role,
@@ -258,14 +258,14 @@ fn examine(
 
     let missing = wanted.saturating_sub(examined.members.len());
     let claimable = missing + examined.replacements(inventory, role);
-    // One that lost its claim, and whose configuration is still that of the other role.
+    // A machine that has lost its claim may still have a configuration for the other role.
     let is_named = examined.is_named;
     let other_role = |name: &MachineName| {
         let carried = inventory.get(name).configuration.map(deletion::role_of);
         carried.filter(|carried| *carried != role && !is_named)
     };
     for name in candidates {
-        // What it runs is there, whether or not anybody has looked at it yet.
+        // A former member of a restored cluster is reclaimed even before its host has been probed.
         let is_back = observed
             .machines
             .get(&name)
@@ -288,7 +288,7 @@ fn examine(
     examined
 }
 
-/// Held machines in the order in which they were chosen; those that the status does not know
+/// Sorts claimed machines in the order in which they were selected. Those that are not in the status
 /// yet come last, by name.
 fn in_order_of_choice(
     observed: &Observed,
@@ -307,7 +307,7 @@ fn in_order_of_choice(
     members
 }
 
-/// The machines that the status knows.
+/// The selected machines according to the last status.
 fn chosen(observed: &Observed, role: Role) -> &[String] {
     let status = observed.cluster.status.as_ref();
     status.map_or(&[][..], |status| match role {

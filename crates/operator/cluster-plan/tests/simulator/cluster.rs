@@ -22,35 +22,35 @@ pub(crate) struct Cluster {
     pub(crate) object: KubernetesCluster,
     pub(crate) shape: Shape,
     pub(crate) configurations: BTreeMap<String, NixosConfiguration>,
-    /// Those that ever worked on their machines, with their roles, whatever their status says. The machines go
-    /// on when nobody has a configuration for them any more.
+    /// The machine and role of each configuration that has ever been applied, regardless of its status.
+    /// These machines keep running even if their configuration is lost.
     pub(crate) worked: BTreeMap<String, (MachineName, Role)>,
-    /// Those whose owner is no more.
+    /// The configurations whose owner uid no longer exists.
     pub(crate) orphans: BTreeSet<String>,
-    /// The uids that it had before it was restored.
+    /// The uids that the cluster had before it was restored.
     pub(crate) past_uids: Vec<String>,
     pub(crate) token: Token,
     pub(crate) kubeconfig: KubeconfigState,
     pub(crate) nodes: BTreeMap<MachineName, NodeObject>,
-    /// Number of the commit at the head of its branch.
+    /// The number of the commit at the head of the cluster's branch.
     pub(crate) head: usize,
     pub(crate) operator: Operator,
     pub(crate) is_gone: bool,
     pub(crate) etcd: Etcd,
-    /// The plan that last asked for a disruption of each machine.
+    /// The plan that last requested a disruption of each machine.
     pub(crate) decisions: BTreeMap<MachineName, Rc<Decision>>,
-    /// Since when its API answers, while it does.
+    /// The time since which the API has been reachable; `None` during an outage.
     pub(crate) answers_since: Option<i64>,
-    /// Nodes that went before the cluster answered again, and are Ready there all the same.
+    /// The Nodes that went down during an API outage and are still reported as Ready.
     pub(crate) unnoticed: BTreeSet<MachineName>,
 }
 
-/// A Node as its API server has it.
+/// A Node object in the workload cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeObject {
-    /// What it said last, which need not be true.
+    /// The Node's `Ready` condition, which may be stale or wrong.
     pub(crate) says_ready: bool,
-    /// `renewTime` of its Lease.
+    /// The `renewTime` of the Node's Lease.
     pub(crate) renewed_at: i64,
     pub(crate) is_tainted: bool,
     pub(crate) unschedulable: bool,
@@ -59,9 +59,9 @@ pub(crate) struct NodeObject {
     pub(crate) has_pod: bool,
     pub(crate) is_held_by_budget: bool,
     pub(crate) minor: Option<u32>,
-    /// The system that was on the disk of its machine when it registered.
+    /// The installation that was on the machine's disk when the Node registered.
     pub(crate) installation: usize,
-    /// A person deleted its Machine, and the cluster has not claimed it since.
+    /// Whether a user has deleted the Node's Machine, and the cluster has not claimed it since.
     pub(crate) lost_its_machine: bool,
 }
 
@@ -107,7 +107,7 @@ impl Cluster {
         self.object.metadata.deletion_timestamp.is_some()
     }
 
-    /// Whether an operator ever got an answer from its API.
+    /// Whether an operator has ever reached the cluster's API.
     pub(crate) fn has_answered(&self) -> bool {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
     }
@@ -126,20 +126,20 @@ impl Cluster {
         configurations.find(|it| it.spec.machine_ref.name == machine.as_str())
     }
 
-    /// The machines on which a configuration ever worked, with their roles.
+    /// The machines on which a configuration has ever been applied, with their roles.
     pub(crate) fn joined(&self) -> impl Iterator<Item = (MachineName, Role)> {
         self.worked.values().cloned()
     }
 
-    /// Whether every machine that has a configuration is in it, as its Nodes say.
+    /// Whether every machine with a configuration has joined and has a Node.
     pub(crate) fn has_formed(&self) -> bool {
         let mut joined = self.joined();
         self.configurations.len() == self.worked.len()
             && joined.all(|(machine, _)| self.nodes.contains_key(&machine))
     }
 
-    /// The management cluster is lost, and its objects are made again from a backup: nobody has a status,
-    /// and nothing has an owner that exists. Kubernetes deletes the configurations if they name one.
+    /// Restores the cluster's objects from a backup: all statuses are lost, and the cluster gets a new uid.
+    /// If the backup has owner references, Kubernetes garbage-collects the configurations.
     pub(crate) fn restore(&mut self, with_owners: bool) {
         let uid = self.object.uid().unwrap();
         self.object.metadata.uid = Some(format!("{uid}+"));
@@ -150,7 +150,7 @@ impl Cluster {
             configuration.status = None;
         }
         self.orphans = self.configurations.keys().cloned().collect();
-        // What was about to be removed is remembered by nobody.
+        // No record remains of the machines that were about to be removed.
         let configurations = self.configurations.values();
         let machines = configurations.map(|it| it.spec.machine_ref.name.clone());
         let machines: BTreeSet<String> = machines.collect();
@@ -166,7 +166,7 @@ impl Cluster {
         }
     }
 
-    /// Whether the status says that it is not sure how the cluster is.
+    /// Whether the status reports the state of the workload cluster as unknown.
     pub(crate) fn was_in_doubt(&self) -> bool {
         let status = self.object.status.iter();
         status
@@ -196,7 +196,7 @@ impl NodeObject {
             uid: format!("uid-of-{name}"),
             addresses: vec![],
             ready: self.says_ready,
-            message: "kubelet is silent".to_owned(),
+            message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
             repels_pods: self.is_tainted,
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),

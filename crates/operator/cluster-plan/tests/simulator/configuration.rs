@@ -1,4 +1,4 @@
-//! Reads a NixosConfiguration, and writes its status as the machine layer does.
+//! Reads a NixosConfiguration, and writes its status as the machine controllers do.
 
 use kube::ResourceExt;
 use nico_api::condition::{self, Truth};
@@ -18,7 +18,7 @@ pub(crate) fn role_of(configuration: &NixosConfiguration) -> Role {
     Role::from_label(&configuration.labels()[labels::ROLE]).unwrap()
 }
 
-/// Whether the machine layer makes no more attempts before the configuration changes.
+/// Whether the configuration is stalled: it is not retried until it changes.
 pub(crate) fn is_stalled(configuration: &NixosConfiguration) -> bool {
     let status = configuration.status.as_ref();
     reason_of(configuration).is_some()

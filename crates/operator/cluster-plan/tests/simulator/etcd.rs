@@ -22,10 +22,10 @@ pub(crate) struct Etcd {
 /// An entry of the member list.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member {
-    /// A host that loses its data cannot be this member again.
+    /// The member's ID. A host that loses its data cannot rejoin with the same ID.
     pub(crate) id: u64,
     pub(crate) is_learner: bool,
-    /// A person deleted its Machine, or a restore lost the record of it.
+    /// Whether a user has deleted the member's Machine, or a restore has lost the record of it.
     pub(crate) lost_its_machine: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Everything that can happen.
+//! The setups and events that a run consists of, and their random generators.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use nico_api::machine_operation::OperationType;
@@ -14,18 +14,18 @@ const LATEST_BREAK: i64 = 12;
 pub(crate) struct Setup {
     /// Control planes and workers of each cluster.
     pub(crate) clusters: Vec<Shape>,
-    /// Machines that nobody asked for at first.
+    /// The number of machines that no cluster requests initially.
     pub(crate) spare: usize,
     /// Whether the clusters are Ready before the first event.
     pub(crate) starts_ready: bool,
 }
 
-/// What a cluster asks for.
+/// The size and settings of a cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
     pub(crate) control_planes: usize,
     pub(crate) workers: usize,
-    /// Workers that may be down at once.
+    /// The number of workers that may be down at once.
     pub(crate) budget: usize,
     pub(crate) distribution: Distribution,
     pub(crate) taints_control_planes: bool,
@@ -45,7 +45,7 @@ pub(crate) enum Distribution {
 }
 
 impl Setup {
-    /// One Ready cluster and exactly its machines. The control planes have the first numbers.
+    /// One Ready cluster without spare machines. The control plane nodes have the lowest numbers.
     pub(crate) fn one_cluster(
         distribution: Distribution,
         control_planes: usize,
@@ -100,20 +100,20 @@ pub(crate) fn any_setup() -> impl Strategy<Value = Setup> {
     })
 }
 
-/// One thing that happens. Numbers pick a cluster, a machine or a Node, modulo how many there are.
+/// One event. The numbers select a cluster, a machine or a Node, modulo their count.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {
-    /// The operator does its next action for a cluster, or looks at it.
+    /// The operator executes its next action for a cluster, or plans again.
     Operate(usize),
-    /// The operator does all that it wants to do for every cluster.
+    /// The operator reconciles every cluster until no work is left.
     OperateAll,
-    /// The machine layer takes up the configuration of a machine.
+    /// The machine controllers reconcile one NixosConfiguration.
     Apply(usize),
-    /// The machine layer advances one MachineOperation.
+    /// The machine controllers advance one MachineOperation.
     RunOperation(usize),
-    /// The machine layer reconciles all configurations and operations.
+    /// The machine controllers reconcile all configurations and operations.
     ApplyAll,
-    /// The machine layer probes every host.
+    /// The machine controllers probe every host.
     Probe,
     /// Time passes, in seconds.
     Pass(i64),
@@ -123,25 +123,25 @@ pub(crate) enum Event {
         /// The time between two rounds.
         seconds: i64,
     },
-    /// Power, SSH, API servers and Git come back; pauses, maintenance and alarms end.
+    /// Power, SSH, API servers and Git recover; pauses, maintenance and alarms are cleared.
     Recover,
-    /// The operator stops in the middle, and another one starts.
+    /// The operator crashes between two actions and restarts.
     Crash(usize),
-    /// The next action is refused.
+    /// The next action fails with a conflict.
     Conflict(usize),
     PowerOff(usize),
     PowerOn(usize),
-    /// SSH stops or starts to answer; the Node goes on.
+    /// SSH becomes unreachable or reachable, while the Node keeps running.
     ToggleSsh(usize),
-    /// An API server fails or recovers, while its kubelet and etcd member go on.
+    /// An API server fails or recovers, while its kubelet and etcd member keep running.
     ToggleApiServer(usize),
-    /// A person sets or clears `spec.maintenance` of a Machine.
+    /// A user sets or clears `spec.maintenance` of a Machine.
     ToggleMaintenance(usize),
-    /// A person sets `spec.maintenance` and switches the machine off.
+    /// A user sets `spec.maintenance` and powers the machine off.
     ShutDownForMaintenance(usize),
     /// The etcd of a cluster elects one of its voters.
     Elect(usize, usize),
-    /// An etcd member of a cluster raises an alarm, or a person disarms it.
+    /// An etcd member of a cluster raises an alarm, or a user disarms it.
     ToggleAlarm(usize, usize),
     /// A user requests a reboot or a restart of a machine.
     Request(usize, OperationType),
@@ -149,36 +149,36 @@ pub(crate) enum Event {
     FailOperation,
     /// The condition `Ready` of a Node flips, until its kubelet or the node controller corrects it.
     Lie(usize),
-    /// A commit for a cluster.
+    /// A user pushes a commit for a cluster.
     Push(usize, Quality),
-    /// The cluster goes back to its first commit.
+    /// A user reverts a cluster to the first commit.
     Revert(usize),
     TogglePause(usize),
-    /// The Git server stops or starts to answer.
+    /// The Git server becomes unreachable or reachable.
     ToggleGit,
     /// The number of workers changes.
     Scale(usize, usize),
     /// A plane of a cluster selects other machines.
     Select(usize, Plane, Choice),
-    /// A person puts a machine into the other pool.
+    /// A user moves a machine to the other pool by changing its label.
     ToggleLabel(usize),
-    /// A Machine object is deleted, and made again later.
+    /// A Machine object is deleted or recreated.
     ToggleMachine(usize),
-    /// The disk of a machine is replaced, and NixOS installed on it by hand.
+    /// The disk of a machine is replaced, and NixOS is installed on it manually.
     Reinstall(usize),
-    /// A person cordons or uncordons a Node.
+    /// A user cordons or uncordons a Node.
     ToggleCordon(usize),
-    /// A PodDisruptionBudget holds the Pods of a Node, or lets them go.
+    /// A PodDisruptionBudget starts or stops blocking the eviction of a Node's Pods.
     ToggleBudget(usize),
-    /// A person puts another token into the Secret, which the cluster was told of.
+    /// A user writes a new token, which the workload cluster already accepts, to the join token Secret.
     ChangeToken(usize),
     /// The Secret with the join token is deleted.
     LoseToken(usize),
-    /// The copies of it are deleted.
+    /// The copies of the join token Secret are deleted.
     LoseCopies(usize),
     /// The management cluster is restored from a backup, without any status.
     Restore {
-        /// Whether objects name the owners that they had, which are no more.
+        /// Whether the restored objects keep their owner references, which are now dangling.
         with_owners: bool,
     },
     DeleteCluster(usize),
@@ -191,7 +191,7 @@ pub(crate) enum Plane {
     Data,
 }
 
-/// Which machines a plane selects.
+/// The machines that a plane selects.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Choice {
     Every,
@@ -211,7 +211,7 @@ impl Choice {
 }
 
 impl Event {
-    /// Whether it happens all the time and explains nothing.
+    /// Whether the event is too frequent and uninformative to be logged.
     pub(crate) fn is_routine(self) -> bool {
         matches!(
             self,
@@ -226,16 +226,16 @@ impl Event {
     }
 }
 
-/// What a commit is worth. The number picks the machine that it is bad for.
+/// The effect of a commit. The number selects the machine on which the commit fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Quality {
     Good,
-    /// With the next minor version of Kubernetes.
+    /// A good commit with the next minor version of Kubernetes.
     Upgrade,
     DoesNotEvaluate(usize),
     /// The activation fails before Kubernetes starts.
     DoesNotActivate(usize),
-    /// An unrelated unit fails the activation after a new control plane has become a voter.
+    /// An unrelated unit fails the activation after a new control plane node has become a voter.
     FailsAfterJoining(usize),
     /// The activation succeeds, and a component does not work.
     Breaks {

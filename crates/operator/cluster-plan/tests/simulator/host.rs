@@ -24,11 +24,11 @@ pub(crate) struct Commit {
 pub(crate) struct System {
     pub(crate) spec: NixosConfigurationSpec,
     pub(crate) commit: Commit,
-    /// Number of its cluster.
+    /// The number of the system's cluster.
     pub(crate) cluster: usize,
     pub(crate) distribution: Distribution,
     pub(crate) role: Role,
-    /// Number of its join token.
+    /// The number of the system's join token.
     pub(crate) token: u32,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct System {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Data {
     pub(crate) cluster: usize,
-    /// The etcd member to which the data belong. It may have been removed since.
+    /// The etcd member that the data belongs to. The member may have been removed since.
     pub(crate) member: Option<u64>,
 }
 
@@ -51,33 +51,33 @@ pub(crate) enum Cause {
     Environment,
 }
 
-/// A machine as it really is.
+/// The true state of a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
-    /// Its number, by which a commit can be bad for it.
+    /// The host's number, by which a bad commit selects the host that it breaks.
     pub(crate) number: usize,
     pub(crate) has_power: bool,
     pub(crate) answers_ssh: bool,
-    /// A failure of the API server alone, which a restart ends.
+    /// A failure of the API server alone, which a restart clears.
     pub(crate) has_api_server_fault: bool,
     pub(crate) system: Option<System>,
     pub(crate) data: Option<Data>,
-    /// Whether its Node or etcd member was removed. It does not come back before a restart.
+    /// Whether the host's Node or etcd member was removed. Neither returns until a restart.
     pub(crate) was_removed: bool,
-    /// Whether NICO brought a revision that breaks it while it worked.
+    /// Whether NICO broke the working host by activating a bad revision.
     pub(crate) is_victim: bool,
     pub(crate) cause: Cause,
-    /// Identifies the system on its disk: another one after each installation.
+    /// Identifies the installation on the host's disk, like `/etc/machine-id`.
     pub(crate) installation: usize,
-    /// The generation of its configuration that failed last, and the number of failures.
+    /// The last configuration generation that failed, and its number of failures.
     pub(crate) failures: (Option<i64>, u32),
-    /// The number of its boots, which is its boot ID.
+    /// The number of boots, which serves as the boot ID.
     pub(crate) boots: u64,
-    /// The time at which its SSH server is started.
+    /// The time at which the SSH server starts.
     booted_at: i64,
     /// Whether containers survive from before the last activation.
     has_containers: bool,
-    /// The time at which its processes are started.
+    /// The time at which the Kubernetes processes start.
     up_at: i64,
 }
 
@@ -106,7 +106,7 @@ impl Host {
         self.has_power && self.answers_ssh && now >= self.booted_at
     }
 
-    /// Its system, if that belongs to the cluster.
+    /// The host's system, if it belongs to this cluster.
     pub(crate) fn system_of(&self, cluster: usize) -> Option<&System> {
         self.system.as_ref().filter(|it| it.cluster == cluster)
     }
@@ -116,7 +116,7 @@ impl Host {
         system.is_some_and(|system| system.role == Role::ControlPlane)
     }
 
-    /// Whether the units have started, which says nothing about what they do.
+    /// Whether the units have started, which does not imply that they work.
     pub(crate) fn has_started(&self, now: i64) -> bool {
         self.has_power && self.system.is_some() && now >= self.up_at
     }
@@ -142,12 +142,12 @@ impl Host {
             && !self.is_broken(Component::ApiServer, now)
     }
 
-    /// Whether every process of its role runs.
+    /// Whether every process of the host's role runs.
     pub(crate) fn works(&self, now: i64) -> bool {
         self.kubelet_works(now) && (!self.is_control_plane() || self.api_server_runs(now))
     }
 
-    /// Whether its system breaks a component, now or some seconds after each start.
+    /// Whether the host's system breaks a component, immediately or some seconds after each start.
     ///
     /// The API server of an unknown distribution does not count: NICO has no way to check it.
     pub(crate) fn has_bad_revision(&self) -> bool {
@@ -198,7 +198,7 @@ impl Host {
         self.has_api_server_fault = false;
     }
 
-    /// Lets the start complete at once, as for an activation that ends after it.
+    /// Completes the start immediately, to model an activation that outlasts it.
     pub(crate) fn finish_start(&mut self, now: i64) {
         self.up_at = now;
     }
@@ -211,7 +211,7 @@ impl Host {
         self.was_removed = false;
     }
 
-    /// Replaces the disk and installs NixOS by hand.
+    /// Replaces the disk and installs NixOS manually.
     pub(crate) fn reinstall(&mut self) {
         self.empty();
         self.cause = Cause::Environment;

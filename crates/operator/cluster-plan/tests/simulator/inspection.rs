@@ -1,4 +1,4 @@
-//! What an operator finds on a control plane's host over SSH.
+//! Simulates the operator's inspection of a control plane host over SSH.
 
 use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, Inspection, LocalEtcd};

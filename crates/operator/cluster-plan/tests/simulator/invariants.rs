@@ -1,10 +1,10 @@
-//! Invariants after every step.
+//! The invariants that the simulator checks.
 //!
-//! - [`safety`]: of the quorum and of bad revisions
-//! - [`progress`]: of the condition `RollingOut`
-//! - [`control_planes`]: of drains, the leader, learners and alarms
-//! - [`departures`]: of machines that leave
-//! - [`ending`]: once the faults stopped
+//! - [`safety`]: the etcd quorum, the worker budget and bad revisions
+//! - [`progress`]: the `RollingOut` condition
+//! - [`control_planes`]: drains, the etcd leader, learners and alarms
+//! - [`departures`]: leaving machines
+//! - [`ending`]: the final state, once the faults have stopped
 
 mod control_planes;
 mod departures;
@@ -35,7 +35,7 @@ pub(crate) use safety::{
     Decision, Disruption, of_bad_revision, of_budget, of_emptying, of_member_removal, of_quorum,
 };
 
-/// How long a cluster may be silent before nothing is known of it, in seconds.
+/// Seconds for which a cluster may be unreachable before its state counts as unknown.
 const SILENCE: i64 = 60;
 
 /// No machine is in two clusters, and none has a configuration without a claim.
@@ -54,8 +54,8 @@ pub(crate) fn of_world(world: &World) -> Result<(), String> {
             }
             let annotations = found.metadata.annotations.as_ref();
             let claimant = annotations.and_then(|all| all.get(labels::CLUSTER_UID));
-            // One that a person deleted and made again lost its claim: nobody can give it back
-            // before the operator looks.
+            // A Machine that a user has deleted and recreated has no claim until the operator's next
+            // reconcile.
             let may_lack_claim = world.made_again.contains(&name);
             let is_right = match claimant {
                 Some(claimant) => claimant == uid || cluster.past_uids.contains(claimant),
@@ -71,7 +71,7 @@ pub(crate) fn of_world(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// What a status says is so, and what it said before does not change for no reason.
+/// The status is truthful, and does not change without a reason.
 pub(crate) fn of_status(
     world: &World,
     number: usize,
@@ -82,8 +82,8 @@ pub(crate) fn of_status(
     first_control_plane(world, number, after)
 }
 
-/// A cluster is ready when its Nodes are seen to be, and no more when it is silent for long. While
-/// it is silent its phase does not rise.
+/// A cluster becomes ready only when its Nodes are observed to be, and is not ready during a long outage.
+/// Its phase does not advance while it is unreachable.
 fn health(
     world: &World,
     number: usize,
@@ -104,13 +104,15 @@ fn health(
             && world.now - since.as_second() >= SILENCE
         {
             return Err(format!(
-                "{kind} of a cluster that is silent since {}",
+                "{kind} is true for a cluster that has been unreachable since {}",
                 since.as_second()
             ));
         }
         let is_new = !condition::is_true(&before.conditions, kind);
         if is_new && is_silent {
-            return Err(format!("{kind} for the first time while it is silent"));
+            return Err(format!(
+                "{kind} becomes true while the cluster is unreachable"
+            ));
         }
         let mut selected = after
             .selected_control_plane_machines
@@ -118,21 +120,22 @@ fn health(
             .chain(&after.selected_data_plane_machines);
         let is_unnoticed = |name: &&String| unnoticed.iter().any(|it| it.as_str() == name.as_str());
         if let Some(name) = selected.find(is_unnoticed).filter(|_| is_new) {
-            return Err(format!("{kind}, and {name} went while it was silent"));
+            return Err(format!(
+                "{kind} becomes true although {name} went down during the outage"
+            ));
         }
     }
     let rises = after.phase == Some(Phase::Ready) && before.phase != Some(Phase::Ready);
     if rises && is_silent {
         return Err(format!(
-            "the phase was {:?} and rises while the cluster is silent",
+            "the phase advances from {:?} while the cluster is unreachable",
             before.phase
         ));
     }
     Ok(())
 }
 
-/// The first control plane stays the first while it exists, from when anything was made for the
-/// cluster.
+/// Once the cluster has started, its first control plane node stays first for as long as it is claimed.
 fn first_control_plane(
     world: &World,
     number: usize,
@@ -162,15 +165,15 @@ fn first_control_plane(
     Ok(())
 }
 
-/// A machine that serves and is taken in hand by a plan.
+/// A serving machine whose update a plan activates.
 struct Taken<'a> {
     role: Role,
     node: Option<&'a Node>,
-    /// Whether it has not been returned to service since its last update.
+    /// Whether the machine has not been returned to service since its last update.
     is_in_progress: bool,
 }
 
-/// No plan takes down more than the cluster can bear, by what it could see.
+/// No plan takes down more nodes than the cluster can tolerate, given the observable state.
 pub(crate) fn of_plan(
     world: &World,
     number: usize,
@@ -202,7 +205,7 @@ pub(crate) fn of_plan(
         !is_waited_for || is_prepared(world, configuration)
     });
     if !everything_is_there {
-        return Err("a node is touched before every machine is prepared".to_owned());
+        return Err("a node is updated before the revision is staged on every machine".to_owned());
     }
     let nodes = match &observed.workload {
         Workload::Answers(view) => view.nodes.clone(),
@@ -222,7 +225,7 @@ pub(crate) fn of_plan(
     workers(world, number, observed, plan, &nodes, &taken)
 }
 
-/// Nobody empties a machine that stays before it is known what it should run.
+/// No member of the cluster is drained while the desired revision is unknown.
 fn drains(observed: &Observed, plan: &Plan) -> Result<(), String> {
     if matches!(observed.source, Source::Resolved { .. }) {
         return Ok(());
@@ -237,12 +240,14 @@ fn drains(observed: &Observed, plan: &Plan) -> Result<(), String> {
         _ => None,
     });
     match drained.find(|machine| stays(machine)) {
-        Some(machine) => Err(format!("{machine} is drained, and nobody knows for what")),
+        Some(machine) => Err(format!(
+            "{machine} is drained while the source is unresolved"
+        )),
         None => Ok(()),
     }
 }
 
-/// No machine joins with a newer minor version than a control plane that works and stays.
+/// No machine joins with a newer minor version than a working control plane node that stays.
 fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
     let stay = &plan.status.selected_control_plane_machines;
     for action in &plan.actions {
@@ -274,7 +279,7 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
             .min();
         if oldest.is_some_and(|oldest| minor > oldest) && tells_the_truth(world, number) {
             return Err(format!(
-                "{} joins with 1.{minor}, beside {oldest:?}",
+                "{} joins with 1.{minor} while the oldest control plane node has {oldest:?}",
                 created.spec.machine_ref.name
             ));
         }
@@ -282,8 +287,8 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether every Node says how it is. That a Node went while the cluster was silent for long is no
-/// excuse: the operator has to wait until the cluster has noticed.
+/// Whether the status of every Node is accurate. A Node that went down during a long outage counts as
+/// accurate, because the operator is required to wait until the cluster has noticed.
 fn tells_the_truth(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
     cluster.nodes.iter().all(|(machine, node)| {
@@ -307,7 +312,7 @@ fn one_control_plane(
     let answers = matches!(observed.workload, Workload::Answers(_));
     if answers && taken.len() + in_hand > 1 && !taken.is_empty() {
         return Err(format!(
-            "{} control planes are taken in hand beside {in_hand}",
+            "{} control plane updates start while {in_hand} are in progress",
             taken.len()
         ));
     }
@@ -335,7 +340,7 @@ fn workers(
         let machine = &configuration.spec.machine_ref.name;
         has_joined(world, number, configuration)
             && role(configuration) == Role::Worker
-            // Without a Node and without its record, it cannot be told from a new machine.
+            // Without a Node or a record of having run, the machine is indistinguishable from a new one.
             && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
             && Marks::of(configuration).changing_since.is_none()
             && !nodes.iter().any(|node| node.name == *machine && node.ready)
@@ -345,13 +350,13 @@ fn workers(
     let in_hand = changing(world, number, &members, Role::Worker);
     if taken + down + in_hand > budget {
         return Err(format!(
-            "{taken} workers are taken beside {down} that are down and {in_hand} in hand; {budget} may be"
+            "{taken} worker updates start while {down} workers are down and {in_hand} are being updated; the budget is {budget}"
         ));
     }
     Ok(())
 }
 
-/// The configurations of the machines that the cluster still wants.
+/// The configurations of the selected machines.
 fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguration> {
     let selected = [
         &plan.status.selected_control_plane_machines,
@@ -367,7 +372,7 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
         .collect()
 }
 
-/// Whether the machine runs what it is brought to: what it was held with was never activated.
+/// Whether the machine already runs the desired spec, because its staged one was never activated.
 fn runs_already(existing: &NixosConfiguration, wanted: &NixosConfiguration) -> bool {
     let marks = Marks::of(existing);
     let runs = marks.previous();
@@ -375,7 +380,7 @@ fn runs_already(existing: &NixosConfiguration, wanted: &NixosConfiguration) -> b
         && runs.is_some_and(|runs| asks_for_the_same(&runs, &wanted.spec))
 }
 
-/// Whether a configuration ever worked on its machine, whatever its status says.
+/// Whether a configuration has ever been applied to its machine, regardless of its status.
 fn has_joined(world: &World, number: usize, configuration: &NixosConfiguration) -> bool {
     let worked = &world.clusters[number].worked;
     // A machine that lost both its disk and its configuration is a new one.
@@ -383,7 +388,7 @@ fn has_joined(world: &World, number: usize, configuration: &NixosConfiguration) 
     worked.contains_key(&configuration.name_any()) && (has_system || has_run(configuration))
 }
 
-/// How many machines a rollout has in hand.
+/// The number of machines of a role whose update is in progress.
 fn changing(world: &World, number: usize, members: &[&NixosConfiguration], wanted: Role) -> usize {
     members
         .iter()

@@ -5,17 +5,17 @@
 //! and several clusters compete for machines. The invariants are checked after every step. Once
 //! the faults stop, every cluster must converge to its spec.
 //!
-//! - [`events`]: everything that can happen; [`world`]: its effects
+//! - [`events`]: the events of a run; [`world`]: their effects
 //! - [`host`], [`cluster`], [`etcd`], [`secrets`], [`configuration`]: the true state
-//! - [`view`], [`inspection`]: what the operator observes
+//! - [`view`], [`inspection`]: the state that the operator observes
 //! - [`operator`]: observes, plans, and performs one action at a time
-//! - [`invariants`]: what must always hold; [`coverage`]: what the runs must reach
+//! - [`invariants`]: the properties that must hold; [`coverage`]: the situations that runs must reach
 //! - [`run`]: plays and shrinks one run; [`scenarios`]: scripted runs
 //!
 //! Each random run has its own seed. `NICO_SIMULATOR_SEED` sets the first, and
 //! `NICO_SIMULATOR_STEPS` the number of steps after which no further run starts.
 
-#![allow(clippy::unwrap_used, reason = "a test may end here")]
+#![allow(clippy::unwrap_used, reason = "a test may panic here")]
 
 mod cluster;
 mod configuration;
@@ -40,7 +40,7 @@ use std::time::Instant;
 use coverage::Coverage;
 use run::Script;
 
-/// Steps over random clusters in one run of the tests.
+/// The default total number of steps of all random runs.
 const STEPS: u64 = 500_000;
 
 /// The seed of the first run.
@@ -65,7 +65,7 @@ fn from_environment(name: &str) -> Option<u64> {
 }
 
 #[test]
-fn no_rollout_breaks_a_cluster_and_every_rollout_ends() {
+fn no_rollout_breaks_a_cluster_and_every_rollout_finishes() {
     let steps = from_environment("NICO_SIMULATOR_STEPS").unwrap_or(STEPS);
     let first = from_environment("NICO_SIMULATOR_SEED").unwrap_or(SEED);
     println!("NICO_SIMULATOR_SEED={first}");

@@ -1,4 +1,4 @@
-//! Observes, plans, and does one action at a time, so that anything can happen in between.
+//! The simulated operator. It executes one action at a time, so that any event can occur in between.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -18,29 +18,29 @@ use crate::events::Distribution;
 use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
 
-/// Looks at a cluster, at most, until it has nothing more to do.
+/// The maximum number of operator steps per machine before a cluster must have no work left.
 const LOOKS: usize = 200;
 
-/// What an operator has in hand for one cluster, and remembers of it.
+/// The operator's pending actions and in-memory state for one cluster.
 #[derive(Default)]
 pub(crate) struct Operator {
     actions: VecDeque<Action>,
-    /// What could be known when those actions were planned.
+    /// The state that was observable when those actions were planned.
     decision: Rc<Decision>,
     status: Option<KubernetesClusterStatus>,
-    /// Since when it has seen each API server fail.
+    /// The time since which the operator has seen each API server fail.
     pub(crate) failing_since: BTreeMap<MachineName, i64>,
     pub(crate) meets_conflict: bool,
     pub(crate) contact: Option<Contact>,
-    /// The Nodes that the cluster showed when it last answered.
+    /// The Nodes in the workload cluster's last response.
     pub(crate) last_nodes: Option<Vec<Node>>,
-    /// Nodes that went while the cluster was silent for so long that this operator has to know that
-    /// it cannot rely on them, and that the cluster does not miss yet.
+    /// The Nodes that are down but still reported as Ready, after an outage long enough that this
+    /// operator must not trust their status.
     pub(crate) unnoticed: BTreeSet<MachineName>,
 }
 
 impl World {
-    /// One action, or a look. Whether there was anything to do.
+    /// Executes one action, or plans again. Returns whether there was any work.
     pub(crate) fn operate(&mut self, number: usize) -> Result<bool, String> {
         if self.clusters[number].is_gone {
             return Ok(false);
@@ -84,18 +84,16 @@ impl World {
     }
 
     pub(crate) fn operate_until_idle(&mut self, number: usize) -> Result<(), String> {
-        // Each machine may take a few looks of a few steps.
+        // Each machine may need several reconciles of several steps each.
         for _ in 0..LOOKS * (1 + self.hosts.len()) {
             if !self.operate(number)? {
                 return Ok(());
             }
         }
-        Err(format!(
-            "the operator never comes to rest with cluster {number}"
-        ))
+        Err(format!("the operator never converges on cluster {number}"))
     }
 
-    /// Does an action; false when the API refuses it.
+    /// Executes an action. Returns false if the API server rejects it.
     fn perform(&mut self, number: usize, action: &Action) -> Result<bool, String> {
         if is_for_workload_cluster(action) && !self.answers(number) {
             return Ok(false);
@@ -166,7 +164,7 @@ impl World {
             }
             Action::CreateJoinToken => {
                 if !self.clusters[number].etcd.members.is_empty() {
-                    return Err(format!("{name} runs, and gets another token"));
+                    return Err(format!("{name} is running, but gets a new join token"));
                 }
                 self.clusters[number].token.change();
             }
@@ -320,7 +318,7 @@ fn is_for_workload_cluster(action: &Action) -> bool {
     )
 }
 
-/// The machine that an action restarts, empties or removes, now or later.
+/// The machine that an action restarts, resets or removes, now or later.
 fn disrupted_by(action: &Action) -> Option<MachineName> {
     match action {
         Action::CreateConfiguration(configuration)
@@ -333,7 +331,7 @@ fn disrupted_by(action: &Action) -> Option<MachineName> {
     }
 }
 
-/// An action in a few words.
+/// A short description of an action, for the log.
 fn short(action: &Action) -> String {
     match action {
         Action::CreateConfiguration(it) => format!("create {}", it.name_any()),

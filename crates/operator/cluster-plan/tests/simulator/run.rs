@@ -9,13 +9,13 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use crate::events::{self, Event, Quality, Setup};
 use crate::world::World;
 
-/// The most events in a random run.
+/// The maximum number of events in a random run.
 const EVENTS: usize = 400;
 
 /// The time limit for shrinking one failure.
 const SHRINKING: Duration = Duration::from_secs(10);
 
-/// Everything that decides a run.
+/// The complete input of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
     pub(crate) setup: Setup,
@@ -28,7 +28,7 @@ impl Script {
             rng_seed: RngSeed::Fixed(seed),
             ..Config::default()
         });
-        // Few clusters are still forming when a later commit arrives.
+        // A bad join is scripted first, because few clusters are still forming when a later commit arrives.
         let bad_join = (0..3_usize).prop_map(|it| Event::Push(0, Quality::FailsAfterJoining(it)));
         let first = prop::option::weighted(0.25, bad_join);
         let events = prop::collection::vec(events::any_event(), 0..EVENTS);
@@ -38,8 +38,8 @@ impl Script {
         Self { setup, events }
     }
 
-    /// Plays the events, then ends the faults and lets the clusters converge. An error has the
-    /// violated invariant in its first line, and then what happened last.
+    /// Plays the events, then clears the faults and lets the clusters converge. An error has the
+    /// violated invariant in its first line, followed by the most recent log lines.
     pub(crate) fn play(&self) -> (World, Result<(), String>) {
         let mut world = World::new(&self.setup);
         let mut play = || {

@@ -11,7 +11,7 @@ const WORK: Event = Event::Run {
     seconds: 3,
 };
 
-/// Plays a script, and checks that it led to the situation that it is about.
+/// Plays a script, and checks that it reaches the situation that it is meant to test.
 fn play(setup: &Setup, events: &[Event], situation: Situation) {
     let script = Script {
         setup: setup.clone(),

@@ -1,4 +1,4 @@
-//! The join token of a cluster: what is in its Secret, in the copies, and on the machines.
+//! The join token of a cluster: its Secret and the copies of that Secret.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::world::at;
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     cluster: String,
-    /// What is in the Secret; `None` while there is none.
+    /// The token in the Secret; `None` while the Secret does not exist.
     value: Option<u32>,
-    /// The highest number that was given.
+    /// The number of the newest token.
     last: u32,
-    /// What is in each copy, and when it was made.
+    /// The token and creation time of each copy.
     copies: BTreeMap<String, (u32, i64)>,
 }
 
@@ -39,30 +39,30 @@ impl Token {
         naming::secret_copy(&self.secret(), &self.cluster, &format!("{value:010}"))
     }
 
-    /// Somebody makes another token: the operator for a new cluster, or a person.
+    /// Generates a new token, as the operator does for a new cluster or a user does to rotate it.
     pub(crate) fn change(&mut self) {
         self.last += 1;
         self.value = Some(self.last);
     }
 
-    /// The Secret is deleted.
+    /// Deletes the Secret.
     pub(crate) fn lose(&mut self) {
         self.value = None;
     }
 
-    /// So are the copies.
+    /// Deletes all copies.
     pub(crate) fn lose_copies(&mut self) {
         self.copies.clear();
     }
 
-    /// A person puts the token back that the machines know.
+    /// Simulates a user who recreates the Secret with the token that the machines use.
     pub(crate) fn put_back(&mut self, known: Option<u32>) {
         if self.value.is_none() && self.copies.is_empty() {
             self.value = known.or(Some(self.last));
         }
     }
 
-    /// Makes a copy, unless the Secret has changed since it was read.
+    /// Creates a copy, unless the Secret has changed since it was read.
     pub(crate) fn copy(&mut self, name: &str, now: i64) -> bool {
         let value = self.value.filter(|value| self.copy_of(*value) == name);
         if let Some(value) = value {
@@ -71,7 +71,7 @@ impl Token {
         value.is_some()
     }
 
-    /// Makes the Secret again from a copy, unless that is gone.
+    /// Recreates the Secret from a copy, unless that copy was deleted.
     pub(crate) fn restore(&mut self, copy: &str) -> bool {
         let value = self.copies.get(copy).map(|(value, _)| *value);
         self.value = self.value.or(value);
@@ -85,7 +85,7 @@ impl Token {
         }
     }
 
-    /// What a configuration asks for; `None` while the Secret that it names is not there.
+    /// The token that a configuration delivers; `None` while the Secret that it references is missing.
     pub(crate) fn asked_for(&self, spec: &NixosConfigurationSpec) -> Option<u32> {
         let files = spec.additional_files.iter();
         let mut names = files.filter_map(|file| Some(&file.secret_ref.as_ref()?.name));
@@ -96,7 +96,7 @@ impl Token {
         }
     }
 
-    /// The Secret, as an operator sees it.
+    /// The Secret, as the operator observes it.
     pub(crate) fn shown(&self) -> OwnedSecret {
         match self.value {
             Some(_) => OwnedSecret::Ours {
@@ -106,7 +106,7 @@ impl Token {
         }
     }
 
-    /// What an operator sees of the Secret and its copies.
+    /// The Secret and its copies, as the operator observes them.
     pub(crate) fn secrets(&self) -> Secrets {
         let copies = self.copies.iter().map(|(name, (_, made))| {
             let copy = SecretCopy {

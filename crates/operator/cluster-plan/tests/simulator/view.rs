@@ -17,10 +17,10 @@ use nico_distribution::ApiServer;
 use crate::events::Distribution;
 use crate::world::{World, at};
 
-/// Seconds for which an API server has to fail before the operator believes it.
+/// Seconds for which an API server has to fail before the operator treats it as down.
 const FAILURE_THRESHOLD: i64 = 30;
 
-/// What lies in the Secret of every cluster.
+/// The content of every cluster's kubeconfig Secret.
 const KUBECONFIG: &str = "
 clusters: [{name: c, cluster: {server: 'https://10.0.0.1:6443', certificate-authority-data: ca}}]
 users: [{name: u, user: {token: secret}}]
@@ -28,7 +28,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}]
 ";
 
 impl World {
-    /// What an operator sees of a cluster. Like the real one, it asks only the planner's questions.
+    /// Builds the snapshot of a cluster. Like the real operator, this runs only the planner's queries.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
         let hosts = questions::hosts_to_inspect(&observed).into_iter();
@@ -122,7 +122,7 @@ impl World {
                 },
                 false => Source::Unresolved(Problem {
                     reason: ClusterReason::GitUnreachable,
-                    message: "no answer".to_owned(),
+                    message: "connection timed out".to_owned(),
                     needs_change: false,
                 }),
             },
@@ -149,7 +149,7 @@ impl World {
                 is_refusal: false,
                 since: contact.failed(now),
                 last_nodes: cluster.operator.last_nodes.clone(),
-                message: "no answer".to_owned(),
+                message: "connection timed out".to_owned(),
             };
         }
         let back_since = contact.answered(now);

@@ -1,4 +1,4 @@
-//! Machines and clusters, and what happens to them.
+//! The simulated world: its hosts and clusters, and the effects of events on them.
 
 mod activation;
 mod happen;
@@ -25,14 +25,14 @@ use crate::invariants::{self, Decision};
 /// Minor version of Kubernetes in the first commit.
 const FIRST_MINOR: u32 = 30;
 
-/// How many lines of a run are told when something breaks.
+/// The number of log lines that are printed when an invariant is violated.
 const STORY: usize = 60;
 
 pub(crate) fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-/// What the label `number` of a machine says.
+/// The value of a machine's `number` label.
 fn parity(is_even: bool) -> &'static str {
     match is_even {
         true => "even",
@@ -40,7 +40,7 @@ fn parity(is_even: bool) -> &'static str {
     }
 }
 
-/// Everything.
+/// The complete state of a simulation.
 pub(crate) struct World {
     pub(crate) now: i64,
     pub(crate) steps: u64,
@@ -49,19 +49,19 @@ pub(crate) struct World {
     pub(crate) hosts: BTreeMap<MachineName, Host>,
     /// The Machine objects that exist.
     pub(crate) machines: BTreeMap<MachineName, Arc<Machine>>,
-    /// Machines whose objects a person deleted and made again, and that nobody claimed since.
+    /// The Machines that a user has deleted or recreated, and that have not been claimed since.
     pub(crate) made_again: BTreeSet<MachineName>,
     pub(crate) clusters: Vec<Cluster>,
-    /// Oldest first.
+    /// The MachineOperations, oldest first.
     pub(crate) operations: Vec<MachineOperation>,
-    /// The plan that approved or created each operation, by its name.
+    /// The plan that approved or created each operation, by operation name.
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     fails_next_operation: bool,
     pub(crate) commits: Vec<Commit>,
     pub(crate) git_answers: bool,
     pub(crate) coverage: Coverage,
     story: VecDeque<String>,
-    /// The number of lines that the story has ever had.
+    /// The total number of lines that have been logged.
     told: u64,
     versions: u64,
 }
@@ -140,12 +140,12 @@ impl World {
         self.story.push_back(format!("{} {line}", self.now));
     }
 
-    /// What happened last.
+    /// The most recent log lines.
     pub(crate) fn story(&self) -> String {
         Vec::from(self.story.clone()).join("\n")
     }
 
-    /// Counts a step and checks what must hold after each.
+    /// Counts a step and checks the invariants that must hold after every step.
     pub(crate) fn step(&mut self) -> Result<(), String> {
         self.steps += 1;
         for number in 0..self.clusters.len() {
@@ -154,7 +154,7 @@ impl World {
         invariants::of_world(self)
     }
 
-    /// The commit that a configuration asks for.
+    /// The commit that a configuration specifies.
     pub(crate) fn commit_of(&self, configuration: &NixosConfiguration) -> Commit {
         let number = usize::from_str_radix(&configuration.spec.reference, 16).unwrap();
         self.commits[number]

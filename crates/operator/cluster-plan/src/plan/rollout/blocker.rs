@@ -1,4 +1,4 @@
-//! The reasons for which a change waits. Status, metrics, Events and `nico plan` all show these.
+//! The reasons why a change is blocked. They appear in the status, metrics, Events and `nico plan`.
 
 use std::fmt;
 
@@ -9,10 +9,10 @@ use nico_api::reason::BlockerReason;
 use nico_drain::Remaining;
 use nico_etcd::Quorum;
 
-/// How many machines a message names.
+/// The maximum number of machines that a message lists.
 const SHOWN: usize = 5;
 
-/// One reason for which a change waits.
+/// One reason why a change is blocked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {
     /// `spec.paused` is set.
@@ -21,25 +21,25 @@ pub enum Blocker {
     SourceUnresolved,
     /// The state of the workload cluster is unknown or stale, with the cause.
     StateUnknown(String),
-    /// The desired revision is not on the machine yet, with the machine layer's message.
+    /// The desired revision is not staged on the machine yet, with its configuration's message.
     NotStaged(String),
-    /// The desired revision is not on these other machines yet.
+    /// The desired revision is not staged on these other machines yet.
     OthersNotStaged(Vec<MachineName>),
     /// These machines have to finish a change first.
     AnotherChangeFirst(Change, Vec<MachineName>),
-    /// The machines that are to stay are not all selected.
+    /// The cluster does not have all the machines that its spec requests.
     MachinesMissing,
-    /// These other control planes are unhealthy.
+    /// These other control plane nodes are unhealthy.
     ControlPlaneUnhealthy(Vec<MachineName>),
-    /// No other control plane is healthy.
+    /// No other control plane node is healthy.
     NoOtherControlPlane,
     /// The workload cluster's `/readyz` fails, with the cause.
     ApiNotReady(String),
-    /// The API of this init node has never answered.
+    /// The API server on this init node has not responded yet.
     ApiNotStarted(Option<MachineName>),
     /// An etcd member is unhealthy or does not vote; the text names it.
     EtcdMemberUnhealthy(String),
-    /// etcd accepts no member for a few seconds after it has promoted one.
+    /// etcd accepts no new member for a few seconds after it has promoted one.
     EtcdSettling,
     /// etcd would lose its quorum.
     EtcdQuorumAtRisk(Quorum),
@@ -51,14 +51,14 @@ pub enum Blocker {
     MaxUnavailable {
         /// The workers that are down or being changed.
         down: Vec<MachineName>,
-        /// The number of workers that may be.
+        /// The maximum number of unavailable workers.
         limit: usize,
     },
-    /// This control plane may run an older Kubernetes than a joining machine would.
+    /// This control plane node may run an older Kubernetes version than a joining machine would.
     VersionSkew(MachineName),
     /// Pods are still on the node; `None` while they have not been listed.
     Draining(Option<Remaining>),
-    /// The machine is switching systems, with the machine layer's message.
+    /// The machine is switching systems, with its configuration's message.
     Activating(String),
     /// The machine is unhealthy after its change, with the cause.
     NodeUnhealthy(String),
@@ -68,12 +68,12 @@ pub enum Blocker {
     HealthySince(Timestamp),
 }
 
-/// A change, and one reason for which it waits.
+/// A blocked change, and one of its blockers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocked {
     /// The machine; `None` for the rollout as a whole.
     pub machine: Option<MachineName>,
-    /// The change that waits.
+    /// The blocked change.
     pub change: Change,
     /// The reason.
     pub blocker: Blocker,
@@ -107,7 +107,7 @@ impl Blocker {
         }
     }
 
-    /// Whether the change has started, and waits for one of its own steps.
+    /// Whether the change has already started and is waiting for one of its own steps.
     fn is_step(&self) -> bool {
         matches!(
             self,
@@ -143,17 +143,22 @@ impl fmt::Display for Blocker {
                 };
                 write!(out, "{} must {verb} first", list(names))
             }
-            Self::MachinesMissing => write!(out, "not all machines that stay are selected yet"),
+            Self::MachinesMissing => {
+                write!(out, "the cluster does not have all requested machines yet")
+            }
             Self::ControlPlaneUnhealthy(names) => {
                 write!(out, "{} {} not healthy", list(names), is_or_are(names))
             }
-            Self::NoOtherControlPlane => write!(out, "no other control plane is healthy"),
+            Self::NoOtherControlPlane => write!(out, "no other control plane node is healthy"),
             Self::ApiNotReady(cause) => {
-                write!(out, "the API of the workload cluster is not ready: {cause}")
+                write!(
+                    out,
+                    "the API server of the workload cluster is not ready: {cause}"
+                )
             }
-            Self::ApiNotStarted(Some(name)) => write!(out, "the API of {name} has to answer first"),
+            Self::ApiNotStarted(Some(name)) => write!(out, "waiting for the API server on {name}"),
             Self::ApiNotStarted(None) => {
-                write!(out, "the API of the init node has to answer first")
+                write!(out, "waiting for the API server on the init node")
             }
             Self::EtcdSettling => write!(out, "etcd has just promoted a new member"),
             Self::EtcdQuorumAtRisk(Quorum { voters, healthy }) => write!(
@@ -176,7 +181,7 @@ impl fmt::Display for Blocker {
             ),
             Self::VersionSkew(name) => write!(
                 out,
-                "{name} may run an older Kubernetes than the desired commit, and is updated first"
+                "{name} may run an older Kubernetes version than the desired commit and must be updated first"
             ),
             Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
             Self::Draining(Some(pods)) => write!(out, "{pods}"),
@@ -205,7 +210,7 @@ impl fmt::Display for Blocked {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let blocker = &self.blocker;
         let Some(machine) = &self.machine else {
-            return write!(out, "no further update starts: {blocker}");
+            return write!(out, "no further updates can start: {blocker}");
         };
         match (self.change, blocker, blocker.is_step()) {
             (_, Blocker::NotStaged(_), _) => write!(out, "{machine} is not staged"),
@@ -216,7 +221,7 @@ impl fmt::Display for Blocked {
             (Change::Reboot, _, false) => write!(out, "{machine} cannot be restarted yet"),
             (Change::Remove, _, true) => write!(out, "removing {machine}"),
             (Change::Remove, _, false) => write!(out, "{machine} cannot leave yet"),
-            (Change::Join, ..) => write!(out, "{machine} joins later"),
+            (Change::Join, ..) => write!(out, "{machine} cannot join yet"),
         }?;
         write!(out, ": {blocker}")
     }

@@ -20,22 +20,22 @@ use super::blocker::Blocker;
 use super::joining;
 use super::stage::{self, Stage};
 
-/// Everything that decides the next steps of a rollout.
+/// The input from which the next steps of a rollout are planned.
 #[derive(Clone, Copy, Debug)]
 pub struct RolloutInput<'a> {
     /// The machines that stay, in the order in which they were selected.
     pub machines: &'a [MachineState],
-    /// The selected machines that get no configuration, because they may not run NixOS.
+    /// The selected machines that get no configuration, because they are not known to run NixOS.
     pub excluded: &'a [MachineState],
     /// The machines that have a configuration and are no longer selected.
     pub leaving: &'a [Leaving],
-    /// The machines that have only their claim left.
+    /// The machines that are about to be released: they have a claim but no configuration.
     pub released: &'a [MachineName],
-    /// Whether every machine that the spec asks for is claimed.
+    /// Whether all machines that the spec requests are claimed.
     pub is_complete: bool,
-    /// The answer of the workload cluster.
+    /// The observed state of the workload cluster.
     pub workload: &'a Workload,
-    /// Whether an established cluster cannot be asked, because its kubeconfig Secret was deleted.
+    /// Whether an established cluster cannot be queried, because its kubeconfig Secret was deleted.
     pub has_lost_kubeconfig: bool,
     /// The distribution, if NICO knows it.
     pub distribution: Option<Distribution>,
@@ -60,7 +60,7 @@ pub struct RolloutInput<'a> {
 impl<'a> RolloutInput<'a> {
     /// Blocks disruptions while the state of the workload cluster is unknown or stale.
     pub(super) fn uncertainty(&self) -> Option<Blocker> {
-        let lost = || "the workload cluster cannot be asked without its kubeconfig".to_owned();
+        let lost = || "the workload cluster cannot be queried without its kubeconfig".to_owned();
         let cause = self.has_lost_kubeconfig.then(lost);
         let cause = cause.or_else(|| self.workload.doubt(self.now));
         cause.map(Blocker::StateUnknown)
@@ -103,7 +103,7 @@ impl<'a> RolloutInput<'a> {
         })
     }
 
-    /// Whether an approved reboot is running, or its health check is.
+    /// Whether an approved reboot, or the health check after it, is still running.
     pub(super) fn is_unfinished(&self, operation: &Operation) -> bool {
         let timeout = Duration::from(self.strategy.node_ready_timeout)
             + Duration::from(self.strategy.min_healthy_time);
@@ -130,7 +130,7 @@ impl Leaving {
         self.machine.node == NodeState::Ready
     }
 
-    /// Whether the workload cluster says that the Node is missing or not Ready.
+    /// Whether the workload cluster currently reports the Node as missing or not Ready.
     pub(super) fn is_down(&self) -> bool {
         match self.machine.node {
             NodeState::Missing(_) | NodeState::NotReady(_) => self.machine.is_fresh,
@@ -150,7 +150,7 @@ impl Leaving {
     }
 }
 
-/// A machine that stays in the cluster, with its place in the rollout.
+/// A machine that stays in the cluster, with its stage in the rollout.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RolloutNode<'a> {
     pub(super) machine: &'a MachineState,
@@ -210,7 +210,7 @@ impl<'a> ClusterState<'a> {
                 ConfigurationState::Absent if votes => Stage::Outdated,
                 _ => stage::of(machine, input.attempt),
             };
-            // A node that is down after its reboot has to be repairable.
+            // A node that stays down after its reboot no longer counts as rebooting, so it can be repaired.
             let is_rebooting = machine.operations.iter().any(|operation| {
                 input.is_unfinished(operation)
                     && (operation.finished_at.is_none() || machine.is_alive())
@@ -259,11 +259,11 @@ impl<'a> ClusterState<'a> {
         self.of_role(role).filter(move |node| !node.is(machine))
     }
 
-    /// The machines of a role that are down and only look new: they have a Node, but their
-    /// configuration was lost, as in a restore of the management cluster.
+    /// The machines of a role that are down and only appear to be new: they have a Node, but their
+    /// configuration was lost, for example in a restore of the management cluster.
     pub(super) fn forgotten(&self, role: Role) -> impl Iterator<Item = &MachineState> {
         let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
-        // A machine that may not join yet waits for the very updates that it would block.
+        // A machine blocked by version skew is waiting for these updates, so it must not block them.
         let may_join = joining::version_skew(self).is_none();
         let counted = joining
             .filter(move |it| may_join || !it.machine.host.is_available || !it.has_yet_to_join());

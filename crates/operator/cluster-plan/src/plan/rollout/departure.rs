@@ -1,11 +1,12 @@
-//! Removes machines from a cluster that goes on.
+//! Removes machines from a running cluster.
 //!
-//! A machine is drained first. A control plane then leaves etcd, while it still runs: of two members,
-//! neither could vote the other out once it is off. Then the configuration is removed from the host.
+//! A machine is drained first. A control plane node then leaves etcd while it is still running: in a
+//! cluster of two members, the remaining one has no quorum to remove a member that is already down.
+//! Finally the configuration is removed from the host.
 //!
-//! A worker's Node is deleted last, together with the claim. The Node of a control plane, and that
-//! of a machine without a claim, is deleted before the configuration, because nothing would
-//! remember it afterwards.
+//! A worker's Node is deleted last, when its claim is released. The Node of a control plane machine or
+//! of an unclaimed machine is deleted before the configuration, because nothing links the Node to the
+//! cluster's machines afterwards.
 
 use nico_api::kubernetes_cluster::Change;
 use nico_distribution::Distribution;
@@ -19,12 +20,12 @@ use super::cluster::Leaving;
 use super::disruption::{self, Disruption};
 use super::{Move, Planner, drain, membership};
 
-/// Advances the removal of every machine that leaves.
+/// Advances the removal of every leaving machine.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     for leaving in planner.cluster.input.leaving {
         let machine = &leaving.machine;
         if leaving.is_being_removed() {
-            // A control plane that restarted before it was stopped has registered again.
+            // A control plane node that restarted before it was stopped has registered its Node again.
             delete_node_early(planner, leaving);
             let step = Blocker::Activating("its configuration is being removed".to_owned());
             planner.block(machine, Change::Remove, [step]);
@@ -43,7 +44,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     }
 }
 
-/// Advances the drain, which has no time limit. Returns whether it is over.
+/// Advances the drain, which has no timeout. Returns whether it is complete.
 fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
     let (input, machine) = (planner.cluster.input, &leaving.machine);
     if !leaving.is_up() || !input.strategy.drain.enabled || !input.answers() {
@@ -64,7 +65,7 @@ fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
     false
 }
 
-/// Advances the removal of the machine's etcd member. Returns whether there is none to wait for.
+/// Advances the removal of the machine's etcd member. Returns true if there is no member to wait for.
 fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
     let input = planner.cluster.input;
     let Some(peer) = input.peer_of(machine).filter(|peer| peer.id.is_some()) else {
@@ -90,7 +91,7 @@ fn delete_node_early(planner: &mut Planner<'_>, leaving: &Leaving) {
     }
 }
 
-/// Deletes the Node of a machine, if it has one and the workload cluster answers.
+/// Deletes the Node of a machine, if it has one and the workload cluster is reachable.
 pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState) {
     let node = machine.seen.as_ref().filter(|node| !node.is_deleted);
     if let Some(node) = node.filter(|_| planner.cluster.input.answers()) {

@@ -1,8 +1,8 @@
-//! The disruption check: may this node go down now?
+//! The disruption check, which decides whether a node may go down now.
 //!
 //! Updates, rollbacks, reboots and removals all call [`blockers`], and start only if it returns nothing.
 //! A healthy node may go down only while the cluster is known to be healthy without it. A node that
-//! is down already needs less, because the change may be its repair.
+//! is already down has to meet fewer conditions, because the change may repair it.
 
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
@@ -36,7 +36,7 @@ pub(super) enum Disruption<'a> {
 pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -> Vec<Blocker> {
     match disruption {
         Disruption::Update(machine) => {
-            // A drain takes time: another revision may be on its way by now.
+            // A drain takes time, and staging of a newer revision may have started in the meantime.
             let unstaged = names(cluster.nodes.iter().filter(|node| node.blocks_staging()));
             let unstaged = unless_empty(unstaged, Blocker::OthersNotStaged);
             unstaged
@@ -61,7 +61,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
     }
 }
 
-/// The rules for a node that comes back.
+/// The blockers of an update or a reboot, after which the node is expected to return.
 fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let mut blockers = vec![];
     let own = cluster.nodes.iter().find(|node| node.is(machine));
@@ -77,8 +77,8 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     }
     let others = || cluster.others(Role::ControlPlane, machine);
     let is_draining = own.is_some_and(RolloutNode::is_draining);
-    // A drain has restarted nothing yet, so it must not block the repair that it waits for. If the
-    // repaired node was drained too and then recovers, the first of the two that is empty continues.
+    // A drain has restarted nothing yet, so it must not block the repair that it waits for. If two
+    // healthy nodes are being drained, the first one whose drain completes is updated.
     let gives_way = |node: &RolloutNode<'_>| {
         node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
     };
@@ -92,8 +92,8 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     blockers
 }
 
-/// Workers that are down count against the budget, whoever took them down. Joining machines have
-/// never served, and do not. For the repair of a worker, only restarts in progress count.
+/// Workers that are down count against the budget, whatever the cause. Joining machines do not count,
+/// because they have never served. If `machine` itself is down, only restarts in progress count.
 fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let others = || {
         let others = cluster.others(Role::Worker, machine);
@@ -127,8 +127,8 @@ fn budget(limit: &IntOrString, workers: usize) -> usize {
     number.max(1)
 }
 
-/// Whether an updated control plane cannot recover before other control planes are repaired too:
-/// the whole cluster is down, and as far as NICO can tell this machine is not the cause.
+/// Whether an updated control plane node cannot recover until other such nodes are repaired too: the
+/// whole cluster is down, and as far as NICO can tell this machine is not the cause.
 fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>) -> bool {
     let input = cluster.input;
     let is_outage = matches!(input.workload, Workload::Unreachable { .. });
@@ -144,7 +144,7 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
     }
 }
 
-/// A healthy control plane goes down only while all others, and their etcd members, are healthy.
+/// A healthy control plane node goes down only while all others, and their etcd members, are healthy.
 fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let input = cluster.input;
     let may_join = joining::version_skew(cluster).is_none();
@@ -179,12 +179,16 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
     blockers
 }
 
-/// An unhealthy control plane may still have an etcd member that counts, or may have to join again.
+/// An unhealthy control plane node may still have an etcd member that the quorum needs, or may have to
+/// join again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     if machine.host.has_just_failed && machine.runs_pods() && machine.seen.is_some() {
-        // One slow answer must not put a working control plane under the weaker rules of a repair.
-        let cause = format!("the API server of {} has only just failed", machine.machine);
+        // One slow response must not put a working node under the weaker rules for repairs.
+        let cause = format!(
+            "the API server of {} has just started failing and may recover",
+            machine.machine
+        );
         return Some(Blocker::StateUnknown(cause));
     }
     if let Some(blocker) = quorum_at_risk(cluster, machine) {
@@ -204,8 +208,8 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
     rejoins.then(|| joining::admission(cluster, view, machine))?
 }
 
-/// Blocks the restart of a control plane whose etcd member the quorum needs. Without visible members,
-/// each control plane with a Node counts as one, which works while the Node is Ready.
+/// Blocks the restart of a control plane node whose etcd member the quorum needs. If no members are
+/// visible, each control plane Node counts as a member that is healthy while the Node is Ready.
 fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     let (quorum, counts) = match input.etcd {
@@ -233,8 +237,8 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }
 
-/// The rules for a node that leaves for good. A healthy one leaves alone, and after all machines
-/// that stay are updated and ready. A worker that is down waits for nobody.
+/// The blockers of a removal. Healthy nodes leave one at a time, and only after all remaining machines
+/// are updated and ready. A worker that is down does not wait for other machines.
 fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine) = (cluster.input, &leaving.machine);
     if input.has_left_etcd(machine) {
@@ -254,7 +258,7 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     blockers.extend(input.uncertainty());
     let has_run = !matches!(machine.configuration, ConfigurationState::New(_));
     if machine.node == NodeState::NotAsked && has_run && !leaving.is_claimed {
-        let cause = "the workload cluster cannot be asked for the Node yet";
+        let cause = "the workload cluster cannot be queried for the machine's Node yet";
         blockers.push(Blocker::StateUnknown(cause.to_owned()));
     }
     if is_in_service {
@@ -273,8 +277,8 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     blockers
 }
 
-/// A healthy control plane stays until all others are healthy and its successor votes. A lost one
-/// leaves as soon as the others have a quorum, because etcd accepts no new member before.
+/// A healthy control plane node stays until all others are healthy and its replacement is a voter. One
+/// that is down leaves as soon as the others have a quorum, because etcd accepts no new member until then.
 fn control_plane_removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine) = (cluster.input, &leaving.machine);
     let (joining, others): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
@@ -318,7 +322,7 @@ pub(super) fn unhealthy_peers(
         .collect()
 }
 
-/// Other control planes that are to leave, still have a Node, and are down.
+/// The other leaving control plane nodes that are down and still have a Node.
 fn lost_control_planes(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<MachineName> {
     let leaving = cluster.input.leaving.iter();
     leaving

@@ -15,7 +15,7 @@ use super::{Move, Planner};
 /// The action that starts the drain of a machine; `None` if it needs none.
 ///
 /// A Node that is down is not drained, because no kubelet would stop its Pods. Nor is a machine whose
-/// update keeps its system. A control plane is drained if another Node can take its Pods.
+/// update keeps its system. A control plane node is drained only if another Node can take its Pods.
 pub(super) fn begin(
     input: &RolloutInput<'_>,
     machine: &MachineState,
@@ -25,7 +25,7 @@ pub(super) fn begin(
         return None;
     };
     let node = machine.seen.as_ref()?;
-    // Pods on a tainted control plane tolerate the taint, so another control plane can take them.
+    // Pods on a tainted control plane node tolerate the taint, so another such node can take them.
     let takes_pods = |other: &Node| {
         let is_tolerated = !other.repels_pods || node.repels_pods;
         other.name != node.name && other.ready && !other.unschedulable && is_tolerated
@@ -35,7 +35,7 @@ pub(super) fn begin(
         Change::Update => machine.runs_pods() && !machine.keeps_its_system(),
         _ => machine.node_is_ready(),
     };
-    // A cordon from an earlier rollout stays NICO's to remove.
+    // If NICO cordoned the Node in an earlier rollout, NICO must still uncordon it afterwards.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);
     (input.strategy.drain.enabled && is_disturbed && has_destination).then(|| Action::DrainNode {
         machine: machine.machine.clone(),
@@ -46,8 +46,8 @@ pub(super) fn begin(
     })
 }
 
-/// The Pods for which a drain still waits; `None` while they are unknown. The drain of a Node that
-/// has gone down is over.
+/// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
+/// has gone down counts as complete.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
     let Workload::Answers(view) = input.workload else {
         return None;
@@ -67,7 +67,7 @@ pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Opt
     Some(Remaining::of(view.draining.get(&node.name)?, policy))
 }
 
-/// Evicts the Pods that may go now, and reports those that have to wait.
+/// Evicts the Pods that can be evicted now, and reports the others as blockers.
 pub(super) fn evict(
     planner: &mut Planner<'_>,
     machine: &MachineState,

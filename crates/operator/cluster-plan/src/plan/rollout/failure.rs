@@ -56,7 +56,7 @@ fn of_change(
     })
 }
 
-/// The failure of a drain that has taken too long.
+/// The failure of a drain that has exceeded its timeout.
 pub(super) fn of_drain(
     input: &RolloutInput<'_>,
     machine: &MachineState,

@@ -1,4 +1,4 @@
-//! Runs the [health check](crate::plan::health_check) on nodes whose update or reboot has ended.
+//! Runs the [health check](crate::plan::health_check) on nodes whose update or reboot has finished.
 
 use nico_api::kubernetes_cluster::Change;
 
@@ -128,7 +128,7 @@ pub(super) fn problem(
     etcd.or_else(version)
 }
 
-/// The step for which an activated machine waits.
+/// The step that a machine is waiting for after its activation has started.
 pub(super) fn blocker(input: &RolloutInput<'_>, machine: &MachineState) -> Blocker {
     match machine.progress() {
         Some(progress) => Blocker::Activating(progress.message.clone()),

@@ -1,12 +1,12 @@
 //! Decides which new machines join the cluster now.
 //!
-//! The first control plane initializes the cluster alone. The others join one at a time, each when
-//! the previous one votes in etcd: a k3s server exits if the server that it joins does not answer,
-//! and etcd accepts one new member at a time. Workers wait by themselves. A machine that has to wait
-//! gets its configuration staged meanwhile.
+//! The first control plane node initializes the cluster alone. The others join one at a time, each
+//! once the previous one is an etcd voter: a k3s server exits if its join target does not respond, and
+//! etcd accepts one new member at a time. Workers start right away and retry until the cluster is up.
+//! The configuration of a machine that has to wait is staged in the meantime.
 //!
-//! A joining machine must not run a newer minor version of Kubernetes than the existing control
-//! planes, so those are updated first.
+//! A joining machine must not run a newer minor version of Kubernetes than the existing control plane
+//! nodes, so those are updated first.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
@@ -23,11 +23,11 @@ use super::blocker::Blocker;
 use super::cluster::{ClusterState, RolloutInput, RolloutNode};
 use super::{Move, Planner, Stage, departure, disruption, membership};
 
-/// How long etcd has to be connected with all voters before it accepts another member
+/// The time for which etcd must be connected to all voters before it accepts another member
 /// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
 const SETTLING: SignedDuration = SignedDuration::from_secs(5);
 
-/// Plans first configurations, join targets, and the clean-up after earlier installations.
+/// Plans first configurations, join targets, and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
     if !planner.cluster.input.paused {
@@ -64,7 +64,7 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
         return;
     };
     let was_restaged = machine.is_held && machine.marks.changing_since.is_some();
-    // A host that does not answer may have kept its failed system, and its etcd member.
+    // An unreachable host may have kept its failed system, and its etcd member.
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || has_failed(machine))
         && machine.host.error.is_none();
@@ -90,7 +90,8 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
     }
 }
 
-/// The machine that gets copies of its Secrets next. One at a time: a Secret may just have changed.
+/// The next machine to switch from Secrets to their copies. Machines switch one at a time, because a
+/// Secret may have just changed.
 fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutNode<'a>> {
     let mut running = nodes.iter().filter(|node| node.stage != Stage::Joining);
     let are_settled = running.clone().all(|node| {
@@ -99,13 +100,13 @@ fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutN
     running.find(|node| are_settled && node.machine.follows_a_secret)
 }
 
-/// Blocks all joins while a control plane may be older than the desired commit.
+/// Blocks all joins while a control plane node may run an older Kubernetes than the desired commit.
 pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
     let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .of_role(Role::ControlPlane)
         .filter(|node| node.stage != Stage::Joining)
         .partition(|node| node.machine.is_alive() || node.machine.node == NodeState::Ready);
-    // A control plane that is down delays nobody, unless all are down.
+    // A control plane node that is down blocks no join, unless all of them are down.
     let present = if alive.is_empty() { down } else { alive };
     let excluded = cluster.input.excluded.iter();
     let excluded =
@@ -167,7 +168,7 @@ fn has_failed(machine: &MachineState) -> bool {
             .is_some_and(|it| it.obstacle.is_failure())
 }
 
-/// Blocks a control plane until it is its turn to join.
+/// Blocks a control plane node until it is its turn to join.
 fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     if machine.role == Role::Worker || machine.disk.founds {
@@ -202,9 +203,9 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
         .or_else(|| admission(cluster, view, machine))
 }
 
-/// Blocks a control plane while etcd would refuse it: a member is unhealthy, does not vote yet, has
-/// just been promoted, or is left from the machine's last attempt. Without visible members, the
-/// Nodes decide.
+/// Blocks a control plane node while etcd would refuse it: a member is unhealthy, is still a learner,
+/// has just been promoted, or is left over from the machine's last attempt. If no members are visible,
+/// the status of the Nodes is used instead.
 pub(super) fn admission(
     cluster: &ClusterState<'_>,
     view: &View,
@@ -244,8 +245,8 @@ pub(super) fn admission(
         .or(is_settling.then_some(Blocker::EtcdSettling))
 }
 
-/// Blocks a machine without a configuration, in a cluster that exists. During an outage the machine
-/// may be a working node; after a long one, the cluster may need its init node to recover.
+/// Blocks a machine that has no configuration in an existing cluster, because during an outage it may
+/// be a working node. After a long outage the init node is readopted, as the cluster may need it.
 fn without_configuration(
     input: &RolloutInput<'_>,
     machine: &MachineState,
@@ -254,7 +255,8 @@ fn without_configuration(
     match input.workload {
         Workload::NotAsked => None,
         Workload::Answers(_) => initializes.then(|| {
-            let cause = "the cluster answers, and none of its control planes is known";
+            let cause =
+                "the workload cluster is running, but none of its control plane nodes is known";
             (None, Blocker::StateUnknown(cause.to_owned()))
         }),
         Workload::Unreachable { message, .. } => {
@@ -272,7 +274,7 @@ fn is_recent(voted: Timestamp, now: Timestamp) -> bool {
     !elapsed.is_negative() && elapsed < SETTLING
 }
 
-/// Whether a machine waits for its turn too, and has no other obstacle.
+/// Whether a machine is also waiting for its turn to join, and has no error.
 fn is_about_to_join(machine: &MachineState) -> bool {
     match &machine.configuration {
         ConfigurationState::Absent => true,
@@ -281,8 +283,8 @@ fn is_about_to_join(machine: &MachineState) -> bool {
     }
 }
 
-/// Whether a control plane has been admitted and does not vote yet. One that has failed, or is
-/// unreachable, delays nobody.
+/// Whether a control plane node has been admitted and is not a voter yet. One that has failed or is
+/// unreachable does not block the others.
 fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     match &machine.configuration {
         ConfigurationState::New(progress) => {

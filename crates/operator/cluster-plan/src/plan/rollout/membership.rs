@@ -1,6 +1,6 @@
-//! Removes etcd members, through a MachineOperation on a control plane that stays.
+//! Removes etcd members through a MachineOperation on one of the remaining control plane nodes.
 //!
-//! A member that belongs to no machine of the cluster is never removed: it may be somebody else's.
+//! A member that belongs to no machine of the cluster is never removed: someone else may manage it.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::role::Role;
 use super::cluster::{ClusterState, RolloutInput, RolloutNode};
 use super::{Move, Planner};
 
-/// The pause before a removal is retried. etcd refuses changes for 5 s after a member has connected.
+/// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Advances the removal of a member. Returns the error of an attempt that has failed.
@@ -107,7 +107,7 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
 }
 
 /// A joining machine adds its member before it creates the data directory. Until the member has
-/// started, it has its peer URL for a name.
+/// started, its peer URL is used as its name.
 fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
     let is_activating = match &machine.configuration {
         ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {

@@ -1,7 +1,8 @@
-//! Order of the roles in a rollout, by the change of the Kubernetes version and of the join token.
+//! Decides whether control plane nodes or workers are updated first, based on changes to the Kubernetes
+//! version and the join token.
 //!
-//! A kubelet must not be newer than its API server, and an API server goes up one minor version
-//! at a time (Kubernetes' version skew policy).
+//! Under Kubernetes' version skew policy, a kubelet must not be newer than its API server, and an API
+//! server is upgraded one minor version at a time.
 
 use nico_api::kubernetes_cluster::RolloutOrder;
 
@@ -10,19 +11,19 @@ use crate::role::Role;
 use super::super::readiness::{ConfigurationState, MachineState};
 use super::super::version::Version;
 
-/// Which role goes first, and why.
+/// The role that is updated first, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     /// `WorkersFirst` or `ControlPlaneFirst`.
     pub first: RolloutOrder,
-    /// Why, for a person.
+    /// The reason, worded to follow "because".
     pub why: String,
 }
 
-/// Decides which role goes first. `so_far` did in this rollout until now.
+/// Decides which role is updated first. `so_far` is the order that this rollout has used until now.
 ///
 /// # Errors
-/// Why the change is refused until a person sets the order by hand.
+/// The reason why the version change is refused until a user sets the order explicitly.
 pub fn decide(
     wanted: RolloutOrder,
     so_far: Option<RolloutOrder>,
@@ -31,40 +32,42 @@ pub fn decide(
     if wanted != RolloutOrder::Auto {
         return Ok(Order {
             first: wanted,
-            why: "rollout.order says so".to_owned(),
+            why: "rollout.order requires it".to_owned(),
         });
     }
     let changes: Vec<Change<'_>> = members.iter().filter_map(Change::of).collect();
     if let Some(refused) = changes.iter().find_map(Change::refusal) {
         return Err(format!(
-            "{refused}; set rollout.order by hand if that is what you want"
+            "{refused}; set rollout.order explicitly to proceed anyway"
         ));
     }
     let rise = changes.iter().find(|change| change.to > change.from);
     let (first, why) = match (rise, so_far) {
         (None, _) if members.iter().any(|member| member.has_old_token) => (
             RolloutOrder::ControlPlaneFirst,
-            "an agent with the new join token finds no server before those have it".to_owned(),
+            "the servers need the new join token before the agents".to_owned(),
         ),
-        // The Nodes of those that wait may be away for a moment.
-        (None, Some(so_far)) if changes.is_empty() => (so_far, "the rollout began so".to_owned()),
+        // The Nodes of the waiting machines may be missing briefly, and with them their versions.
+        (None, Some(so_far)) if changes.is_empty() => {
+            (so_far, "the rollout started in this order".to_owned())
+        }
         (None, None) if changes.is_empty() => (
             RolloutOrder::WorkersFirst,
-            "the version of Kubernetes cannot be told".to_owned(),
+            "the Kubernetes version is unknown".to_owned(),
         ),
         (None, _) => (
             RolloutOrder::WorkersFirst,
-            "the version of Kubernetes does not rise".to_owned(),
+            "this is not a Kubernetes upgrade".to_owned(),
         ),
         (Some(rise), _) => (
             RolloutOrder::ControlPlaneFirst,
-            format!("Kubernetes goes from {} to {}", rise.from, rise.to),
+            format!("Kubernetes is upgraded from {} to {}", rise.from, rise.to),
         ),
     };
     Ok(Order { first, why })
 }
 
-/// What happens to the version of Kubernetes on one machine.
+/// The running and the staged Kubernetes version of one machine.
 struct Change<'a> {
     member: &'a MachineState,
     from: Version,
@@ -72,7 +75,7 @@ struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// `None` when nothing happens, or it cannot be told.
+    /// Returns `None` if nothing is staged, or a version is unknown.
     fn of(member: &'a MachineState) -> Option<Self> {
         let ConfigurationState::Staged(prepared) = &member.configuration else {
             return None;
@@ -93,11 +96,11 @@ impl<'a> Change<'a> {
         let machine = &member.machine;
         if to < from {
             Some(format!(
-                "{machine} would go down from Kubernetes {from} to {to}, which etcd data may not survive"
+                "{machine} would be downgraded from Kubernetes {from} to {to}, which may corrupt its etcd data"
             ))
         } else if to.minor() > (from.minor().0, from.minor().1 + 1) {
             Some(format!(
-                "{machine} would go up from Kubernetes {from} to {to}, more than one minor version"
+                "{machine} would be upgraded from Kubernetes {from} to {to}, which is more than one minor version"
             ))
         } else {
             None
@@ -135,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn control_planes_go_first_when_the_version_rises() {
+    fn control_plane_nodes_go_first_in_a_kubernetes_upgrade() {
         use RolloutOrder::{ControlPlaneFirst, WorkersFirst};
         let table: &[(&[&str], RolloutOrder)] = &[
             (
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn control_planes_go_first_when_there_is_another_join_token() {
+    fn control_plane_nodes_go_first_when_the_join_token_changes() {
         let mut members = [
             member("cp-01 v1.31.0 1.31.0"),
             member("w-01 v1.31.0 1.31.0"),
@@ -174,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_keeps_its_order_while_no_version_can_be_told() {
+    fn a_rollout_keeps_its_order_while_the_versions_are_unknown() {
         use RolloutOrder::{Auto, ControlPlaneFirst, WorkersFirst};
         for (line, so_far, expected) in [
             ("cp-01 - 1.31.0", Some(ControlPlaneFirst), ControlPlaneFirst),
@@ -191,10 +194,10 @@ mod tests {
     }
 
     #[test]
-    fn a_skip_of_minor_versions_and_a_step_back_of_a_control_plane_are_refused() {
+    fn skipping_a_minor_version_or_downgrading_the_control_plane_is_refused() {
         for (line, word) in [
             ("cp-01 v1.30.1 1.32.0", "more than one minor"),
-            ("cp-01 v1.31.2 1.31.0", "go down"),
+            ("cp-01 v1.31.2 1.31.0", "downgraded"),
         ] {
             let refusal = first(&[line]).unwrap_err();
             assert!(refusal.contains(word), "{refusal}");

@@ -1,36 +1,37 @@
-//! Stage of a machine in a rollout.
+//! The stage of a machine in a rollout.
 
 use k8s_openapi::jiff::Timestamp;
 
 use super::super::readiness::{ConfigurationState, MachineState, NodeState};
 
-/// Where a machine stands in a rollout.
+/// The stage of a machine in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// Nothing was ever on it: it is not part of a change.
+    /// The machine has never run a configuration, so it is not updated.
     Joining,
-    /// Its configuration is being taken off.
+    /// The machine's configuration is being deleted.
     Leaving,
-    /// Its configuration asks for something else than what is wanted, or was lost.
+    /// The machine's configuration does not specify the desired revision, or was lost.
     Outdated,
-    /// The wanted revision is on its way to it; the machine runs what it ran.
+    /// The desired revision is being staged; the machine still runs the previous one.
     Staging,
-    /// The wanted revision is on it and waits for its turn.
+    /// The desired revision is staged, and the machine is waiting for its turn.
     Staged,
-    /// Pods are being moved away from it.
+    /// The machine's Node is being drained.
     Draining,
-    /// The wanted revision is being activated.
+    /// The desired revision is being activated, or the health check after it is running.
     Changing {
-        /// Since when.
+        /// The start time of the activation.
         since: Timestamp,
     },
-    /// It runs the desired revision and has passed its health check; the annotations remain.
+    /// The machine runs the desired revision and has passed its health check, but still has the
+    /// rollout annotations.
     Arrived,
-    /// It runs the wanted revision, as far as this rollout is concerned.
+    /// The machine needs no update in this rollout.
     Current,
-    /// This rollout failed on it.
+    /// This rollout failed on the machine.
     Failed {
-        /// Whether it does its work again, with what it ran before.
+        /// Whether the machine is ready again, normally on its previous revision.
         is_back: bool,
     },
 }
@@ -47,13 +48,13 @@ impl Stage {
         )
     }
 
-    /// Whether the machine runs something and is to run something else, or was about to.
+    /// Whether the machine needs an update, is being updated, or has failed its update.
     pub fn is_part_of_a_change(self) -> bool {
         !matches!(self, Self::Joining | Self::Leaving | Self::Current)
     }
 }
 
-/// Where a machine stands in the rollout `attempt`.
+/// The stage of a machine in the rollout with the hash `attempt`.
 pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let is_failed = member
         .marks
@@ -63,7 +64,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let drain = member.seen.as_ref().and_then(|seen| seen.drain.as_ref());
     let is_draining = drain.is_some_and(|drain| drain.attempt == attempt);
     match &member.configuration {
-        // It works all the same.
+        // The machine has lost its configuration but is still a working node.
         ConfigurationState::Absent if member.node == NodeState::Ready => Stage::Outdated,
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
@@ -72,7 +73,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         },
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Staging(_) => Stage::Staging,
-        // The system could not be activated now.
+        // The staged system cannot be activated while the host is unavailable.
         ConfigurationState::Staged(_) if !member.host.is_available => Stage::Staging,
         ConfigurationState::Staged(_) if is_draining => Stage::Draining,
         ConfigurationState::Staged(_) => Stage::Staged,

@@ -30,7 +30,7 @@ pub enum State {
     Staging,
     /// Machines are being updated.
     Changing,
-    /// The cluster cannot spare the next machine.
+    /// The cluster cannot tolerate the next machine going down.
     Unhealthy,
     /// Pods cannot be evicted from a machine whose update is in progress.
     DrainBlocked,

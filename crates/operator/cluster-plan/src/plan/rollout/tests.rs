@@ -1,4 +1,4 @@
-//! The rules of a rollout, each as a table of small clusters.
+//! Tests for the rules of a rollout, mostly as tables of small clusters. This file has the fixtures.
 
 mod coming_and_going;
 mod disruptions;
@@ -31,16 +31,15 @@ use EtcdMember::{Healthy, Joining, Unhealthy};
 const ATTEMPT: &str = "this";
 const NOW: i64 = 10_000;
 
-/// A machine from words: a name that tells the role, where it stands (`none`, `new`, `new-old`,
-/// `held`, `refused`, `old`, `staging`, `stalled`, `staged`, `draining`, `changing`, `not-activated`, `activated`, `arrived`,
-/// `current`, `failed`), and how its Node is (`ready`, `down`).
+/// Builds a machine from three words: its name, which implies the role; its state in the rollout, such
+/// as `old`, `staged` or `current`; and the state of its Node, `ready` or `down`.
 pub(super) fn member(line: &str) -> MachineState {
     let words: Vec<&str> = line.split(' ').collect();
     let [name, state, health] = words[..] else {
         panic!("{line}");
     };
     let progress = |obstacle| Progress {
-        message: "what the machine layer says".to_owned(),
+        message: "the configuration's message".to_owned(),
         step: None,
         obstacle,
     };
@@ -86,7 +85,7 @@ pub(super) fn member(line: &str) -> MachineState {
         runs_wanted: false,
         runs_commit: matches!(state, "current" | "activated" | "arrived"),
         node: match health {
-            "down" => NodeState::NotReady("kubelet is silent".to_owned()),
+            "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
             _ => NodeState::Ready,
         },
         is_fresh: true,
@@ -142,7 +141,7 @@ struct Case {
 }
 
 impl Case {
-    /// A cluster that answers, where Pods are not drained.
+    /// A reachable cluster with draining disabled.
     fn of(lines: &[&str]) -> Self {
         let members: Vec<MachineState> = lines.iter().map(|line| member(line)).collect();
         let nodes = members.iter().filter_map(|member| member.seen.clone());
@@ -168,8 +167,7 @@ impl Case {
         }
     }
 
-    /// Machines that leave, in the words of [`member`]; `gone` before the name of one whose
-    /// Machine is no more.
+    /// Adds leaving machines in the notation of [`member`]. The prefix `gone` marks a deleted Machine.
     fn leaving(mut self, lines: &[&str]) -> Self {
         for line in lines {
             let (line, has_machine) = match line.strip_prefix("gone ") {
@@ -246,7 +244,7 @@ impl Case {
             is_refusal: false,
             since: at(NOW),
             last_nodes: None,
-            message: "no answer".to_owned(),
+            message: "connection timed out".to_owned(),
         };
         for member in &mut self.members {
             member.is_fresh = false;
@@ -317,7 +315,7 @@ fn moves(lines: &[&str]) -> Vec<String> {
 const NOTHING: [&str; 0] = [];
 
 #[test]
-fn everything_is_prepared_before_the_first_node_is_touched() {
+fn the_revision_is_staged_everywhere_before_the_first_update() {
     let table: &[(&[&str], &[&str])] = &[
         (
             &["cp-01 old ready", "w-01 old ready"],
@@ -350,13 +348,13 @@ fn a_flake_that_does_not_evaluate_for_one_node_changes_none() {
 }
 
 #[test]
-fn a_machine_that_is_down_and_does_not_answer_holds_no_preparation_up() {
+fn an_unreachable_machine_that_is_down_does_not_block_staging() {
     let mut case = Case::of(&[
         "cp-01 staged ready",
         "w-01 staging down",
         "w-02 staged ready",
     ]);
-    assert_eq!(case.moves(), NOTHING, "it uses up the budget");
+    assert_eq!(case.moves(), NOTHING, "w-01 uses up the budget");
     assert_eq!(case.step().state, State::Unhealthy);
     case.strategy.max_unavailable_workers =
         k8s_openapi::apimachinery::pkg::util::intstr::IntOrString::Int(2);
@@ -364,7 +362,7 @@ fn a_machine_that_is_down_and_does_not_answer_holds_no_preparation_up() {
 }
 
 #[test]
-fn workers_change_one_at_a_time_before_control_planes() {
+fn workers_are_updated_one_at_a_time_before_control_plane_nodes() {
     let table: &[(&[&str], &[&str])] = &[
         (
             &[
@@ -422,7 +420,7 @@ fn workers_change_one_at_a_time_before_control_planes() {
 }
 
 #[test]
-fn the_users_order_is_obeyed() {
+fn an_explicit_order_is_respected() {
     let mut case = Case::of(&["cp-01 staged ready", "w-01 staged ready"]);
     case.strategy.order = RolloutOrder::ControlPlaneFirst;
     assert_eq!(case.moves(), ["activate cp-01"]);
@@ -432,7 +430,7 @@ fn the_users_order_is_obeyed() {
 }
 
 #[test]
-fn a_machine_that_is_down_gets_the_change_first() {
+fn a_machine_that_is_down_is_updated_first() {
     assert_eq!(
         moves(&[
             "cp-01 staged ready",
@@ -452,7 +450,7 @@ fn a_machine_that_is_down_gets_the_change_first() {
 }
 
 #[test]
-fn a_control_plane_goes_down_only_while_all_others_are_well() {
+fn a_control_plane_node_goes_down_only_while_all_others_are_healthy() {
     let others_down = Case::of(&[
         "cp-01 staged ready",
         "cp-02 current down",
@@ -479,7 +477,7 @@ fn a_control_plane_goes_down_only_while_all_others_are_well() {
 }
 
 #[test]
-fn a_control_plane_that_is_down_is_left_alone_while_its_etcd_member_counts() {
+fn a_control_plane_node_that_is_down_is_not_restarted_while_the_quorum_needs_it() {
     let lines = [
         "cp-01 staged down",
         "cp-02 staged ready",
@@ -494,7 +492,7 @@ fn a_control_plane_that_is_down_is_left_alone_while_its_etcd_member_counts() {
 }
 
 #[test]
-fn a_cluster_of_one_or_two_control_planes_changes_too_and_says_what_that_means() {
+fn one_or_two_control_plane_nodes_are_updated_with_a_warning() {
     for (lines, word) in [
         (&["cp-01 staged ready"][..], "only control plane"),
         (&["cp-01 staged ready", "cp-02 staged ready"], "no quorum"),
@@ -514,7 +512,7 @@ fn a_cluster_of_one_or_two_control_planes_changes_too_and_says_what_that_means()
 }
 
 #[test]
-fn nothing_that_works_is_touched_while_a_cluster_answers_again_since_just_now() {
+fn no_healthy_node_is_disrupted_right_after_an_outage() {
     let back = |mut case: Case, seconds: i64| {
         case.view().back_since = Some(at(NOW - seconds));
         case
@@ -533,7 +531,7 @@ fn nothing_that_works_is_touched_while_a_cluster_answers_again_since_just_now() 
         assert_eq!(case.moves(), NOTHING, "{lines:?}");
         let waits_for = case.waits_for();
         assert!(
-            waits_for.contains("answers again only since"),
+            waits_for.contains("became reachable again at"),
             "{waits_for}"
         );
         assert_eq!(back(drained(), 90).moves().len(), 1, "{lines:?}");
@@ -542,11 +540,11 @@ fn nothing_that_works_is_touched_while_a_cluster_answers_again_since_just_now() 
     assert_eq!(back(leaves(), 89).moves(), NOTHING);
     assert_eq!(back(leaves(), 90).moves(), ["remove w-01"]);
     let down = back(Case::of(&["cp-01 current ready", "w-01 staged down"]), 1);
-    assert_eq!(down.moves(), ["activate w-01"], "the change may heal it");
+    assert_eq!(down.moves(), ["activate w-01"], "the update may repair it");
 }
 
 #[test]
-fn nothing_that_works_is_touched_while_the_cluster_does_not_answer() {
+fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
     let silent = |lines: &[&str]| Case::of(lines).silent().moves();
     assert_eq!(
         silent(&["cp-01 staged ready", "w-01 staged ready"]),
@@ -556,14 +554,14 @@ fn nothing_that_works_is_touched_while_the_cluster_does_not_answer() {
         silent(&["cp-01 staged down", "w-01 staged ready"]),
         ["activate cp-01"]
     );
-    // An earlier rollout left it in an unknown state: only a change can heal it.
+    // An earlier rollout left the machine in an unknown state, which only an update can repair.
     let mut case = Case::of(&["cp-01 staged ready"]).silent();
     case.members[0].marks.changing_since = Some(at(NOW - 100));
     assert_eq!(case.moves(), ["activate cp-01"]);
 }
 
 #[test]
-fn a_node_that_fails_goes_back_and_stops_the_rollout() {
+fn a_failed_node_is_rolled_back_and_stops_the_rollout() {
     let case = Case::of(&[
         "cp-01 staged ready",
         "w-01 not-activated ready",
@@ -588,7 +586,7 @@ fn a_node_that_fails_goes_back_and_stops_the_rollout() {
 }
 
 #[test]
-fn a_node_that_is_not_ready_in_time_failed() {
+fn a_node_that_is_not_ready_in_time_fails_its_update() {
     let mut case = Case::of(&["w-01 changing down"]);
     assert_eq!(case.moves(), NOTHING);
     case.members[0].marks.changing_since = Some(at(NOW - 601));
@@ -605,7 +603,7 @@ fn a_failure_of_another_rollout_does_not_count() {
 }
 
 #[test]
-fn a_pause_finishes_the_node_in_hand_and_starts_no_other() {
+fn a_paused_rollout_completes_updates_in_progress_and_starts_no_others() {
     let paused = |lines: &[&str]| {
         let mut case = Case::of(lines);
         case.paused = true;

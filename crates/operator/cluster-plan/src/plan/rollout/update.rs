@@ -133,7 +133,7 @@ fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
         Stage::Staging => {
             let cause = match machine.progress() {
                 Some(progress) => progress.message.clone(),
-                None => "the machine is in maintenance or does not answer over SSH".to_owned(),
+                None => "the machine is in maintenance or unreachable over SSH".to_owned(),
             };
             planner.block(machine, Change::Update, [Blocker::NotStaged(cause)]);
         }
@@ -143,9 +143,9 @@ fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 
 /// Starts the updates of one role, up to the first one that is blocked.
 ///
-/// Unhealthy machines go first, because the revision may repair them; an unhealthy control plane
-/// does not even wait for its role's turn. The etcd leader goes last, so that a rollout causes one
-/// election only.
+/// Unhealthy machines go first, because the revision may repair them; an unhealthy control plane node
+/// does not even wait for its role's turn. The etcd leader goes last, so that a rollout causes only one
+/// election.
 fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     let input = planner.cluster.input;
     let is_turn = is_turn_of(role, &planner.cluster, first);
@@ -169,7 +169,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     for machine in queue {
         let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
         if !blockers.is_empty() {
-            // Queueing behind another update is the normal course of a rollout, and not reported.
+            // Waiting for another update is normal during a rollout, so it is not reported.
             let is_updating = |node: &RolloutNode<'_>| {
                 node.active == Some(Change::Update) && (machine.is_alive() || !node.is_draining())
             };
@@ -199,7 +199,7 @@ fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bo
             .all(|node| !node.stage.is_part_of_a_change() || node.stage == Stage::Staging)
 }
 
-/// Warnings for the time in which control planes are updated.
+/// The warnings to show while control plane nodes are being updated.
 pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> {
     let control_planes = || cluster.of_role(Role::ControlPlane);
     let is_updating = is_turn_of(Role::ControlPlane, cluster, order.first)
@@ -208,12 +208,12 @@ pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> 
         return vec![];
     }
     let outage = match control_planes().count() {
-        1 => Some("the API is down while the only control plane is updated"),
-        2 => Some("two control planes have no quorum while one of them is updated"),
+        1 => Some("the Kubernetes API is down while the only control plane node is updated"),
+        2 => Some("with two control plane nodes, etcd has no quorum while one of them is updated"),
         _ => None,
     };
     let unseen = (cluster.input.answers() && cluster.input.etcd.is_none())
-        .then_some("the cluster shows no etcd members: its Nodes and /readyz decide");
+        .then_some("no etcd members are visible, so health is judged by Nodes and /readyz only");
     outage
         .into_iter()
         .chain(unseen)

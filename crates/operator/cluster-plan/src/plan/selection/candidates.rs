@@ -16,7 +16,7 @@ use crate::role::Role;
 
 use super::rivals;
 
-/// Why a machine cannot be claimed.
+/// The reason why a machine cannot be claimed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum PassedOver {
     Missing,
@@ -38,7 +38,7 @@ pub(super) enum Verdict {
     PassedOver(PassedOver),
 }
 
-/// Whether a machine can be claimed now.
+/// Checks whether a machine can be claimed now.
 pub(super) fn judge(
     inventory: &Inventory<'_>,
     name: &MachineName,
@@ -70,7 +70,7 @@ pub(super) fn judge(
     }
 }
 
-/// Why a machine that nobody holds is not taken.
+/// The reason why a machine is unusable, regardless of any claim on it.
 pub(super) fn unfit(
     inventory: &Inventory<'_>,
     name: &MachineName,
@@ -101,7 +101,7 @@ pub(super) fn unfit(
     }
 }
 
-/// Machines that match the selector of the plane; none when it has none.
+/// The machines that match the plane's selector; empty if the plane has no selector.
 pub(super) fn matching(
     observed: &Observed,
     plane: &Plane,
@@ -110,7 +110,7 @@ pub(super) fn matching(
         return Ok(BTreeSet::new());
     };
     let selector = Selector::try_from(selector)
-        .map_err(|error| format!("machineSelector cannot be used: {error}"))?;
+        .map_err(|error| format!("invalid machineSelector: {error}"))?;
     Ok(observed
         .machines
         .iter()
@@ -119,7 +119,7 @@ pub(super) fn matching(
         .collect())
 }
 
-/// Names of a spec that are names.
+/// Parses the machine names of a spec, skipping invalid ones.
 pub(super) fn names(list: Option<&[String]>) -> BTreeSet<MachineName> {
     list.unwrap_or_default()
         .iter()
@@ -128,7 +128,7 @@ pub(super) fn names(list: Option<&[String]>) -> BTreeSet<MachineName> {
 }
 
 impl PassedOver {
-    /// What is wrong, after the machine's name.
+    /// The reason, worded to follow the machine's name.
     pub(super) fn sentence(&self) -> String {
         match self {
             Self::Missing => "does not exist".to_owned(),
@@ -136,20 +136,22 @@ impl PassedOver {
             Self::BeingDeleted => "is being deleted".to_owned(),
             Self::LeftToElder => "is about to be claimed by an older cluster".to_owned(),
             Self::Claimed(cluster) => format!("is claimed by cluster {cluster}"),
-            Self::Configured(name) if name.is_empty() => "carries another configuration".to_owned(),
-            Self::Configured(name) => format!("carries the NixosConfiguration {name}"),
+            Self::Configured(name) if name.is_empty() => {
+                "already has another configuration".to_owned()
+            }
+            Self::Configured(name) => format!("is already configured by NixosConfiguration {name}"),
             Self::OtherRole(role) => {
-                format!("is a {role} machine of this cluster and has to be given back first")
+                format!("is a {role} machine of this cluster and must be released first")
             }
             Self::Maintenance => "is in maintenance".to_owned(),
             Self::NeedsCleanup => {
-                "still has something of an earlier configuration on it (NeedsCleanup)".to_owned()
+                "still has leftovers of an earlier configuration (NeedsCleanup)".to_owned()
             }
-            Self::NotDiscoverable => "does not answer over SSH (not discoverable)".to_owned(),
+            Self::NotDiscoverable => "is unreachable over SSH (not discoverable)".to_owned(),
         }
     }
 
-    /// What machines like this one are counted as.
+    /// The category under which a message counts machines with this reason.
     pub(super) fn group(&self) -> &'static str {
         match self {
             Self::Missing => "missing",

@@ -1,10 +1,11 @@
-//! Members that match the selector of their plane no more: it changed, or their labels did.
+//! Replaces members that no longer match their plane's selector, because the selector or their labels
+//! changed.
 //!
-//! Others that match take their places, where there are any: those join first, and then the old
-//! ones leave like machines that are too many. Control planes are replaced one at a time, so that
-//! etcd never has more than one member too many. Workers are replaced together, as many as there
-//! are others for: they leave one after the other too, but each change of the machines rolls
-//! through the whole cluster. The first control plane stays for as long as it exists.
+//! If matching machines are available, they join first, and the old ones then leave as in a scale-down.
+//! Control plane nodes are replaced one at a time, so that etcd never has more than one extra member.
+//! The replacements for workers are claimed all at once, because each change of membership starts a
+//! rollout to the whole cluster; the old workers still leave one at a time. The first control plane
+//! node is never replaced while its Machine exists.
 
 use nico_api::names::MachineName;
 
@@ -14,19 +15,19 @@ use crate::role::Role;
 
 use super::Examined;
 
-/// Machines that match the selector no more and stay for now.
+/// Machines that no longer match the selector but stay for now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kept {
-    /// What they are in the cluster.
+    /// The machines' role.
     pub role: Role,
     /// The machines.
     pub machines: Vec<MachineName>,
-    /// Why they stay.
+    /// The reason why the machines are not replaced.
     pub why: String,
 }
 
 impl Kept {
-    /// All of it, for a person.
+    /// Describes the machines and the reason for a status message.
     pub fn sentence(&self) -> String {
         const SHOWN: usize = 5;
         let names: Vec<&str> = self.machines.iter().map(MachineName::as_str).collect();
@@ -35,11 +36,11 @@ impl Kept {
             more => format!(" and {more} more"),
         };
         let (differ, stay) = match names.len() {
-            1 => ("does not match", "stays"),
-            _ => ("do not match", "stay"),
+            1 => ("does not match", "is kept"),
+            _ => ("do not match", "are kept"),
         };
         format!(
-            "{}: {}{more} {differ} machineSelector any more and {stay}: {}",
+            "{}: {}{more} {differ} machineSelector anymore but {stay}: {}",
             self.role.plane(),
             names[..names.len().min(SHOWN)].join(", "),
             self.why
@@ -48,7 +49,7 @@ impl Kept {
 }
 
 impl Examined {
-    /// For how many members others that match are claimed now.
+    /// The number of replacement machines to claim now.
     pub(super) fn replacements(&self, inventory: &Inventory<'_>, role: Role) -> usize {
         let mismatched = self.replaceable(role).len();
         match role {
@@ -58,8 +59,8 @@ impl Examined {
         }
     }
 
-    /// Members that match the selector no more and stay for now, and why. Empty while others are
-    /// being claimed in their places.
+    /// The members that no longer match the selector but stay for now, with the reasons. Omits those
+    /// whose replacements are being claimed.
     pub(super) fn kept(&self, inventory: &Inventory<'_>, role: Role) -> Vec<Kept> {
         let is_mismatched = |name: &&MachineName| self.mismatched.contains(*name);
         let first =
@@ -67,7 +68,7 @@ impl Examined {
                 Kept {
             role,
             machines: vec![first.clone()],
-            why: "it is the first control plane, which is never replaced while its Machine exists"
+            why: "it is the first control plane node, which is never replaced while its Machine exists"
                 .to_owned(),
         }
             });
@@ -88,10 +89,7 @@ impl Examined {
     fn nobody_is_free(&self) -> String {
         match &self.why_passed_over()[..] {
             [] => "no other Machine matches".to_owned(),
-            counts => format!(
-                "no other Machine that matches is free: {}",
-                counts.join(", ")
-            ),
+            counts => format!("no other matching Machine is free: {}", counts.join(", ")),
         }
     }
 
@@ -104,7 +102,7 @@ impl Examined {
             .collect()
     }
 
-    /// The first control plane.
+    /// The first control plane node, which is never replaced.
     fn protected(&self, role: Role) -> Option<&MachineName> {
         match role {
             Role::ControlPlane => self.members.first(),
@@ -112,22 +110,22 @@ impl Examined {
         }
     }
 
-    /// Why none of the members is replaced now.
+    /// The reason why no member can be replaced now.
     fn obstacle_to_replacing(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
         if inventory.observed.cluster.spec.paused {
             return Some("spec.paused is true".to_owned());
         }
         if self.members.len() < self.wanted {
-            return Some("machines are missing, which come first".to_owned());
+            return Some("machines are missing and must be added first".to_owned());
         }
         if let Some(name) = self.leaving.first() {
-            return Some(format!("{name} leaves first"));
+            return Some(format!("{name} must leave first"));
         }
         let is_unwell = |name: &&MachineName| {
             !self.mismatched.contains(*name)
                 && !readiness::judge(inventory, name, role, None).is_alive()
         };
         let unwell = self.members.iter().find(is_unwell)?;
-        Some(format!("{unwell} is not well"))
+        Some(format!("{unwell} is unhealthy"))
     }
 }

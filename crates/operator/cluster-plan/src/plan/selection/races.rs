@@ -1,7 +1,7 @@
-//! Clusters that race for the same machines, in every order of their steps.
+//! Tests of clusters that race for the same machines, with their steps interleaved at random.
 //!
-//! Each cluster plans by a snapshot that may be old and then does its actions one by one, while
-//! the others do theirs. A write only succeeds on the version that was read, as in the API.
+//! Each cluster plans from a possibly stale snapshot and executes its actions one at a time, while the
+//! others execute theirs. As in the Kubernetes API, a write succeeds only on the version that was read.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::plan::inventory::Inventory;
 use crate::plan::selection::select;
 use crate::role::Role;
 
-/// What the API holds.
+/// The objects in the management cluster.
 #[derive(Clone, Debug)]
 struct Store {
     machines: BTreeMap<MachineName, Arc<Machine>>,
@@ -62,7 +62,7 @@ impl Race {
         self.history.last().unwrap()
     }
 
-    /// What contender `index` sees: what it holds as it is, the rest as it was `age` writes ago.
+    /// The snapshot of contender `index`: its own machines are current, the rest are `age` writes old.
     fn observe(&self, index: usize, age: usize) -> Observed {
         let contender = &self.contenders[index];
         let uid = uid(index);
@@ -120,8 +120,8 @@ impl Race {
         observed
     }
 
-    /// Contender `index` does its next action, or plans anew when it has none. Gives whether
-    /// there was anything to do.
+    /// Executes the next action of contender `index`, or plans again if it has none. Returns whether
+    /// there was any work.
     fn step(&mut self, index: usize, age: usize) -> bool {
         if let Some(action) = self.contenders[index].in_hand.pop_front() {
             if !self.perform(index, &action) {
@@ -185,7 +185,7 @@ impl Race {
         done
     }
 
-    /// No machine is in two clusters.
+    /// Asserts that no machine is in two clusters.
     fn check(&self) {
         let mut owners: BTreeMap<&str, usize> = BTreeMap::new();
         for (owner, configuration) in self.now().configurations.values() {
@@ -195,7 +195,7 @@ impl Race {
         }
     }
 
-    /// Everybody goes on, in turn and with fresh eyes, until nobody has anything to do.
+    /// Runs all contenders in turn, with fresh snapshots, until none has any work.
     fn settle(&mut self) {
         for _ in 0..200 {
             let mut busy = false;
@@ -206,7 +206,7 @@ impl Race {
                 return;
             }
         }
-        panic!("the clusters never come to rest: {:?}", self.contenders);
+        panic!("the clusters never converge: {:?}", self.contenders);
     }
 
     fn held_by(&self, index: usize) -> usize {
@@ -282,7 +282,7 @@ fn any_contender() -> impl Strategy<Value = Contender> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
-    fn clusters_never_share_a_machine_and_none_holds_a_part_for_ever(
+    fn clusters_never_share_a_machine_and_no_partial_claim_lasts(
         contenders in prop::collection::vec(any_contender(), 2..6),
         schedule in prop::collection::vec((any::<prop::sample::Index>(), 0..4_usize), 0..200),
     ) {
@@ -297,8 +297,8 @@ proptest! {
             if race.has_started(index) {
                 prop_assert!(selection.control_plane.is_complete());
             } else {
-                prop_assert_eq!(race.held_by(index), 0, "c-{} holds machines that it cannot use", index);
-                prop_assert!(selection.control_plane.shortage.is_some(), "c-{} does not say what is missing", index);
+                prop_assert_eq!(race.held_by(index), 0, "c-{} has claimed machines that it cannot use", index);
+                prop_assert!(selection.control_plane.shortage.is_some(), "c-{} does not report its shortage", index);
             }
         }
         let wants_none = |index: usize| !race.has_started(index);
@@ -312,7 +312,7 @@ fn of_two_clusters_that_want_the_same_machines_one_gets_all_and_the_other_none()
     let mut backwards = five();
     backwards.control_plane = named(&["m-2", "m-1", "m-0"]);
     let mut race = Race::new(5, vec![five(), backwards]);
-    // Both plan before either writes, and then write in turns.
+    // Both plan before either writes, and then they write alternately.
     for _ in 0..3 {
         race.step(0, 0);
         race.step(1, 0);

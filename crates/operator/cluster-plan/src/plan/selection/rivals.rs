@@ -1,4 +1,4 @@
-//! Precedence of clusters that want the same machines.
+//! Precedence between clusters that compete for the same machines.
 
 use std::collections::BTreeSet;
 
@@ -11,8 +11,8 @@ use crate::role::Role;
 
 use super::candidates::{matching, names, unfit};
 
-/// Free machines that older clusters are about to claim: all that each of them misses, in the
-/// order of their age, if it can complete its control plane now.
+/// The free machines that older clusters are about to claim. Starting with the oldest, each cluster
+/// reserves all its missing control plane machines, provided that enough are free.
 pub(super) fn left_to_elders(inventory: &Inventory<'_>) -> BTreeSet<MachineName> {
     let observed = inventory.observed;
     let mut elders: Vec<&Rival> = observed
@@ -38,7 +38,7 @@ pub(super) fn left_to_elders(inventory: &Inventory<'_>) -> BTreeSet<MachineName>
     left
 }
 
-/// The machines that a rival would look at for its control plane, in its order.
+/// Another cluster's candidates for its control plane, in its order of preference.
 fn candidates_of(observed: &Observed, rival: &Rival) -> Vec<MachineName> {
     if let Some(list) = rival.control_plane.named_machines() {
         return list.iter().filter_map(|name| name.parse().ok()).collect();
@@ -58,8 +58,8 @@ fn is_free(inventory: &Inventory<'_>, name: &MachineName) -> bool {
     })
 }
 
-/// Whether the cluster that holds `machine` will give it back: it is younger than this one,
-/// nothing was created for it, and its control plane is not complete.
+/// Whether the cluster that has claimed `machine` will release it: that cluster is younger than this
+/// one, has not started, and has an incomplete control plane.
 pub(super) fn claimant_gives_way(observed: &Observed, machine: &Machine) -> bool {
     let Some(uid) = claimant_uid(machine) else {
         return false;
@@ -84,7 +84,7 @@ fn control_plane_is_complete(observed: &Observed, rival: &Rival) -> bool {
     control_plane_of(observed, rival).len() >= rival.control_plane.size()
 }
 
-/// The control-plane machines that a rival holds.
+/// The control plane machines that another cluster has claimed.
 fn control_plane_of<'a>(observed: &'a Observed, rival: &Rival) -> Vec<&'a Machine> {
     observed
         .machines

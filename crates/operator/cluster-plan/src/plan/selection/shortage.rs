@@ -1,4 +1,4 @@
-//! Messages about too few machines.
+//! The messages for a plane that has too few machines.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +10,17 @@ use crate::role::Role;
 use super::Examined;
 use super::candidates::PassedOver;
 
-/// Why a plane has too few machines.
+/// The reason why a plane has too few machines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shortage {
     /// The reason of the condition.
     pub reason: ClusterReason,
-    /// Which machines were passed over, and why.
+    /// The machines that were skipped, with the reasons.
     pub message: String,
 }
 
 impl Examined {
-    /// Why there are fewer members than wanted; `None` when there are enough.
+    /// The reason why there are fewer members than requested; `None` if there are enough.
     pub(super) fn shortage(&self, role: Role) -> Option<Shortage> {
         if self.members.len() >= self.wanted {
             return None;
@@ -51,10 +51,9 @@ impl Examined {
     }
 
     fn named_shortage(&self, count: &str) -> Shortage {
-        let contended = self
-            .giving_way
-            .iter()
-            .map(|name| format!("{name} is claimed by another cluster that has not started"));
+        let contended = self.giving_way.iter().map(|name| {
+            format!("{name} is claimed by a newer cluster that is about to release it")
+        });
         let passed_over = self
             .passed_over
             .iter()
@@ -76,11 +75,11 @@ impl Examined {
         let details = self.why_passed_over();
         let message = if matching == 0 {
             format!(
-                "{count}; no free Machine matches the selector; label more Machines, or correct machineSelector"
+                "{count}; no free Machine matches the selector; label more Machines, or fix machineSelector"
             )
         } else if details.is_empty() {
             format!(
-                "{count}; {matching} match the selector, all of them usable; add more Machines, or lower count"
+                "{count}; {matching} match the selector, all of them usable; add more Machines, or reduce count"
             )
         } else {
             format!(
@@ -96,7 +95,7 @@ impl Examined {
         Shortage { reason, message }
     }
 
-    /// Why machines that match the selector cannot be claimed, counted.
+    /// Counts the matching machines that cannot be claimed, by reason.
     pub(super) fn why_passed_over(&self) -> Vec<String> {
         let mut groups: BTreeMap<&'static str, usize> = BTreeMap::new();
         for why in self.passed_over.values() {

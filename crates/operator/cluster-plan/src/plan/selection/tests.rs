@@ -1,4 +1,4 @@
-//! The rules of selection, one by one.
+//! Tests for each rule of machine selection.
 
 mod mismatch;
 
@@ -28,7 +28,7 @@ fn selected(world: &World) -> Selection {
     select(&Inventory::of(&world.observed))
 }
 
-/// Claims what the selection says, until it says no more.
+/// Applies the selection's claims and releases until there are no more.
 fn settle(world: &mut World) -> Selection {
     loop {
         let selection = selected(world);
@@ -63,7 +63,7 @@ fn rival(name: &str, created: i64) -> Rival {
 }
 
 #[test]
-fn named_machines_are_taken_exactly_and_in_their_order() {
+fn named_machines_are_selected_in_the_listed_order() {
     let mut world = World::new(
         named(&["cp-03", "cp-01"]),
         None,
@@ -76,7 +76,7 @@ fn named_machines_are_taken_exactly_and_in_their_order() {
 }
 
 #[test]
-fn a_selector_chooses_by_name_as_many_as_count_says() {
+fn a_selector_picks_the_first_count_machines_by_name() {
     let mut world = World::new(
         chosen("cp", 1),
         Some(chosen("w", 2)),
@@ -88,7 +88,7 @@ fn a_selector_chooses_by_name_as_many_as_count_says() {
 }
 
 #[test]
-fn match_expressions_count() {
+fn match_expressions_are_applied() {
     let mut plane = chosen("w", 2);
     plane.machine_selector.as_mut().unwrap().match_expressions =
         Some(vec![LabelSelectorRequirement {
@@ -113,7 +113,7 @@ fn match_expressions_count() {
 }
 
 #[test]
-fn only_machines_that_are_free_and_fit_are_chosen() {
+fn only_free_and_usable_machines_are_selected() {
     type Change = fn(&mut World);
     let unfit: &[(&str, Change)] = &[
         ("1 not discoverable", |world| {
@@ -163,14 +163,14 @@ fn only_machines_that_are_free_and_fit_are_chosen() {
         assert_eq!(shortage.reason, ClusterReason::NotEnoughMachines);
         assert!(
             shortage.message.contains(expected),
-            "{} should say {expected}",
+            "{} should contain {expected}",
             shortage.message
         );
     }
 }
 
 #[test]
-fn why_machines_were_passed_over_is_counted() {
+fn skipped_machines_are_counted_by_reason() {
     let machines = ["cp-01", "w-1", "w-2", "w-3", "w-4", "w-5"];
     let mut world = World::new(named(&["cp-01"]), Some(chosen("w", 3)), &machines);
     for machine in ["w-1", "w-2"] {
@@ -187,7 +187,7 @@ fn why_machines_were_passed_over_is_counted() {
 }
 
 #[test]
-fn machines_that_were_chosen_stay_in_their_order_when_better_ones_appear() {
+fn selected_machines_keep_their_order_when_better_ones_appear() {
     let mut world = World::new(chosen("cp", 2), None, &["cp-02", "cp-03"]);
     world.step();
     world.step();
@@ -203,7 +203,7 @@ fn machines_that_were_chosen_stay_in_their_order_when_better_ones_appear() {
 }
 
 #[test]
-fn a_missing_machine_is_replaced_at_the_end() {
+fn the_replacement_of_a_missing_machine_is_appended() {
     let mut world = World::new(chosen("cp", 2), None, &["cp-01", "cp-02", "cp-03"]).applied();
     world
         .observed
@@ -234,7 +234,7 @@ fn nothing_is_claimed_while_the_control_plane_cannot_be_complete() {
 }
 
 #[test]
-fn workers_are_claimed_once_the_control_plane_is_held_and_do_not_hold_it_back() {
+fn workers_are_claimed_after_the_control_plane_and_do_not_block_it() {
     let mut world = World::new(
         named(&["cp-01"]),
         Some(named(&["w-1", "w-2"])),
@@ -267,7 +267,7 @@ fn a_named_machine_of_another_cluster_is_reported_with_that_cluster() {
 }
 
 #[test]
-fn a_claim_of_a_cluster_that_is_no_more_does_not_count() {
+fn the_claim_of_a_deleted_cluster_is_ignored() {
     let mut world = World::new(named(&["cp-01"]), None, &["cp-01"]);
     world.claim_for("cp-01", Role::Worker, "other");
     world.observed.gone_clusters.insert("other-uid".to_owned());
@@ -275,7 +275,7 @@ fn a_claim_of_a_cluster_that_is_no_more_does_not_count() {
 }
 
 #[test]
-fn a_cluster_that_was_made_again_does_not_inherit_the_claims_of_the_old_one() {
+fn a_recreated_cluster_does_not_inherit_the_claims_of_the_old_one() {
     let mut world = World::new(named(&["cp-01"]), None, &["cp-01"]);
     world.claim("cp-01", Role::ControlPlane);
     world.observed.cluster.metadata.uid = Some("new-uid".to_owned());
@@ -283,7 +283,7 @@ fn a_cluster_that_was_made_again_does_not_inherit_the_claims_of_the_old_one() {
 }
 
 #[test]
-fn the_elder_waits_for_what_the_younger_gives_back_and_the_younger_gives_it_back() {
+fn the_older_cluster_waits_and_the_younger_one_releases_its_claims() {
     let machines = ["m-1", "m-2", "m-3"];
     let mut world = World::new(named(&machines), None, &machines);
     world.claim("m-1", Role::ControlPlane);
@@ -304,7 +304,7 @@ fn the_elder_waits_for_what_the_younger_gives_back_and_the_younger_gives_it_back
 }
 
 #[test]
-fn a_cluster_that_has_started_gives_nothing_back() {
+fn a_cluster_that_has_started_keeps_its_claims() {
     let machines = ["m-1", "m-2", "m-3"];
     let mut world = World::new(named(&machines), None, &machines).applied();
     world.release("m-3");
@@ -322,11 +322,11 @@ fn the_first_control_plane_machine_stays_when_the_count_is_lowered() {
     let selection = selected(&world);
     assert_eq!(members(&selection, Role::ControlPlane), ["cp-01"]);
     assert_eq!(selection.control_plane.leaving.len(), 2);
-    assert_eq!(selection.releases, [], "they still carry configurations");
+    assert_eq!(selection.releases, [], "they still have configurations");
 }
 
 #[test]
-fn a_selector_that_cannot_be_used_is_said_so() {
+fn an_invalid_selector_is_reported() {
     let mut plane = chosen("w", 1);
     plane.machine_selector.as_mut().unwrap().match_expressions =
         Some(vec![LabelSelectorRequirement {

@@ -118,7 +118,7 @@ fn rollout_message(step: &RolloutPlan) -> String {
         State::Joining => vec!["waiting for machines to join".to_owned()],
         State::Leaving { .. } | State::Paused => vec![],
         State::Failed { machine, failure } => {
-            vec![failure.sentence(machine), format!("waits for {WAY_ON}")]
+            vec![failure.sentence(machine), format!("waiting for {WAY_ON}")]
         }
         State::Refused(why) => vec![why.clone()],
         State::Staging => vec!["staging the revision on every machine".to_owned()],
@@ -138,7 +138,7 @@ fn rollout_message(step: &RolloutPlan) -> String {
 
 fn order_name(order: &Order) -> &'static str {
     match order.first {
-        RolloutOrder::ControlPlaneFirst => "control planes go first",
-        RolloutOrder::WorkersFirst | RolloutOrder::Auto => "workers go first",
+        RolloutOrder::ControlPlaneFirst => "control plane nodes are updated first",
+        RolloutOrder::WorkersFirst | RolloutOrder::Auto => "workers are updated first",
     }
 }

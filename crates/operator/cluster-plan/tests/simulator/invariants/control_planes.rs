@@ -1,4 +1,4 @@
-//! Invariants of plans that take down a control plane that works.
+//! Invariants of plans that take down a working control plane node.
 
 use nico_api::names::MachineName;
 use nico_api::reason::ConfigurationReason;
@@ -90,7 +90,7 @@ fn etcd_is_healthy(world: &World, number: usize, machine: &MachineName) -> Resul
     }
 }
 
-/// A control plane with Pods is drained if another Node can take them, whatever its taints.
+/// A control plane node with Pods is drained if another Node can take them, whatever its taints.
 fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let mut others = cluster.nodes.iter().filter(|(name, _)| *name != machine);
@@ -103,7 +103,7 @@ fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(),
     }
 }
 
-/// The update of a healthy leader starts after that of every other control plane that is staged.
+/// The update of a healthy leader starts after that of every other staged control plane node.
 fn leader_is_last(
     world: &World,
     number: usize,

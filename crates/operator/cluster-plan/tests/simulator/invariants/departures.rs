@@ -1,4 +1,4 @@
-//! Invariants of machines that leave a cluster that goes on.
+//! Invariants of removing machines from a running cluster.
 
 use nico_api::names::MachineName;
 use nico_cluster_plan::action::Action;
@@ -10,7 +10,7 @@ use crate::world::World;
 
 use super::role;
 
-/// A machine that works leaves drained, and control planes leave one at a time.
+/// A working worker is drained before it leaves, and control plane nodes leave one at a time.
 pub(super) fn of_plan(
     world: &World,
     number: usize,
@@ -69,7 +69,7 @@ pub(super) fn of_plan(
     Ok(())
 }
 
-/// A machine that works leaves only when as many others as are wanted work.
+/// A working machine leaves only when the requested number of other machines is Ready.
 fn others_are_ready(
     observed: &Observed,
     plan: &Plan,
@@ -103,7 +103,7 @@ fn others_are_ready(
     Ok(())
 }
 
-/// A control plane that works leaves only when those that stay vote in etcd.
+/// A working control plane node leaves only when all remaining ones are etcd voters.
 fn not_yet_replaced(
     world: &World,
     number: usize,

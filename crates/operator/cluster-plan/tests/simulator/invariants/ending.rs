@@ -1,4 +1,4 @@
-//! Invariants once the faults have stopped and every cluster has settled.
+//! Invariants of the final state, once the faults have stopped and every cluster has converged.
 
 use kube::ResourceExt;
 use kube::core::{Selector, SelectorExt};
@@ -12,7 +12,7 @@ use nico_cluster_plan::role::Role;
 use crate::cluster::Cluster;
 use crate::world::World;
 
-/// Every cluster is what its spec says, or says why it cannot start.
+/// Every cluster matches its spec, or reports why it cannot start.
 pub(crate) fn of_the_end(world: &World) -> Result<(), String> {
     for number in 0..world.clusters.len() {
         of_cluster_at_the_end(world, number)?;
@@ -31,7 +31,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
             .any(|machine| machine.annotations().get(labels::CLUSTER_UID) == Some(&uid));
         return match (cluster.is_gone, is_claimed) {
             (true, false) => Ok(()),
-            _ => Err(format!("{name} is deleted and something of it is left")),
+            _ => Err(format!("{name} is deleted but not fully cleaned up")),
         };
     }
     let status = cluster.object.status.clone().unwrap_or_default();
@@ -50,8 +50,8 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
         selected.any(|name| name == machine.as_str())
     };
     if cluster.has_answered() && !cluster.etcd.is_majority(stays) && !world.answers(number) {
-        // A person deleted the Machines of so many members that their data are lost: what was
-        // done to the others by us is checked step by step.
+        // A user deleted the Machines of so many members that the etcd data is lost. NICO's actions on
+        // the other members are still checked after every step.
         return Ok(());
     }
     let is_short = condition(kind::MACHINES_SELECTED).is_some_and(|(truth, ..)| truth == "False");
@@ -65,7 +65,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
     }
     let control_planes = status.selected_control_plane_machines.len();
     if control_planes < cluster.shape.control_planes {
-        // The machines that are missing are in another cluster: nothing rolls without an API.
+        // The missing machines belong to another cluster, and no rollout is possible without an API.
         return Ok(());
     }
     everybody_matches(world, cluster, &status, is_short)?;
@@ -78,7 +78,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
             .iter()
             .chain(&status.selected_data_plane_machines);
         if is_short && !selected.any(|name| name == machine.as_str()) {
-            // It leaves when those that are missing are there.
+            // This machine leaves only once the missing machines have joined.
             continue;
         }
         let host = &world.hosts[&machine];
@@ -90,7 +90,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
             || Marks::of(configuration) != Marks::default()
         {
             return Err(format!(
-                "{machine} of {name} does not run what is wanted: {:?}, {:?}",
+                "{machine} of {name} does not run the desired revision: {:?}, {:?}",
                 condition(kind::READY),
                 condition(kind::ROLLING_OUT)
             ));
@@ -106,27 +106,29 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
     };
     for (machine, node) in &cluster.nodes {
         if !is_member(machine) {
-            // Who deletes the Machine of one that leaves has to see to its Node: while the cluster
-            // does not answer, nothing else remembers it.
+            // A user who deletes the Machine of a leaving node has to delete its Node too: if the
+            // cluster is unreachable at that time, no record of the Node remains.
             if node.lost_its_machine {
                 continue;
             }
-            return Err(format!("{machine} left {name}, and its Node is there"));
+            return Err(format!(
+                "{machine} has left {name}, but its Node still exists"
+            ));
         }
         if is_short && !is_wanted(machine) {
-            // Half on its way, it waits for those that are missing.
+            // The removal has started and is waiting for the missing machines.
             continue;
         }
         if node.drain.is_some() || node.unschedulable != node.is_cordoned_by_a_person {
             return Err(format!(
-                "{machine} of {name} was left as after a drain: {node:?}"
+                "{machine} of {name} was not restored after a drain: {node:?}"
             ));
         }
     }
     Ok(())
 }
 
-/// No etcd member is left behind, and every control plane is a voter with a working API server.
+/// No etcd member is left behind, and every control plane node is a voter with a working API server.
 fn members_match_control_planes(
     world: &World,
     number: usize,
@@ -145,7 +147,7 @@ fn members_match_control_planes(
     }
 }
 
-/// Every reboot and restart has had its turn, and the cluster has deleted its own operations.
+/// Every reboot and restart has finished, and the cluster has deleted its own operations.
 fn operations_have_ended(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
@@ -162,8 +164,8 @@ fn operations_have_ended(world: &World, cluster: &Cluster) -> Result<(), String>
     }
 }
 
-/// A member that its selector does not match is the first control plane, or there is no other, and
-/// the status says so. Nobody is replaced while machines are missing.
+/// A member that does not match its selector is reported in the status, and stays only if it is the
+/// first control plane node, has no replacement, or the cluster is missing machines.
 fn everybody_matches(
     world: &World,
     cluster: &Cluster,
@@ -180,7 +182,7 @@ fn everybody_matches(
     for (role, (plane, members)) in [Role::ControlPlane, Role::Worker].into_iter().zip(planes) {
         let selector: Selector = plane.machine_selector.clone().unwrap().try_into().unwrap();
         let matches = |machine: &Machine| selector.matches(machine.labels());
-        // One whose Machine was made again has no claim, and may still have a configuration.
+        // A recreated Machine has no claim, but may still have a configuration.
         let is_configured = |machine: &Machine| {
             let mut configurations = world.clusters.iter().flat_map(|one| &one.configurations);
             configurations.any(|(_, one)| one.spec.machine_ref.name == machine.name_any())
@@ -207,7 +209,7 @@ fn everybody_matches(
                 said.contains("does not match") || said.contains("do not match")
             }) {
                 return Err(format!(
-                    "{name} does not match, and that is not said: {said:?}"
+                    "{name} does not match, but the status does not report it: {said:?}"
                 ));
             }
             if let Some(free) = free.filter(|_| !is_first && !is_short) {

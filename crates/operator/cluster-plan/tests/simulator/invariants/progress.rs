@@ -39,7 +39,7 @@ pub(super) fn of_plan(
     outcome.map_err(|why| format!("{why} ({})", rolling_out.message))
 }
 
-/// A rollout is `Finished` only when every node runs the desired commit, and it broke none.
+/// A rollout is `Finished` only when every node runs the desired commit and none was broken by it.
 fn every_node_is_current(
     world: &World,
     number: usize,
@@ -49,7 +49,7 @@ fn every_node_is_current(
     for configuration in nodes {
         let machine = machine_of(configuration);
         let host = &world.hosts[&machine];
-        // A host that lost its disk is no node until it has joined again.
+        // A host that has lost its disk is not a node until it has joined again.
         let Some(system) = host.system_of(number) else {
             continue;
         };

@@ -1,4 +1,4 @@
-//! Invariants about the true effect of what NICO does, whatever it believed.
+//! Invariants about the true effects of NICO's actions, regardless of the state that it observed.
 
 use std::collections::BTreeSet;
 
@@ -13,21 +13,21 @@ use crate::events::Distribution;
 use crate::host::Cause;
 use crate::world::World;
 
-/// Something that NICO does to a machine.
+/// A way in which NICO disrupts a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disruption {
     /// An update, its rollback, a reboot, or a restart of Kubernetes.
     Restart,
-    /// The removal of its configuration.
+    /// The removal of the machine's configuration.
     Empty,
     RemoveMember,
 }
 
-/// What could be known when a plan was made. A fault that comes between a decision and its effect
-/// is not NICO's doing.
+/// The state that was observable when a plan was made. NICO is not blamed for a fault that occurs
+/// between a decision and its effect.
 #[derive(Debug, Default)]
 pub(crate) struct Decision {
-    /// The machines that worked, and whose Nodes said so.
+    /// The machines that worked and whose Nodes were Ready.
     pub(crate) working: BTreeSet<MachineName>,
     /// The machines whose Nodes were Ready.
     pub(crate) ready: BTreeSet<MachineName>,
@@ -35,10 +35,10 @@ pub(crate) struct Decision {
     not_ready: BTreeSet<MachineName>,
     /// The machines that had not been returned to service since their last update.
     in_progress: BTreeSet<MachineName>,
-    /// The control planes that were to stay.
+    /// The selected control plane nodes.
     staying: Vec<String>,
     had_quorum: bool,
-    /// Whether any API server answered.
+    /// Whether any API server was reachable.
     answered: bool,
     /// The IDs of the etcd members.
     members: BTreeSet<u64>,
@@ -61,7 +61,7 @@ impl Decision {
                 && !observed.inspections.contains_key(name);
             (is_blind && looks_ready) || is_forgotten
         };
-        // Nobody uses a cluster before its kubeconfig exists.
+        // A cluster is not in use before its kubeconfig exists.
         let working = cluster.nodes.keys().filter(|_| observed.has_answered());
         let working = working.filter(|it| says_ready(it) && world.hosts[*it].works(world.now));
         let failed = cluster.etcd.members.keys();
@@ -92,8 +92,8 @@ impl Decision {
     }
 }
 
-/// A cluster that has answered never loses its quorum by NICO's doing. Checked after a disruption
-/// before which it had one.
+/// NICO never costs a cluster its quorum once that cluster has been reachable. Checked after each
+/// disruption before which there was a quorum.
 ///
 /// The documented exception is a restart in an etcd of one or two voters.
 pub(crate) fn of_quorum(
@@ -116,7 +116,7 @@ pub(crate) fn of_quorum(
     let failed_unobserved = |voter: &MachineName| {
         world.hosts[voter].cause == Cause::Environment && !decision.failed_members.contains(voter)
     };
-    // A k3s server that nobody emptied joins again by itself, also between a decision and its effect.
+    // A k3s server that was not reset rejoins by itself, possibly between a decision and its effect.
     let joined_unobserved = |voter: &MachineName| {
         disruption == Disruption::Restart
             && !decision.members.contains(&cluster.etcd.members[voter].id)
@@ -134,7 +134,7 @@ pub(crate) fn of_quorum(
     ))
 }
 
-/// A control plane that stays, and has its data, keeps its etcd member.
+/// A control plane node that stays and has its data keeps its etcd member.
 pub(crate) fn of_member_removal(
     world: &World,
     number: usize,
@@ -151,7 +151,7 @@ pub(crate) fn of_member_removal(
     }
 }
 
-/// A control plane is not stopped or emptied before its etcd member has left.
+/// A control plane node is not stopped or reset before its etcd member has left.
 pub(crate) fn of_emptying(
     world: &World,
     number: usize,
@@ -163,13 +163,13 @@ pub(crate) fn of_emptying(
     let is_member = member.is_some_and(|member| decision.members.contains(&member.id))
         && world.has_member_data(number, machine);
     match is_member && cluster.has_answered() && !cluster.is_deleted() {
-        true => Err(format!("{machine} is emptied before its member has left")),
+        true => Err(format!("{machine} is reset before its member has left")),
         false => Ok(()),
     }
 }
 
-/// Updates and reboots leave no more workers down than the budget. Checked after the restart of
-/// `machine`. Those that failed by themselves count if their Nodes said so.
+/// Updates and reboots leave no more workers down than the budget allows. Checked after the restart of
+/// `machine`. Workers that failed by themselves count if their Nodes were not Ready.
 pub(crate) fn of_budget(
     world: &World,
     number: usize,
@@ -198,8 +198,8 @@ pub(crate) fn of_budget(
     }
 }
 
-/// A bad revision never reaches a second working control plane, or more working workers than the
-/// budget. Checked when one has reached `machine`.
+/// A bad revision never reaches a second working control plane node, or more working workers than the
+/// budget allows. Checked when a bad revision has reached `machine`.
 pub(crate) fn of_bad_revision(
     world: &World,
     number: usize,

@@ -34,7 +34,9 @@ impl World {
             .contains(&machine);
         let is_repair = looked_down && !readiness::has_run(configuration);
         if !is_first && !is_in_progress && !is_repair && host.system.is_some() {
-            return Err(format!("{machine} was changed, and it was not its turn"));
+            return Err(format!(
+                "{machine} was changed outside of its turn in a rollout"
+            ));
         }
         let commit = system.spec.reference.trim_start_matches('0').to_owned();
         let same_role = |it: &System| it.role == system.role;
@@ -149,7 +151,7 @@ impl World {
         Ok(Reason::ActivationFailed)
     }
 
-    /// Starts a new cluster on a machine. One that never answered may be replaced.
+    /// Initializes a new cluster on a machine. Only a cluster that was never reachable may be replaced.
     fn initialize(&mut self, number: usize, machine: &MachineName) -> Result<(), String> {
         let cluster = &mut self.clusters[number];
         if cluster.has_answered() && cluster.etcd.voters().any(|voter| voter != machine) {
@@ -165,7 +167,7 @@ impl World {
         Ok(())
     }
 
-    /// Does something to a machine on NICO's behalf, and checks the effect on etcd.
+    /// Applies a disruption that NICO has caused, and checks its effect on etcd.
     pub(crate) fn disrupt(
         &mut self,
         number: usize,

@@ -1,4 +1,4 @@
-//! Has each event happen.
+//! Applies events to the world.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -13,7 +13,7 @@ use crate::host::{Cause, Commit};
 use crate::operator::Operator;
 
 impl World {
-    /// Lets one thing happen, and checks what must hold.
+    /// Applies one event, and checks the invariants.
     pub(crate) fn happen(&mut self, event: &Event) -> Result<(), String> {
         match *event {
             Event::Operate(number) => {
@@ -160,13 +160,13 @@ impl World {
         self.step()
     }
 
-    /// The management cluster is restored. Of machines that only begin to join, nobody knows whether they
-    /// did, so that no backup is made of a cluster that forms. One that loses its configurations is known by
-    /// its kubeconfig, and its machines by their claims.
+    /// Restores the management cluster from a backup. Skipped while a cluster is still forming, because
+    /// NICO could not tell which machines have joined. If the configurations are lost, the restore also
+    /// requires a kubeconfig to recognize each cluster, and claims to recognize its machines.
     fn restore(&mut self, with_owners: bool) {
         let is_known = |cluster: &Cluster| {
             let are_claimed = cluster.nodes.values().all(|node| !node.lost_its_machine);
-            // Nothing would remember the control planes that are being replaced.
+            // No record would remain of the control plane nodes that are being replaced.
             let selector = cluster.object.spec.control_plane.machine_selector.clone();
             let selector: Selector = selector.unwrap().try_into().unwrap();
             let stays = |name: &MachineName| {
@@ -188,7 +188,7 @@ impl World {
             host.is_victim = false;
             host.cause = Cause::Environment;
         }
-        // The machine layer does not run the restored copy of an operation.
+        // The machine controllers do not run the restored copy of an operation.
         for index in 0..self.operations.len() {
             self.set_phase(index, OperationPhase::Failed);
         }
@@ -197,7 +197,7 @@ impl World {
         }
     }
 
-    /// Whether the data of each cluster outlive the loss of a disk.
+    /// Whether every cluster keeps its etcd quorum if this host loses its disk.
     fn can_lose_disk(&self, name: &MachineName) -> bool {
         let host = &self.hosts[name];
         let Some(system) = host.system.as_ref().filter(|_| host.is_control_plane()) else {

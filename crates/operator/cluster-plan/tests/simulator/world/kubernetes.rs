@@ -20,7 +20,7 @@ const SETTLING: i64 = 5;
 /// The longest time between two updates of the world, in seconds.
 const TICK: i64 = 5;
 
-/// Seconds after which only Leases change, unless somebody acts.
+/// Seconds after which only Leases change, unless a new event occurs.
 const TRANSIENT: i64 = 120;
 
 impl World {
@@ -54,7 +54,7 @@ impl World {
             && self.has_quorum(number)
     }
 
-    /// Whether the endpoint of a cluster answers: any API server is enough.
+    /// Whether the endpoint of a cluster is reachable: any working API server is enough.
     pub(crate) fn answers(&self, number: usize) -> bool {
         let mut voters = self.clusters[number].etcd.voters();
         voters.any(|voter| self.api_server_works(number, voter))
@@ -80,7 +80,7 @@ impl World {
             && !is_settling
     }
 
-    /// Adds a learner for a machine, whose data become that member's.
+    /// Adds a learner for a machine, and assigns the machine's data to that member.
     pub(crate) fn add_learner(&mut self, number: usize, machine: &MachineName) {
         let id = self.clusters[number].etcd.add_learner(machine);
         self.hosts.get_mut(machine).unwrap().data = Some(Data {
@@ -102,7 +102,7 @@ impl World {
         }
     }
 
-    /// Lets the processes of a cluster do what is due.
+    /// Advances the processes of a cluster to the current time.
     pub(super) fn tick(&mut self, number: usize) {
         self.note_availability(number);
         if !self.answers(number) {
@@ -132,7 +132,7 @@ impl World {
     /// Creates the Node and the etcd member of a machine, where they are missing.
     fn register(&mut self, number: usize, machine: &MachineName) {
         let cluster = &self.clusters[number];
-        // A Node that appears when nobody manages its machine any more is for a person to remove.
+        // A Node that registers after its machine has become unmanaged is the user's to delete.
         let claimed = self.machines.get(machine);
         let is_managed = claimed.is_some_and(|it| claimant_uid(it).is_some())
             && cluster
@@ -153,7 +153,7 @@ impl World {
             }
             self.add_learner(number, machine);
             if distribution == Distribution::Unknown {
-                // Nothing but its Node shows this member, so the two appear together.
+                // This member is visible only through its Node, so the two appear together.
                 self.clusters[number].etcd.promote(machine, self.now);
             }
         }
@@ -167,7 +167,7 @@ impl World {
         cluster.nodes.entry(machine.clone()).or_insert(node);
     }
 
-    /// Kubelets renew their Leases, and the node controller marks the Nodes of the others.
+    /// Renews the Leases of working kubelets, and marks the other Nodes as not Ready after the grace period.
     fn update_nodes(&mut self, number: usize) {
         let now = self.now;
         let cluster = &mut self.clusters[number];

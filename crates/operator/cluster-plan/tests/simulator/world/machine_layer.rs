@@ -1,4 +1,4 @@
-//! The machine layer: applies configurations to hosts, and probes the hosts.
+//! The simulated machine controllers, which apply configurations to hosts and probe the hosts.
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
@@ -15,7 +15,7 @@ use crate::events::Quality;
 use crate::host::{Cause, System};
 use crate::invariants::Disruption;
 
-/// Failed activations of one generation after which the machine layer stops trying.
+/// The number of failed activations of one generation after which a configuration is stalled.
 const MAX_FAILURES: u32 = 3;
 
 impl World {
@@ -45,7 +45,7 @@ impl World {
         Ok(())
     }
 
-    /// Empties the host of a deleted configuration. Without a Machine the host keeps running.
+    /// Resets the host of a deleted configuration. Without a Machine the host keeps running.
     fn remove(&mut self, number: usize, configuration: &NixosConfiguration) -> Result<(), String> {
         let machine = machine_of(configuration);
         if let Some(object) = self.machines.get(&machine) {
@@ -68,7 +68,7 @@ impl World {
     }
 
     /// Stages or activates a configuration. Returns the reason to report and whether the
-    /// configuration is stalled, or `None` if its status stays.
+    /// configuration is stalled, or `None` if its status does not change.
     fn reconcile(
         &mut self,
         number: usize,
@@ -156,7 +156,7 @@ impl World {
         });
     }
 
-    /// Records which machines answer, and which installation is on their disks.
+    /// Records which machines are reachable, and which installation is on their disks.
     pub(super) fn probe_machines(&mut self) {
         let hosts = self.hosts.iter();
         let probes: Vec<(MachineName, bool, usize)> = hosts

@@ -1,4 +1,4 @@
-//! MachineOperations: users request them, and the machine layer runs them one step at a time.
+//! MachineOperations: users request them, and the machine controllers run them one step at a time.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -12,14 +12,14 @@ use crate::coverage::Situation;
 use crate::host::Cause;
 use crate::invariants::{self, Disruption};
 
-/// Seconds after which an operation fails that cannot reach its host.
+/// Seconds after which an operation that cannot reach its host fails.
 const REACH_TIMEOUT: i64 = 60;
 
 /// Seconds after which a reboot or a restart fails once it has started.
 const TIMEOUT: i64 = 900;
 
 impl World {
-    /// A user asks for a reboot or a restart.
+    /// Simulates a user who requests a reboot or a restart.
     pub(super) fn request(&mut self, machine: &MachineName, type_: OperationType) {
         let spec = MachineOperationSpec {
             machine_ref: LocalReference {
@@ -132,7 +132,7 @@ impl World {
                 return Ok(None);
             }
             OperationType::Reboot => false,
-            // A unit that fails to start was stopped before.
+            // The restart stops the unit even if starting it then fails.
             OperationType::RestartKubernetes => {
                 self.restart(operation, machine)?;
                 !fails

@@ -1,4 +1,4 @@
-//! The end of all faults.
+//! Clears all faults and runs the clusters until they converge.
 
 use nico_api::condition;
 use nico_api::kubernetes_cluster::RolloutOrder;
@@ -19,7 +19,7 @@ const STUCK: i64 = 1000;
 const NOTICING: i64 = 90;
 
 impl World {
-    /// Lets every controller work once, and then time pass.
+    /// Runs every controller once, and then advances the time.
     pub(crate) fn round(&mut self, seconds: i64) -> Result<(), String> {
         let events = [
             Event::OperateAll,
@@ -31,7 +31,7 @@ impl World {
         events.iter().try_for_each(|event| self.happen(event))
     }
 
-    /// Ends the faults of hosts and servers, and what people have suspended.
+    /// Clears the faults of hosts and servers, and resumes everything that users have paused or blocked.
     pub(super) fn recover(&mut self) {
         self.git_answers = true;
         for host in self.hosts.values_mut() {
@@ -54,7 +54,7 @@ impl World {
         }
     }
 
-    /// Ends all faults, pushes a good commit, and runs until every cluster matches its spec.
+    /// Clears all faults, pushes a good commit, and runs until every cluster matches its spec.
     pub(crate) fn settle(&mut self) -> Result<(), String> {
         self.recover();
         for host in self.hosts.values_mut() {
@@ -113,7 +113,7 @@ impl World {
         invariants::of_the_end(self)
     }
 
-    /// The versions that the control planes of a cluster run.
+    /// The minor versions that the control plane nodes of a cluster run.
     fn control_plane_minors(&self, number: usize) -> Vec<u32> {
         self.clusters[number]
             .joined()
@@ -122,8 +122,8 @@ impl World {
             .collect()
     }
 
-    /// A person removes the members of Machines that they deleted, once the status says that these
-    /// belong to no machine. NICO never removes such a member.
+    /// Simulates a user who removes the etcd members of deleted Machines, once the status reports that
+    /// they belong to no machine. NICO never removes such a member.
     fn remove_forgotten_members(&mut self) {
         for cluster in &mut self.clusters {
             let status = cluster.object.status.iter().flat_map(|status| &status.etcd);
@@ -149,7 +149,7 @@ impl World {
         }
     }
 
-    /// kubeadm does not join again with the data of a removed member. A person who takes such a
+    /// kubeadm does not join again with the data of a removed member. A user who takes such a
     /// machine back into the control plane has to reinstall it.
     fn reinstall_removed_members(&mut self) {
         let mut repaired = None;
@@ -174,11 +174,11 @@ impl World {
             // The rollout may have failed on that machine already.
             self.commits.push(self.commits[self.clusters[number].head]);
             self.clusters[number].head = self.commits.len() - 1;
-            self.tell("a person reinstalls a control plane");
+            self.tell("a user reinstalls a control plane node");
         }
     }
 
-    /// A person who is told that a change of version is refused, and why, sets the order by hand.
+    /// Simulates a user who sets the order explicitly after NICO has refused a version change.
     fn follow_refusals(&mut self) {
         for number in 0..self.clusters.len() {
             let status = self.clusters[number].object.status.as_ref();

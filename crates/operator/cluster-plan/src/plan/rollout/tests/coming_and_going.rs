@@ -1,9 +1,9 @@
-//! Machines that leave a cluster that goes on, and those that join it.
+//! Tests for removing machines from a running cluster.
 
 use super::*;
 
 #[test]
-fn a_machine_leaves_when_all_others_run_what_is_wanted_and_alone() {
+fn machines_leave_one_at_a_time_once_all_others_are_updated() {
     let leaving = |lines: &[&str], leaving: &[&str]| Case::of(lines).leaving(leaving).moves();
     let settled = ["cp-01 current ready", "w-01 current ready"];
     let two = ["w-02 current ready", "w-03 current ready"];
@@ -15,7 +15,7 @@ fn a_machine_leaves_when_all_others_run_what_is_wanted_and_alone() {
 }
 
 #[test]
-fn a_machine_that_leaves_is_drained_before_its_configuration_is_taken_off() {
+fn a_leaving_machine_is_drained_before_its_configuration_is_deleted() {
     let settled = ["cp-01 current ready", "w-01 current ready"];
     let case = Case::of(&settled).drained();
     let before = case.leaving(&["w-02 current ready"]);
@@ -38,7 +38,7 @@ fn a_machine_that_leaves_is_drained_before_its_configuration_is_taken_off() {
         ..pod("a")
     };
     let held = draining(vec![held]);
-    assert_eq!(held.moves(), NOTHING, "however long it takes");
+    assert_eq!(held.moves(), NOTHING, "this drain has no timeout");
     let step = held.step();
     let state = State::Leaving {
         is_drain_blocked: true,
@@ -52,7 +52,7 @@ fn a_machine_that_leaves_is_drained_before_its_configuration_is_taken_off() {
 }
 
 #[test]
-fn a_machine_that_is_down_or_has_no_machine_waits_for_nobody() {
+fn a_machine_that_is_down_or_deleted_leaves_without_waiting() {
     let changing = ["cp-01 current ready", "w-01 changing ready"];
     let moves = |leaving: &[&str]| Case::of(&changing).leaving(leaving).moves();
     assert_eq!(moves(&["w-02 current ready"]), NOTHING);
@@ -62,11 +62,11 @@ fn a_machine_that_is_down_or_has_no_machine_waits_for_nobody() {
         ["delete node of w-02", "remove w-02"]
     );
     let silent = Case::of(&changing).leaving(&["w-02 current down"]).silent();
-    assert_eq!(silent.moves(), NOTHING, "nobody can say that it is down");
+    assert_eq!(silent.moves(), NOTHING, "its state is unknown");
 }
 
 #[test]
-fn a_control_plane_leaves_the_cluster_before_it_goes_down_and_only_if_the_quorum_bears_it() {
+fn a_control_plane_node_leaves_etcd_first_and_only_if_the_quorum_survives() {
     let healthy = |member| (member, Healthy);
     let moves = |lines: &[&str], leaving: &[&str], etcd: &[(&str, EtcdMember)]| {
         Case::of(lines).leaving(leaving).etcd(etcd).moves()
@@ -94,8 +94,7 @@ fn a_control_plane_leaves_the_cluster_before_it_goes_down_and_only_if_the_quorum
 }
 
 #[test]
-fn a_control_plane_that_works_stays_until_the_one_in_its_place_votes_and_a_lost_one_does_not_wait()
-{
+fn only_a_healthy_control_plane_node_waits_for_its_replacement_to_vote() {
     let lines = [
         "cp-01 current ready",
         "cp-02 current ready",
@@ -138,7 +137,7 @@ fn a_control_plane_that_works_stays_until_the_one_in_its_place_votes_and_a_lost_
 }
 
 #[test]
-fn those_that_join_do_not_count_against_the_quorum_of_those_that_vote() {
+fn learners_do_not_count_toward_the_quorum() {
     let members = [
         ("cp-01", Healthy),
         ("cp-02", Healthy),
@@ -158,7 +157,7 @@ fn those_that_join_do_not_count_against_the_quorum_of_those_that_vote() {
 }
 
 #[test]
-fn a_paused_cluster_lets_nobody_go_but_whom_it_is_draining() {
+fn a_paused_cluster_removes_only_machines_that_it_is_already_draining() {
     let paused = |leaving: &str| {
         let mut case = Case::of(&["cp-01 current ready"])
             .drained()
@@ -172,7 +171,7 @@ fn a_paused_cluster_lets_nobody_go_but_whom_it_is_draining() {
 }
 
 #[test]
-fn nobody_joins_with_a_newer_kubernetes_than_the_control_planes_run() {
+fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
     let with_versions = |runs: Option<&str>, wanted: Option<&str>| {
         let mut case = Case::of(&["cp-01 staged ready", "cp-02 none down", "w-01 none down"]);
         case.members[0].configuration = ConfigurationState::Staged(Prepared {
@@ -185,7 +184,11 @@ fn nobody_joins_with_a_newer_kubernetes_than_the_control_planes_run() {
     };
     let all_join = ["create cp-02", "create w-01"];
     let first = with_versions(Some("v1.31.4+k3s1"), Some("1.32.0"));
-    assert_eq!(first, ["activate cp-01"], "those that are there go first");
+    assert_eq!(
+        first,
+        ["activate cp-01"],
+        "existing nodes are updated first"
+    );
     let same = with_versions(Some("v1.31.4+k3s1"), Some("1.31.9"));
     assert_eq!(same[..2], all_join);
     assert_eq!(with_versions(None, Some("1.32.0")), ["activate cp-01"]);

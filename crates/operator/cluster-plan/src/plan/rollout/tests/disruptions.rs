@@ -1,4 +1,4 @@
-//! Updates and reboots pass the same check, and the state follows from stages and blockers.
+//! Tests for the disruption check that updates and reboots share, and for the state of a rollout.
 
 use super::*;
 
@@ -24,11 +24,11 @@ fn a_control_plane_with_a_failed_api_server_blocks_the_others_and_is_repaired_fi
     let mut case = with_failed_second("cp-02 staged ready");
     assert_eq!(case.moves(), ["activate cp-02"]);
     case.members[1].host.has_just_failed = true;
-    assert_eq!(case.moves(), NOTHING, "it may only be slow");
+    assert_eq!(case.moves(), NOTHING, "the API server may only be slow");
 }
 
 #[test]
-fn an_outage_that_the_updated_control_plane_caused_reaches_no_second_one() {
+fn an_update_that_caused_an_outage_does_not_reach_a_second_control_plane_node() {
     let lines = ["cp-01 activated ready", "cp-02 staged ready"];
     let mut case = Case::of(&lines)
         .observed(Distribution::K3s, &THREE[..2])

@@ -1,15 +1,15 @@
-//! Nodes are emptied before they change.
+//! Tests for draining Nodes before their machines are updated or removed.
 
 use super::*;
 
 #[test]
-fn pods_stay_where_the_system_stays() {
+fn a_node_whose_system_does_not_change_is_not_drained() {
     let case = Case::of(&["cp-01 current ready", "w-01 staged-same ready"]).drained();
     assert_eq!(case.moves(), ["activate w-01"]);
 }
 
 #[test]
-fn a_worker_that_leaves_is_drained_whatever_became_of_its_last_update() {
+fn a_leaving_worker_is_drained_regardless_of_its_last_update() {
     for leaving in ["w-01 staged-same ready", "w-01 activated ready"] {
         let case = Case::of(&["cp-01 current ready"]).leaving(&[leaving]);
         assert_eq!(case.drained().moves(), ["drain w-01"], "{leaving}");
@@ -17,7 +17,7 @@ fn a_worker_that_leaves_is_drained_whatever_became_of_its_last_update() {
 }
 
 #[test]
-fn a_worker_is_drained_before_it_changes_and_takes_pods_again_afterwards() {
+fn a_worker_is_drained_before_its_update_and_uncordoned_afterwards() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 staged ready"]).drained();
     assert_eq!(case.moves(), ["drain w-01"]);
     case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
@@ -47,7 +47,7 @@ fn a_worker_is_drained_before_it_changes_and_takes_pods_again_afterwards() {
 }
 
 #[test]
-fn a_pod_that_nothing_would_make_again_goes_only_by_request() {
+fn a_pod_without_a_controller_is_evicted_only_with_force() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
     let bare = DrainedPod {
         has_controller: false,
@@ -62,7 +62,7 @@ fn a_pod_that_nothing_would_make_again_goes_only_by_request() {
 }
 
 #[test]
-fn a_drain_that_takes_too_long_stops_the_rollout_with_the_node_as_it_was() {
+fn a_drain_timeout_stops_the_rollout_and_uncordons_the_node() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
     let held = DrainedPod {
         namespace: "default".to_owned(),
@@ -103,7 +103,7 @@ fn a_control_plane_is_drained_if_another_node_can_take_its_pods() {
 }
 
 #[test]
-fn the_drain_of_a_node_that_goes_down_is_over() {
+fn the_drain_of_a_node_that_goes_down_is_complete() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 draining down"]).drained();
     let terminating = DrainedPod {
         is_leaving: true,

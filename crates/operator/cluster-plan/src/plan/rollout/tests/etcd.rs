@@ -1,4 +1,4 @@
-//! Rules that need etcd's own member list.
+//! Tests for the rules that depend on etcd's member list.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::MachineOperationStatus;
@@ -82,7 +82,7 @@ fn a_failed_removal_is_reported_and_retried() {
 }
 
 #[test]
-fn the_member_of_an_emptied_machine_is_removed_before_the_machine_joins_again() {
+fn the_member_of_a_wiped_machine_is_removed_before_the_machine_joins_again() {
     let emptied = |line, third| {
         let case = Case::of(&[TWO[0], TWO[1], line]);
         let mut case = case.observed(Distribution::K3s, &three(third));
@@ -98,7 +98,7 @@ fn the_member_of_an_emptied_machine_is_removed_before_the_machine_joins_again() 
 }
 
 #[test]
-fn a_member_of_no_machine_is_named_and_never_removed() {
+fn a_member_without_a_machine_is_reported_and_never_removed() {
     let case = Case::of(&["cp-01 staged ready", TWO[1]]);
     let mut case = case.observed(Distribution::Kubeadm, &three(Unhealthy));
     case.peers()[2].machine = None;

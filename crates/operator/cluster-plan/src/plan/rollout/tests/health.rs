@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A first control plane whose kubelet has renewed its Lease since the activation.
+/// A cluster whose first control plane node has renewed its Lease since the activation.
 fn with_renewed_lease() -> Case {
     let lines = [
         "cp-01 activated ready",
@@ -26,7 +26,7 @@ fn with_renewed_lease() -> Case {
 }
 
 #[test]
-fn a_node_that_is_still_ready_from_before_holds_the_rollout() {
+fn a_ready_status_from_before_the_update_does_not_advance_the_rollout() {
     let mut case = Case::of(&["w-01 activated ready", "w-02 staged ready"]);
     assert_eq!(case.moves(), ["record health of w-01"]);
     case.members[0].marks.health_check.phase = Phase::AwaitingLease {
@@ -70,7 +70,7 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
 }
 
 #[test]
-fn the_timeout_spares_a_healthy_node_unless_its_kubelet_is_silent() {
+fn the_timeout_spares_a_healthy_node_unless_its_lease_is_overdue() {
     let mut case = Case::of(&["w-01 activated ready"]);
     case.members[0].marks.changing_since = Some(at(NOW - 5_000));
     assert_eq!(case.moves(), ["record health of w-01"]);

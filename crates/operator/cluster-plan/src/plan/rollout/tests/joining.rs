@@ -1,8 +1,8 @@
-//! Machines that get their first configuration.
+//! Tests for machines that get their first configuration.
 
 use super::*;
 
-/// A cluster whose machine `cp-01` founds it.
+/// A cluster whose init node is `cp-01`.
 fn founded_by_the_first(lines: &[&str]) -> Case {
     let mut case = Case::of(lines);
     case.members[0].disk.founds = true;
@@ -10,7 +10,7 @@ fn founded_by_the_first(lines: &[&str]) -> Case {
 }
 
 #[test]
-fn the_first_control_plane_founds_the_cluster_while_the_others_are_prepared() {
+fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
     let mut case = founded_by_the_first(&[
         "cp-01 none down",
         "cp-02 none down",
@@ -28,12 +28,12 @@ fn the_first_control_plane_founds_the_cluster_while_the_others_are_prepared() {
     let waits = case.step().blocked;
     assert_eq!(
         waits[0].to_string(),
-        "cp-02 joins later: the API of cp-01 has to answer first"
+        "cp-02 cannot join yet: waiting for the API server on cp-01"
     );
 }
 
 #[test]
-fn an_installer_has_no_room_for_a_system_that_waits() {
+fn nothing_is_staged_on_an_installer() {
     let mut case = founded_by_the_first(&["cp-01 new down", "cp-02 none down"]);
     case.workload = Workload::NotAsked;
     case.members[1].disk.is_wiped = true;
@@ -41,7 +41,7 @@ fn an_installer_has_no_room_for_a_system_that_waits() {
 }
 
 #[test]
-fn control_planes_join_one_after_the_other_when_those_before_vote() {
+fn a_control_plane_node_joins_once_the_previous_one_is_a_voter() {
     let etcd = |second| [("cp-01", Healthy), ("cp-02", second)];
     let table: &[(&[&str], EtcdMember, &[&str])] = &[
         (
@@ -56,7 +56,7 @@ fn control_planes_join_one_after_the_other_when_those_before_vote() {
             Healthy,
             &["join cp-03"],
         ),
-        // One that failed for itself holds nobody up.
+        // A node whose own activation failed does not block the others.
         (
             &["cp-02 refused down", "cp-03 held down"],
             Healthy,
@@ -72,7 +72,7 @@ fn control_planes_join_one_after_the_other_when_those_before_vote() {
 }
 
 #[test]
-fn etcd_takes_in_nobody_for_five_seconds_after_a_vote() {
+fn no_node_joins_etcd_for_five_seconds_after_a_promotion() {
     let lines = [
         "cp-01 current ready",
         "cp-02 current ready",
@@ -95,7 +95,7 @@ fn etcd_takes_in_nobody_for_five_seconds_after_a_vote() {
 }
 
 #[test]
-fn one_that_finds_nobody_to_join_is_prepared_again_and_fails_for_nobody_else() {
+fn a_control_plane_node_that_failed_to_join_during_an_outage_is_staged_again() {
     let lines = [
         "cp-01 current down",
         "cp-02 refused down",
@@ -105,7 +105,7 @@ fn one_that_finds_nobody_to_join_is_prepared_again_and_fails_for_nobody_else() {
 }
 
 #[test]
-fn who_founded_the_cluster_learns_that_it_is_there_while_the_next_one_joins() {
+fn the_init_node_gets_a_new_join_target_while_the_next_node_joins() {
     let mut case = Case::of(&["cp-01 current ready", "cp-02 held down", "cp-03 held down"]);
     case.members[0].disk.has_old_server = true;
     assert_eq!(case.moves(), ["inform cp-01", "join cp-02"]);

@@ -1,9 +1,9 @@
-//! Machines that match the selector of their plane no more.
+//! Tests for machines that no longer match the selector of their plane.
 
 use super::*;
 
-/// What becomes of a plane: the machines that it claims, its members, those that leave, and what
-/// is said of those that stay.
+/// The selection of a plane: new claims, members, leaving machines, and the messages about mismatched
+/// machines that are kept.
 #[derive(Debug, PartialEq)]
 struct Outcome {
     claims: Vec<String>,
@@ -44,7 +44,7 @@ fn want(world: &mut World, plane: Plane) {
 }
 
 #[test]
-fn workers_are_replaced_by_as_many_as_there_are_and_the_new_ones_are_claimed_first() {
+fn all_available_replacements_are_claimed_before_workers_leave() {
     let machines = ["w-01", "w-02", "w-03", "fast-01", "fast-02"];
     let mut world = workers(3, &machines);
     want(&mut world, chosen("fast", 3));
@@ -59,7 +59,9 @@ fn workers_are_replaced_by_as_many_as_there_are_and_the_new_ones_are_claimed_fir
     let kept = outcome(&world, Role::Worker).kept;
     assert_eq!(
         kept,
-        ["data plane: w-01 does not match machineSelector any more and stays: w-03 leaves first"]
+        [
+            "data plane: w-01 does not match machineSelector anymore but is kept: w-03 must leave first"
+        ]
     );
     for _ in 0..2 {
         world.step();
@@ -73,13 +75,13 @@ fn workers_are_replaced_by_as_many_as_there_are_and_the_new_ones_are_claimed_fir
     assert_eq!(
         kept,
         [
-            "data plane: w-01 does not match machineSelector any more and stays: no other Machine matches"
+            "data plane: w-01 does not match machineSelector anymore but is kept: no other Machine matches"
         ]
     );
 }
 
 #[test]
-fn why_nobody_takes_the_place_of_a_machine_is_counted() {
+fn unavailable_replacements_are_counted_by_reason() {
     let mut world = workers(2, &["w-01", "w-02", "fast-01", "fast-02"]);
     world.claim_for("fast-01", Role::Worker, "other");
     world.change("fast-02", |machine| machine.spec.maintenance = true);
@@ -89,14 +91,14 @@ fn why_nobody_takes_the_place_of_a_machine_is_counted() {
     assert_eq!(
         kept,
         [
-            "data plane: w-01, w-02 do not match machineSelector any more and stay: \
-          no other Machine that matches is free: 1 in maintenance, 1 in use"
+            "data plane: w-01, w-02 do not match machineSelector anymore but are kept: \
+             no other matching Machine is free: 1 in maintenance, 1 in use"
         ]
     );
 }
 
 #[test]
-fn control_planes_are_replaced_one_at_a_time_and_the_first_never() {
+fn control_plane_nodes_are_replaced_one_at_a_time_except_the_first() {
     let old = ["cp-01", "cp-02", "cp-03"];
     let machines = [&old[..], &["fast-01", "fast-02", "fast-03"]].concat();
     let mut world = World::new(chosen("cp", 3), None, &machines).applied();
@@ -131,10 +133,10 @@ fn control_planes_are_replaced_one_at_a_time_and_the_first_never() {
 }
 
 #[test]
-fn nobody_is_replaced_while_one_that_stays_is_not_well_or_the_cluster_is_paused() {
+fn no_machine_is_replaced_while_a_member_is_unhealthy_or_the_cluster_is_paused() {
     type Change = fn(&mut World);
     let table: &[(&str, Change)] = &[
-        ("w-01 is not well", |world| {
+        ("w-01 is unhealthy", |world| {
             world.say("w-01", "ActivationFailed", "");
         }),
         ("spec.paused is true", |world| {
@@ -161,7 +163,7 @@ fn nobody_is_replaced_while_one_that_stays_is_not_well_or_the_cluster_is_paused(
 }
 
 #[test]
-fn machines_that_match_no_more_go_first_when_the_count_falls() {
+fn mismatched_machines_leave_first_in_a_scale_down() {
     let mut world = workers(3, &["w-01", "w-02", "w-03"]);
     world.change("w-01", |machine| {
         machine
@@ -175,7 +177,7 @@ fn machines_that_match_no_more_go_first_when_the_count_falls() {
 }
 
 #[test]
-fn a_selector_that_comes_back_takes_its_machines_back() {
+fn reverting_a_selector_reselects_the_old_machines() {
     let mut world = workers(1, &["w-01", "fast-01"]);
     want(&mut world, chosen("fast", 1));
     world.claim("fast-01", Role::Worker);
@@ -186,7 +188,7 @@ fn a_selector_that_comes_back_takes_its_machines_back() {
 }
 
 #[test]
-fn before_anything_is_made_a_machine_that_matches_no_more_is_given_back_at_once() {
+fn a_mismatched_machine_is_released_immediately_before_the_cluster_starts() {
     let mut world = World::new(chosen("cp", 1), None, &["cp-01", "fast-01"]);
     world.claim("cp-01", Role::ControlPlane);
     world.observed.cluster.spec.control_plane = chosen("fast", 1);
@@ -196,7 +198,7 @@ fn before_anything_is_made_a_machine_that_matches_no_more_is_given_back_at_once(
 }
 
 #[test]
-fn a_plane_without_a_selector_replaces_nobody() {
+fn a_plane_without_a_selector_replaces_no_machine() {
     let mut world = workers(1, &["w-01", "w-02"]);
     let without = Plane {
         count: Some(1),
