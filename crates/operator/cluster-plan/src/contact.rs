@@ -18,7 +18,7 @@ pub const NOTICING: SignedDuration = SignedDuration::from_secs(90);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Contact {
     was_in_doubt: bool,
-    silent_since: Option<Timestamp>,
+    unreachable_since: Option<Timestamp>,
     back_since: Option<Timestamp>,
 }
 
@@ -39,7 +39,7 @@ impl Contact {
         if std::mem::take(&mut self.was_in_doubt) {
             self.back_since = Some(now);
         }
-        if let Some(since) = self.silent_since.take() {
+        if let Some(since) = self.unreachable_since.take() {
             let is_long = now.duration_since(since) >= SILENCE;
             let is_soon = |back| since.duration_since(back) < NOTICING;
             if is_long || self.back_since.is_some_and(is_soon) {
@@ -51,7 +51,7 @@ impl Contact {
 
     /// Records a failed request, and returns the start time of the outage.
     pub fn failed(&mut self, now: Timestamp) -> Timestamp {
-        *self.silent_since.get_or_insert(now)
+        *self.unreachable_since.get_or_insert(now)
     }
 }
 
@@ -77,9 +77,9 @@ mod tests {
         let mut contact = Contact::new(true);
         assert_eq!(contact.answered(at(10)), Some(at(10)));
         assert_eq!(contact.answered(at(20)), Some(at(10)));
-        let mut silent = Contact::new(true);
-        silent.failed(at(10));
-        assert_eq!(silent.answered(at(20)), Some(at(20)), "however short");
+        let mut unreachable = Contact::new(true);
+        unreachable.failed(at(10));
+        assert_eq!(unreachable.answered(at(20)), Some(at(20)), "however short");
         assert_eq!(Contact::new(false).answered(at(10)), None);
     }
 

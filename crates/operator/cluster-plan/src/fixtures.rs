@@ -105,7 +105,7 @@ pub fn named(machines: &[&str]) -> Plane {
 }
 
 /// A plane of `count` machines with the label `role`.
-pub fn chosen(role: &str, count: i32) -> Plane {
+pub fn by_label(role: &str, count: i32) -> Plane {
     Plane {
         machine_selector: Some(LabelSelector {
             match_labels: Some(BTreeMap::from([("role".to_owned(), role.to_owned())])),

@@ -343,7 +343,7 @@ impl Observed {
     }
 
     /// The machines that the cluster has claimed for a role, sorted by name.
-    pub fn held(&self, role: Role) -> impl Iterator<Item = &MachineName> {
+    pub fn claimed(&self, role: Role) -> impl Iterator<Item = &MachineName> {
         self.machines
             .iter()
             .filter(move |(_, machine)| self.claim(machine) == Claim::Ours(role))
@@ -352,7 +352,7 @@ impl Observed {
 
     /// Whether a machine had this role before the cluster was restored from a backup: its claim has
     /// this cluster's name, but a uid that no longer exists.
-    pub fn had(&self, machine: &Machine, role: Role) -> bool {
+    pub fn had_role(&self, machine: &Machine, role: Role) -> bool {
         let cluster = naming::label_value(&self.name());
         let is_gone = claimant_uid(machine).is_some_and(|uid| self.gone_clusters.contains(uid));
         is_gone

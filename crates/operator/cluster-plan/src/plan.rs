@@ -4,7 +4,7 @@
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
-//! - [`founding`]: the init node, and the join targets of the other machines
+//! - [`cluster_init`]: the init node, and the join targets of the other machines
 //! - [`topology`]: the file `cluster.nix`
 //! - [`configuration`]: the NixosConfiguration of each machine
 //! - [`readiness`]: the state of each machine; [`identity`]: finds its Node; [`host`]: its host's state
@@ -20,10 +20,10 @@
 
 mod actions;
 mod attempt;
+pub mod cluster_init;
 pub mod configuration;
 pub mod deletion;
 pub mod etcd;
-pub mod founding;
 pub mod health_check;
 mod history;
 pub mod host;
@@ -54,7 +54,7 @@ use crate::action::Action;
 use crate::naming;
 use crate::observed::{Observed, Source, Workload};
 use crate::role::Role;
-use crate::secrets::{Given, key_of};
+use crate::secrets::{DeliveredCopies, key_of};
 
 use configuration::Wanted;
 use installation::Installation;
@@ -171,7 +171,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
             commit,
             &topology_of(observed, &selection),
             observed.has_bootstrap_token,
-            given_to(observed, &selection),
+            delivered_copies(observed, &selection),
         )),
         Source::Unresolved(_) => None,
     };
@@ -196,7 +196,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         } else if let Some(wanted) = &wanted {
             let full_install = installation == Installation::Full;
             let control_plane = &selection.control_plane.members;
-            let server = founding::server_of(inventory, control_plane, name);
+            let server = cluster_init::choose_join_target(inventory, control_plane, name);
             let member = configuration::ConfigurationInput {
                 name,
                 machine,
@@ -275,7 +275,7 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
 }
 
 /// The copies of Secrets to deliver to the selected machines.
-fn given_to(observed: &Observed, selection: &Selection) -> Given {
+fn delivered_copies(observed: &Observed, selection: &Selection) -> DeliveredCopies {
     let planes = [&selection.control_plane, &selection.workers];
     let members = planes.into_iter().flat_map(|plane| &plane.members);
     let keys = members.filter_map(|name| key_of(&observed.cluster, &observed.machines[name]));
@@ -307,11 +307,11 @@ fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
         .filter_map(|configuration| {
             let machine: MachineName = configuration.spec.machine_ref.name.parse().ok()?;
             let is_member = planes.iter().any(|plane| plane.members.contains(&machine));
-            let is_let_go = planes.iter().any(|plane| plane.leaving.contains(&machine));
+            let is_deselected = planes.iter().any(|plane| plane.leaving.contains(&machine));
             let is_named = named.iter().any(|name| name == machine.as_str());
-            (!is_member && (is_let_go || !is_named)).then(|| Leaving {
+            (!is_member && (is_deselected || !is_named)).then(|| Leaving {
                 has_machine: inventory.get(&machine).machine.is_some(),
-                is_claimed: is_let_go,
+                is_claimed: is_deselected,
                 machine: readiness::judge(
                     inventory,
                     &machine,
@@ -362,7 +362,7 @@ fn look_again(
         member.role == Role::ControlPlane
             && member.configuration == readiness::ConfigurationState::Applied
     };
-    let is_asked =
+    let is_polled =
         assessment.members.iter().any(applied) || matches!(observed.workload, Workload::Answers(_));
     if !assessment.rollout.in_progress.is_empty() {
         return intervals.starting;
@@ -370,8 +370,8 @@ fn look_again(
     let since = ready.map_or(0, |ready| {
         now.as_second() - ready.last_transition_time.0.as_second()
     });
-    let is_silent = observed.workload.is_long_silent(now);
-    if is_asked && !is_silent && since < STARTING {
+    let is_unreachable = observed.workload.is_long_silent(now);
+    if is_polled && !is_unreachable && since < STARTING {
         intervals.starting
     } else {
         intervals.unready

@@ -22,7 +22,7 @@ pub fn have_owner(cluster: &KubernetesCluster) -> bool {
 }
 
 /// The names of the copies that are delivered to machines, by the name of the original Secret.
-pub type Given = BTreeMap<String, String>;
+pub type DeliveredCopies = BTreeMap<String, String>;
 
 /// The observed state of the Secrets that the machines use.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
     match previous.filter(|_| configuration.spec.hold) {
         Some(text) => text.contains(&format!("\"{secret}\"")),
-        None => asks_for(configuration, secret),
+        None => references_secret(configuration, secret),
     }
 }
 
@@ -82,11 +82,11 @@ pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
 pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
     // The previous spec contains the whole topology, so it is searched instead of parsed.
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
-    asks_for(configuration, secret)
+    references_secret(configuration, secret)
         || previous.is_some_and(|text| text.contains(&format!("\"{secret}\"")))
 }
 
-fn asks_for(configuration: &NixosConfiguration, secret: &str) -> bool {
+fn references_secret(configuration: &NixosConfiguration, secret: &str) -> bool {
     let files = configuration.spec.additional_files.iter();
     let mut references = files.filter_map(|file| file.secret_ref.as_ref());
     references.any(|reference| reference.name == secret)

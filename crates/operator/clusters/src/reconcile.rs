@@ -164,7 +164,7 @@ impl Reconciler {
         let name = observed.name();
         for role in [Role::ControlPlane, Role::Worker] {
             self.metrics
-                .selected(&namespace, &name, role, observed.held(role).count());
+                .selected(&namespace, &name, role, observed.claimed(role).count());
         }
         self.metrics
             .record_selection(&namespace, &name, &plan.status, now);

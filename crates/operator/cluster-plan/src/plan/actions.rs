@@ -14,14 +14,14 @@ use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
 
-use super::configuration::{Wanted, owner, without_fields_of_the_user};
+use super::configuration::{Wanted, owner, without_user_fields};
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::marks::Marks;
 use super::readiness::has_run;
 use super::rollout::Move;
 use super::secret_actions;
-use super::{Assessment, deletion, founding, has_finalizer, renewal};
+use super::{Assessment, cluster_init, deletion, has_finalizer, renewal};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -103,8 +103,8 @@ fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
         })
         .filter_map(|member| {
             let configuration = inventory.get(&member.machine).configuration?;
-            let is_told = configuration.annotations().get(RECONCILE_AT) == Some(request);
-            (!is_told && !has_run(configuration)).then(|| Action::RetryConfiguration {
+            let has_request = configuration.annotations().get(RECONCILE_AT) == Some(request);
+            (!has_request && !has_run(configuration)).then(|| Action::RetryConfiguration {
                 machine: member.machine.clone(),
                 name: configuration.name_any(),
                 request: request.clone(),
@@ -141,8 +141,8 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
         OwnedSecret::Ours { .. } | OwnedSecret::Foreign => None,
         // No configuration may reference a token before its copy exists.
         OwnedSecret::Missing if observed.configurations.is_empty() && last_copy.is_none() => {
-            let may_make_one = !observed.has_token_on_machines() && !observed.cluster.spec.paused;
-            let create = may_make_one.then_some(Action::CreateJoinToken);
+            let may_create = !observed.has_token_on_machines() && !observed.cluster.spec.paused;
+            let create = may_create.then_some(Action::CreateJoinToken);
             return create.into_iter().collect();
         }
         // The running machines accept only the old token, so it is restored from its copy.
@@ -153,15 +153,17 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
     let moves = &assessment.rollout.moves;
     let changes = moves
         .iter()
-        .filter_map(|(name, what)| change(inventory, assessment, name, what, now));
-    let (secrets, given) = (
+        .filter_map(|(name, step)| change(inventory, assessment, name, step, now));
+    let (secrets, delivered) = (
         &observed.secrets,
         assessment.wanted.as_ref().map(Wanted::secrets),
     );
-    let copies = given.into_iter().flat_map(|given| secrets.copy(given));
-    let unused = given
+    let copies = delivered
         .into_iter()
-        .flat_map(|given| secrets.clean_up(given, &observed.configurations));
+        .flat_map(|delivered| secrets.copy(delivered));
+    let unused = delivered
+        .into_iter()
+        .flat_map(|delivered| secrets.clean_up(delivered, &observed.configurations));
     join_token
         .into_iter()
         .chain(copies)
@@ -175,7 +177,7 @@ fn change(
     inventory: &Inventory<'_>,
     assessment: &Assessment,
     machine: &MachineName,
-    what: &Move,
+    step: &Move,
     now: Timestamp,
 ) -> Option<Action> {
     let existing = inventory.get(machine).configuration;
@@ -185,7 +187,7 @@ fn change(
         configuration.spec.hold = hold;
         marks.write_on(&mut configuration);
         if existing.is_some_and(|it| it.annotations().contains_key(labels::RESTORED)) {
-            note_that_it_runs(&mut configuration);
+            mark_as_restored(&mut configuration);
         }
         Some(Box::new(configuration))
     };
@@ -194,17 +196,17 @@ fn change(
         let mut configuration = desired(false, marks)?;
         let annotations = configuration.annotations_mut();
         annotations.remove(labels::JOIN_TARGET);
-        let target = founding::told_by(&spec).map(str::to_owned);
+        let target = cluster_init::join_target_in_spec(&spec).map(str::to_owned);
         annotations.extend(target.map(|target| (labels::JOIN_TARGET.to_owned(), target)));
         configuration.spec = spec;
         Some(configuration)
     };
-    let current_spec = || existing.map(|existing| without_fields_of_the_user(&existing.spec));
-    match what {
+    let current_spec = || existing.map(|existing| without_user_fields(&existing.spec));
+    match step {
         Move::Create => desired(false, &Marks::default()).map(Action::CreateConfiguration),
         Move::Readopt => desired(true, &Marks::default()).map(|mut configuration| {
             configuration.spec.full_install = false;
-            note_that_it_runs(&mut configuration);
+            mark_as_restored(&mut configuration);
             Action::CreateConfiguration(configuration)
         }),
         Move::StageJoin => match existing {
@@ -233,7 +235,7 @@ fn change(
         Move::Stage => {
             let marks = Marks {
                 failure: None,
-                ..marks_before_a_change(existing, marks)
+                ..annotations_before_change(existing, marks)
             };
             desired(true, &marks).map(Action::StageConfiguration)
         }
@@ -308,14 +310,14 @@ fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> Mach
     operation
 }
 
-fn note_that_it_runs(configuration: &mut NixosConfiguration) {
+fn mark_as_restored(configuration: &mut NixosConfiguration) {
     let annotations = configuration.annotations_mut();
     annotations.insert(labels::RESTORED.to_owned(), "true".to_owned());
 }
 
 /// The annotations for a configuration whose spec is about to change: the spec that the machine
 /// last ran and, if a change is in progress, the start time of that change.
-fn marks_before_a_change(existing: Option<&NixosConfiguration>, marks: Marks) -> Marks {
+fn annotations_before_change(existing: Option<&NixosConfiguration>, marks: Marks) -> Marks {
     let Some(existing) = existing else {
         return Marks::default();
     };
@@ -323,7 +325,7 @@ fn marks_before_a_change(existing: Option<&NixosConfiguration>, marks: Marks) ->
     if existing.spec.hold || (marks.changing_since.is_some() && marks.previous().is_some()) {
         return marks;
     }
-    marks.with_previous(&without_fields_of_the_user(&existing.spec))
+    marks.with_previous(&without_user_fields(&existing.spec))
 }
 
 /// Annotates the Machines whose full installation has succeeded.
@@ -338,10 +340,10 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
         .filter_map(|member| {
             let machine = inventory.get(&member.machine).machine?;
             let configuration = inventory.get(&member.machine).configuration?;
-            let is_noted = machine
+            let is_marked = machine
                 .annotations()
                 .contains_key(labels::FULL_INSTALLATION_APPLIED);
-            (is_installed(configuration) && !is_noted).then(|| Action::MarkInstalled {
+            (is_installed(configuration) && !is_marked).then(|| Action::MarkInstalled {
                 machine: member.machine.clone(),
                 configuration: configuration.name_any(),
                 version: machine.resource_version().unwrap_or_default(),
@@ -415,7 +417,7 @@ mod tests {
         for (hold, is_previous) in [(false, true), (true, false)] {
             let mut existing = NixosConfiguration::default();
             existing.spec.hold = hold;
-            let marks = marks_before_a_change(Some(&existing), Marks::default());
+            let marks = annotations_before_change(Some(&existing), Marks::default());
             assert_eq!(marks.previous().is_some(), is_previous, "hold: {hold}");
         }
     }

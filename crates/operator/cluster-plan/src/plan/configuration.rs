@@ -15,9 +15,9 @@ use serde_json::{Value, json};
 
 use crate::naming;
 use crate::role::Role;
-use crate::secrets::{Given, key_of};
+use crate::secrets::{DeliveredCopies, key_of};
 
-use super::founding::CLUSTER_NIX;
+use super::cluster_init::CLUSTER_NIX;
 use super::topology::{self, Topology, with_join, without_join};
 
 /// The key of the join token Secret that contains the token for k3s, RKE2 and k0s.
@@ -46,7 +46,7 @@ pub struct Wanted {
     /// Whether the join token Secret also has a kubeadm bootstrap token.
     has_bootstrap_token: bool,
     /// The copies of Secrets that are delivered to the machines.
-    secrets: Given,
+    secrets: DeliveredCopies,
     reboot: RebootPolicy,
     revision: Revision,
 }
@@ -76,11 +76,11 @@ impl Wanted {
         commit: &CommitId,
         topology: &Topology,
         has_bootstrap_token: bool,
-        secrets: Given,
+        secrets: DeliveredCopies,
     ) -> Self {
         let spec = &cluster.spec;
         let subdirectory = spec.configuration_subdir.clone();
-        let mut wanted = Self {
+        let mut desired_state = Self {
             repository: repository.clone(),
             commit: commit.clone(),
             subdirectory: subdirectory.filter(|path| !path.is_empty()),
@@ -92,13 +92,13 @@ impl Wanted {
             reboot: spec.rollout().reboot,
             revision: Revision::default(),
         };
-        let generated = naming::content_hash(&wanted.generated().to_string());
-        wanted.revision = Revision::new(commit.as_str(), &generated);
-        wanted
+        let generated = naming::content_hash(&desired_state.generated().to_string());
+        desired_state.revision = Revision::new(commit.as_str(), &generated);
+        desired_state
     }
 
     /// The copies of Secrets that are delivered to the machines.
-    pub fn secrets(&self) -> &Given {
+    pub fn secrets(&self) -> &DeliveredCopies {
         &self.secrets
     }
 
@@ -242,7 +242,7 @@ fn with_reboot(reboot: RebootPolicy) -> Option<Activation> {
 }
 
 /// The spec without the fields that belong to the user.
-pub fn without_fields_of_the_user(existing: &NixosConfigurationSpec) -> NixosConfigurationSpec {
+pub fn without_user_fields(existing: &NixosConfigurationSpec) -> NixosConfigurationSpec {
     let activation = existing.activation.as_ref();
     NixosConfigurationSpec {
         activation: activation.and_then(|activation| with_reboot(activation.reboot)),
@@ -273,7 +273,7 @@ pub fn uses_bootstrap_token(configuration: &NixosConfiguration) -> bool {
 /// - the join target, which matters only on an empty disk
 /// - referencing a Secret instead of its copy, or the reverse
 /// - `activation`, which belongs to the user, unless only `desired` allows a reboot
-pub fn asks_for_the_same(
+pub fn is_same_revision(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
 ) -> bool {
@@ -293,11 +293,11 @@ pub fn asks_for_the_same(
     };
     (may_reboot(existing) || !may_reboot(desired))
         && comparable(existing) == comparable(desired)
-        && (files(existing) == files(&naming_the_same_secrets(existing, desired)))
+        && (files(existing) == files(&with_existing_secret_names(existing, desired)))
 }
 
 /// Returns `desired` with the Secret names of `existing` wherever one is a copy of the other.
-fn naming_the_same_secrets(
+fn with_existing_secret_names(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
 ) -> NixosConfigurationSpec {
@@ -307,10 +307,10 @@ fn naming_the_same_secrets(
         .iter_mut()
         .zip(&existing.additional_files)
     {
-        if let (Some(wanted), Some(named)) = (&mut file.secret_ref, &other.secret_ref)
-            && naming::are_copies(&wanted.name, &named.name)
+        if let (Some(target), Some(referenced)) = (&mut file.secret_ref, &other.secret_ref)
+            && naming::are_copies(&target.name, &referenced.name)
         {
-            wanted.name.clone_from(&named.name);
+            target.name.clone_from(&referenced.name);
         }
     }
     desired
@@ -327,9 +327,9 @@ pub fn follows_a_secret(
         references.map(|reference| reference.name.clone()).collect()
     };
     let pairs = names(existing).into_iter().zip(names(desired));
-    pairs
-        .into_iter()
-        .any(|(named, wanted)| named.len() < wanted.len() && naming::are_copies(&wanted, &named))
+    pairs.into_iter().any(|(referenced, copy)| {
+        referenced.len() < copy.len() && naming::are_copies(&copy, &referenced)
+    })
 }
 
 fn comparable_file(file: &AdditionalFile) -> AdditionalFile {
@@ -349,7 +349,7 @@ mod tests {
     use crate::fixtures::{cluster, machine};
     use nico_api::references::SecretReference;
 
-    fn wanted(cluster: &KubernetesCluster) -> Wanted {
+    fn desired_state(cluster: &KubernetesCluster) -> Wanted {
         Wanted::new(
             cluster,
             &"https://git.example/clusters.git".parse().unwrap(),
@@ -359,7 +359,7 @@ mod tests {
                 ..Topology::default()
             },
             false,
-            Given::default(),
+            DeliveredCopies::default(),
         )
     }
 
@@ -372,7 +372,7 @@ mod tests {
             full_install: false,
             existing: None,
         };
-        wanted(cluster).configuration(cluster, &member)
+        desired_state(cluster).configuration(cluster, &member)
     }
 
     #[test]
@@ -409,7 +409,7 @@ mod tests {
                     "fullInstall": false,
                     "machineRef": {"name": "w-01"},
                     "additionalFiles": [
-                        {"path": "cluster.nix", "valueType": "Inline", "inline": wanted(&cluster).topology, "deliver": "Flake"},
+                        {"path": "cluster.nix", "valueType": "Inline", "inline": desired_state(&cluster).topology, "deliver": "Flake"},
                         {"path": "join-token", "valueType": "SecretRef", "secretRef": {"name": "home-join-token", "key": "token"}, "deliver": "Host"},
                         {"path": "machine-ssh-key", "valueType": "SecretRef", "secretRef": {"name": "w-01-key", "key": "ssh-privatekey"}, "deliver": "Host"},
                     ],
@@ -437,9 +437,9 @@ mod tests {
         let mut existing = desired.clone();
         existing.full_install = true;
         existing.activation = Some(nico_api::nixos_configuration::Activation::default());
-        assert!(asks_for_the_same(&existing, &desired));
+        assert!(is_same_revision(&existing, &desired));
         existing.reference = "main".to_owned();
-        assert!(!asks_for_the_same(&existing, &desired));
+        assert!(!is_same_revision(&existing, &desired));
     }
 
     #[test]
@@ -448,14 +448,14 @@ mod tests {
         let desired = configuration(&cluster, &machine("w-01")).spec;
         let mut existing = desired.clone();
         let server = topology::Member::default();
-        let text = with_join(&wanted(&cluster).topology, &server);
+        let text = with_join(&desired_state(&cluster).topology, &server);
         existing.additional_files[0].inline = Some(text);
         assert_ne!(existing, desired);
-        assert!(asks_for_the_same(&existing, &desired));
+        assert!(is_same_revision(&existing, &desired));
         cluster.spec.rollout = serde_json::from_value(json!({"reboot": "IfNeeded"})).unwrap();
         let rebooting = configuration(&cluster, &machine("w-01")).spec;
-        assert!(!asks_for_the_same(&existing, &rebooting));
-        assert!(asks_for_the_same(&rebooting, &desired));
+        assert!(!is_same_revision(&existing, &rebooting));
+        assert!(is_same_revision(&rebooting, &desired));
         let activation = serde_json::to_value(rebooting.activation).unwrap();
         assert_eq!(
             activation,
@@ -469,7 +469,7 @@ mod tests {
         let revision = |change: fn(&mut KubernetesCluster)| {
             let mut cluster = cluster("home");
             change(&mut cluster);
-            wanted(&cluster).revision().configuration_hash
+            desired_state(&cluster).revision().configuration_hash
         };
         let same = revision(|_| {});
         assert_eq!(same, revision(|cluster| cluster.spec.paused = true));

@@ -34,20 +34,20 @@ pub fn next(inventory: &Inventory<'_>) -> Deletion {
     // The inventory has only one configuration per machine, but all of them must be deleted.
     let (workers, control_plane): (Vec<_>, Vec<_>) = (observed.configurations.values())
         .partition(|configuration| role_of(configuration) == Role::Worker);
-    let (in_hand, later) = match (workers.is_empty(), control_plane.is_empty()) {
+    let (to_delete, later) = match (workers.is_empty(), control_plane.is_empty()) {
         (true, _) => (&control_plane, ""),
         (false, true) => (&workers, ""),
         (false, false) => (&workers, "; then the control plane"),
     };
-    if !in_hand.is_empty() {
+    if !to_delete.is_empty() {
         actions.extend(
-            in_hand
+            to_delete
                 .iter()
                 .filter_map(|configuration| delete(configuration)),
         );
         return Deletion {
             actions,
-            message: waiting(in_hand, later),
+            message: waiting(to_delete, later),
         };
     }
     if inventory.iter().any(|(_, view)| view.claim.is_some()) {
@@ -118,8 +118,8 @@ pub(super) fn role_of(configuration: &NixosConfiguration) -> Role {
         .unwrap_or(Role::Worker)
 }
 
-fn waiting(in_hand: &[&NixosConfiguration], later: &str) -> String {
-    let details: Vec<String> = in_hand
+fn waiting(to_delete: &[&NixosConfiguration], later: &str) -> String {
+    let details: Vec<String> = to_delete
         .iter()
         .map(|configuration| {
             let status = configuration.status.as_ref();

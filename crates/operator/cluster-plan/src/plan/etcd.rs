@@ -52,7 +52,7 @@ impl Membership {
     pub fn of(inventory: &Inventory<'_>) -> Option<Self> {
         match EtcdStatus::from_reports(&own_reports(inventory)) {
             Some(status) => Some(observed(inventory, &status)),
-            None => remembered(inventory).or_else(|| inferred(inventory)),
+            None => from_last_status(inventory).or_else(|| inferred(inventory)),
         }
     }
 
@@ -103,7 +103,7 @@ impl Peer {
     }
 
     /// A sentence about a member that is unhealthy or does not vote; `None` for a healthy voter.
-    pub fn complaint(&self) -> Option<String> {
+    pub fn describe_problem(&self) -> Option<String> {
         let learner = self.is_learner.then_some("does not vote yet");
         let problem = learner.or(self.problem.as_deref())?;
         Some(match (&self.machine, self.id) {
@@ -167,7 +167,7 @@ fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
         let machine = machine_of(inventory, status, member);
         let problem = match health {
             Health::Healthy => None,
-            Health::NoAnswer => silence(inventory, machine, member),
+            Health::NoAnswer => explain_no_response(inventory, machine, member),
             other => Some(other.to_string()),
         };
         Peer {
@@ -195,7 +195,7 @@ fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
 }
 
 /// Explains why a member did not respond. A member that NICO cannot query is judged by its Node.
-fn silence(
+fn explain_no_response(
     inventory: &Inventory<'_>,
     machine: Option<&MachineName>,
     member: &Member,
@@ -216,7 +216,7 @@ fn silence(
         None => {
             let is_unowned = |node: &&Node| inventory.iter().all(|(_, it)| it.node != Some(node));
             let mut nodes = inventory.nodes.into_iter().flatten().filter(is_unowned);
-            nodes.find(|node| goes_by(member, names_of_node(node)))
+            nodes.find(|node| is_known_as(member, names_of_node(node)))
         }
     };
     (!node.is_some_and(|node| node.ready)).then(|| Health::NoAnswer.to_string())
@@ -234,13 +234,13 @@ fn machine_of<'a>(
         .iter()
         .find(|(_, view)| id_of(view) == Some(member.id));
     let by_name = || {
-        let mut silent = inventory
+        let mut unidentified = inventory
             .iter()
             .filter(|(_, view)| !id_of(view).is_some_and(is_listed));
-        silent.find(|(name, view)| {
+        unidentified.find(|(name, view)| {
             let address = view.machine.and_then(|machine| machine.spec.address());
             let of_node = view.node.into_iter().flat_map(names_of_node);
-            goes_by(member, of_node.chain(address).chain([name.as_str()]))
+            is_known_as(member, of_node.chain(address).chain([name.as_str()]))
         })
     };
     by_id.or_else(by_name).map(|(name, _)| name)
@@ -255,7 +255,7 @@ fn names_of_node(node: &Node) -> impl Iterator<Item = &str> {
 
 /// Whether one of the names or addresses is the member's. k3s and RKE2 append eight hexadecimal
 /// digits to the node's name.
-fn goes_by<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> bool {
+fn is_known_as<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> bool {
     let is_suffix = |text: &str| text.len() == 8 && text.bytes().all(|it| it.is_ascii_hexdigit());
     let node = match member.name.rsplit_once('-') {
         Some((node, suffix)) if is_suffix(suffix) => node,
@@ -271,16 +271,16 @@ fn goes_by<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> boo
 
 /// The members in the last status, for use when no member responds. `nico plan` inspects no hosts,
 /// so it takes the members' health from the status too.
-fn remembered(inventory: &Inventory<'_>) -> Option<Membership> {
+fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
     let last = inventory.observed.cluster.status.as_ref()?.etcd.as_ref()?;
-    let is_asked = !inventory.observed.inspections.is_empty();
+    let is_inspected = !inventory.observed.inspections.is_empty();
     let states = || inventory.iter().filter_map(|(_, view)| local_etcd(view));
     let is_down = |etcd: &LocalEtcd| matches!(etcd, LocalEtcd::Down(_));
-    let has_moved_on = matches!(inventory.observed.workload, Workload::Answers(_))
+    let has_no_visible_etcd = matches!(inventory.observed.workload, Workload::Answers(_))
         && states().next().is_some()
         && !states().any(is_down)
         && inventory.observed.inspections.values().all(Result::is_ok);
-    if has_moved_on {
+    if has_no_visible_etcd {
         // The cluster works without an etcd that NICO can see.
         return None;
     }
@@ -289,9 +289,9 @@ fn remembered(inventory: &Inventory<'_>) -> Option<Membership> {
         name: member.name.clone(),
         machine: member.machine.as_deref().and_then(|it| it.parse().ok()),
         is_learner: member.learner,
-        is_leader: !is_asked && last.leader.as_ref() == Some(&member.name),
-        is_up: !is_asked && member.healthy,
-        problem: match is_asked {
+        is_leader: !is_inspected && last.leader.as_ref() == Some(&member.name),
+        is_up: !is_inspected && member.healthy,
+        problem: match is_inspected {
             true => Some(Health::NoAnswer.to_string()),
             false => member.message.clone(),
         },
@@ -299,7 +299,7 @@ fn remembered(inventory: &Inventory<'_>) -> Option<Membership> {
     Some(Membership {
         peers: last.members.iter().map(peer).collect(),
         alarms: last.alarms.clone(),
-        is_leaderless: match is_asked {
+        is_leaderless: match is_inspected {
             true => states().any(is_down),
             false => last.leader.is_none(),
         },

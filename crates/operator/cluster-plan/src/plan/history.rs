@@ -16,8 +16,8 @@ pub(super) fn last_target(observed: &Observed) -> Option<Revision> {
 }
 
 /// The stored status of the rollout to a revision, if that is the current or most recent rollout.
-pub(super) fn rollout_so_far(observed: &Observed, wanted: &Revision) -> Option<RolloutStatus> {
+pub(super) fn rollout_so_far(observed: &Observed, desired: &Revision) -> Option<RolloutStatus> {
     last_status(observed).rollout.filter(|last| {
-        last.target_commit == wanted.commit && last.target_hash == wanted.configuration_hash
+        last.target_commit == desired.commit && last.target_hash == desired.configuration_hash
     })
 }

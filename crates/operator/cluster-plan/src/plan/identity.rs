@@ -29,7 +29,7 @@ struct Evidence {
     /// One of the Node's addresses is a name or an address of the machine.
     by_address: bool,
     /// The Node's name is one of the machine's names with a domain added or removed.
-    by_first_name: bool,
+    by_short_name: bool,
 }
 
 /// The known names and identifiers of a machine.
@@ -67,7 +67,7 @@ pub fn node_of<'n>(
         );
         let (evidence, node) = search.most_likely(&known)?;
         search
-            .rival(&known, evidence, node)
+            .competitor(&known, evidence, node)
             .is_none()
             .then_some(node)
     })
@@ -87,13 +87,13 @@ pub fn describe_search(observed: &Observed, nodes: &[Node], machine: &MachineNam
         }
     }
     let contested = search.most_likely(&known).and_then(|(evidence, node)| {
-        let rival = search.rival(&known, evidence, node)?;
+        let competitor = search.competitor(&known, evidence, node)?;
         Some(format!(
             "Node {} matches Machine {} at least as well",
-            node.name, rival.machine
+            node.name, competitor.machine
         ))
     });
-    let there_are = contested.unwrap_or_else(|| search.strangers());
+    let there_are = contested.unwrap_or_else(|| search.unmatched());
     format!("looked for {}; {there_are}", names.join(", "))
 }
 
@@ -138,17 +138,17 @@ impl<'a, 'n> Search<'a, 'n> {
     }
 
     fn evidence(&self, known: &Known<'_>, node: &Node) -> Evidence {
-        let is_called = |name: Option<&str>| name.is_some_and(|name| is_same(name, &node.name));
+        let is_named = |name: Option<&str>| name.is_some_and(|name| is_same(name, &node.name));
         let mut addresses = node.addresses.iter();
         Evidence {
-            by_machine_name: is_called(Some(known.machine)),
-            by_own_name: is_called(known.own_name),
-            by_host_name: is_called(known.host_name) || is_called(known.address),
+            by_machine_name: is_named(Some(known.machine)),
+            by_own_name: is_named(known.own_name),
+            by_host_name: is_named(known.host_name) || is_named(known.address),
             by_machine_id: known.id.is_some()
                 && known.id == node.machine_id.as_deref()
                 && known.id.is_some_and(|id| self.is_unique(id)),
             by_address: addresses.any(|address| known.names().any(|name| is_same(name, address))),
-            by_first_name: known
+            by_short_name: known
                 .names()
                 .any(|name| differs_by_domain(name, &node.name)),
         }
@@ -167,13 +167,13 @@ impl<'a, 'n> Search<'a, 'n> {
     }
 
     /// Another machine of the cluster whose best match is also `node`, with at least as much evidence.
-    fn rival(&self, known: &Known<'_>, evidence: Evidence, node: &Node) -> Option<Known<'a>> {
+    fn competitor(&self, known: &Known<'_>, evidence: Evidence, node: &Node) -> Option<Known<'a>> {
         self.members()
             .filter(|other| other.machine != known.machine)
             .filter(|other| self.evidence(other, node) >= evidence)
             .find(|other| {
-                let wanted = self.most_likely(other);
-                wanted.is_some_and(|(_, wanted)| wanted.name == node.name)
+                let best = self.most_likely(other);
+                best.is_some_and(|(_, best)| best.name == node.name)
             })
     }
 
@@ -181,27 +181,29 @@ impl<'a, 'n> Search<'a, 'n> {
     /// configuration.
     fn members(&self) -> impl Iterator<Item = Known<'a>> {
         let observed = self.observed;
-        let held = observed.machines.iter();
-        let held = held.filter(|(_, machine)| matches!(observed.claim(machine), Claim::Ours(_)));
+        let claimed = observed.machines.iter();
+        let claimed =
+            claimed.filter(|(_, machine)| matches!(observed.claim(machine), Claim::Ours(_)));
         let configured = observed.configurations.values();
         let deleted = configured
             .map(|configuration| configuration.spec.machine_ref.name.as_str())
             .filter(|name| !is_machine(observed, name));
-        held.map(|(name, machine)| Known::of(name.as_str(), Some(machine)))
+        claimed
+            .map(|(name, machine)| Known::of(name.as_str(), Some(machine)))
             .chain(deleted.map(|name| Known::of(name, None)))
     }
 
     /// Describes the Nodes that are not named after a Machine.
-    fn strangers(&self) -> String {
+    fn unmatched(&self) -> String {
         if self.nodes.is_empty() {
             return "the cluster has no Nodes".to_owned();
         }
         let names = self.nodes.iter().map(|node| node.name.as_str());
-        let strangers = names.filter(|name| !is_machine(self.observed, name));
-        let strangers: Vec<&str> = strangers.collect();
-        let shown = strangers.iter().take(SHOWN_NODES).copied();
+        let unmatched = names.filter(|name| !is_machine(self.observed, name));
+        let unmatched: Vec<&str> = unmatched.collect();
+        let shown = unmatched.iter().take(SHOWN_NODES).copied();
         let shown = shown.collect::<Vec<_>>().join(", ");
-        match strangers.len() {
+        match unmatched.len() {
             0 => "all Nodes are named after other Machines".to_owned(),
             1..=SHOWN_NODES => format!("Nodes not named after a Machine: {shown}"),
             count => format!(

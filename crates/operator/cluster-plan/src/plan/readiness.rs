@@ -15,8 +15,8 @@ use crate::observed::{Node, Observed, Workload};
 use crate::role::Role;
 use crate::secrets::runs_with;
 
-use super::configuration::{asks_for_the_same, follows_a_secret};
-use super::founding;
+use super::cluster_init;
+use super::configuration::{follows_a_secret, is_same_revision};
 use super::host::{Host, Operation};
 use super::identity::describe_search;
 use super::inventory::{Inventory, MachineView};
@@ -36,7 +36,7 @@ pub struct MachineState {
     pub updated: bool,
     /// Whether the machine runs the desired revision although its configuration specifies another
     /// one, which was staged but never activated.
-    pub runs_wanted: bool,
+    pub runs_desired: bool,
     /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
     /// The state of the machine's Node in the workload cluster.
@@ -46,7 +46,7 @@ pub struct MachineState {
     /// The machine's Node, as last observed.
     pub seen: Option<Node>,
     /// Whether the configuration has `spec.hold` set: it is staged but not activated.
-    pub is_held: bool,
+    pub is_on_hold: bool,
     /// The facts that matter if the machine starts with an empty disk.
     pub disk: EmptyDisk,
     /// Whether the configuration references a Secret directly, as earlier versions of NICO did,
@@ -68,9 +68,9 @@ pub struct MachineState {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EmptyDisk {
     /// Whether the machine would initialize the cluster instead of joining it.
-    pub founds: bool,
+    pub initializes: bool,
     /// Whether the join target in the machine's configuration has to be replaced.
-    pub has_old_server: bool,
+    pub has_old_join_target: bool,
     /// Whether the machine's first configuration wipes the disk.
     pub is_wiped: bool,
     /// Whether the machine has been reinstalled since its Node registered.
@@ -89,7 +89,7 @@ pub enum ConfigurationState {
     /// The machine runs an earlier spec, and the current one is being staged.
     Staging(Progress),
     /// The machine runs an earlier spec, and the current one is staged.
-    Staged(Prepared),
+    Staged(StagedRevision),
     /// An earlier spec was applied, and the current one is released for activation but not applied yet.
     Behind(Progress),
     /// The machine runs the current spec.
@@ -98,7 +98,7 @@ pub enum ConfigurationState {
 
 /// A system that is staged on a machine and not yet activated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Prepared {
+pub struct StagedRevision {
     /// The system's Kubernetes version, if it could be determined.
     pub kubernetes_version: Option<String>,
     /// Whether the machine already runs this exact system and needs no reboot. Most commits change
@@ -114,12 +114,12 @@ pub struct Progress {
     /// The step that the last attempt reached.
     pub step: Option<Step>,
     /// The error that keeps the configuration from being applied.
-    pub obstacle: Obstacle,
+    pub error: ApplyError,
 }
 
 /// The kind of error that keeps a configuration from being applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum ApplyError {
     /// No error, or a transient one.
     #[default]
     None,
@@ -131,7 +131,7 @@ pub enum Obstacle {
     Stalled,
 }
 
-impl Obstacle {
+impl ApplyError {
     /// Whether an attempt has failed.
     pub fn is_failure(self) -> bool {
         matches!(self, Self::NotActivated | Self::Stalled)
@@ -210,7 +210,7 @@ impl MachineState {
             self.configuration,
             ConfigurationState::Applied | ConfigurationState::Behind(_)
         );
-        self.disk.has_old_server && self.updated && !self.is_held && runs_something
+        self.disk.has_old_join_target && self.updated && !self.is_on_hold && runs_something
     }
 
     /// The reason why the machine is not ready, worded to follow its name; `None` if it is ready.
@@ -256,13 +256,13 @@ impl MachineState {
 
     /// Whether activating the staged system would leave the running system unchanged.
     pub fn keeps_its_system(&self) -> bool {
-        matches!(&self.configuration, ConfigurationState::Staged(prepared) if prepared.is_running)
+        matches!(&self.configuration, ConfigurationState::Staged(staged) if staged.is_running)
     }
 
     /// Whether the machine's configuration is stalled: it is not retried until something changes.
     pub fn is_stalled(&self) -> bool {
         self.progress()
-            .is_some_and(|progress| progress.obstacle == Obstacle::Stalled)
+            .is_some_and(|progress| progress.error == ApplyError::Stalled)
     }
 }
 
@@ -276,16 +276,16 @@ pub fn judge(
     let (observed, view) = (inventory.observed, inventory.get(machine));
     let existing = view.configuration;
     let updated = match (existing, desired) {
-        (Some(existing), Some(desired)) => asks_for_the_same(&existing.spec, &desired.spec),
+        (Some(existing), Some(desired)) => is_same_revision(&existing.spec, &desired.spec),
         (existing, _) => existing.is_some(),
     };
     let marks = existing.map(Marks::of).unwrap_or_default();
     let is_untouched =
         |existing: &&NixosConfiguration| existing.spec.hold && marks.changing_since.is_none();
-    let runs_wanted = existing
+    let runs_desired = existing
         .filter(is_untouched)
         .and_then(|_| Some((marks.previous()?, desired?)))
-        .is_some_and(|(runs, desired)| asks_for_the_same(&runs, &desired.spec));
+        .is_some_and(|(runs, desired)| is_same_revision(&runs, &desired.spec));
     let status = existing.and_then(|existing| existing.status.as_ref());
     let applied = status.and_then(|status| status.applied_commit.as_ref());
     let node = node_state(inventory, machine);
@@ -301,7 +301,7 @@ pub fn judge(
         // and its member counts toward the quorum. Its next revision is an update, not a join.
         let has_joined = matches!(&state, ConfigurationState::New(progress)
             if marks.previous.is_some()
-                || has_data && progress.obstacle.is_failure()
+                || has_data && progress.error.is_failure()
                 || has_data && is_member && (!updated || existing.spec.hold));
         match has_joined && role == Role::ControlPlane && observed.has_answered() {
             true => state_of(existing, true),
@@ -318,12 +318,12 @@ pub fn judge(
             .zip(desired)
             .is_some_and(|(existing, desired)| follows_a_secret(&existing.spec, &desired.spec)),
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing)),
-        runs_wanted,
+        runs_desired,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
         node,
         is_fresh: !matches!(observed.workload, Workload::Unreachable { .. })
             && !inventory.has_lost_kubeconfig(),
-        is_held: existing.is_some_and(|existing| existing.spec.hold),
+        is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
         seen: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
         host,
@@ -339,9 +339,9 @@ pub fn judge(
 
 fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     let secret = naming::join_token(&observed.name());
-    let wanted = observed.secrets.given_for(&secret);
+    let desired = observed.secrets.given_for(&secret);
     // Configurations from earlier versions of NICO reference the Secret itself.
-    wanted.is_some_and(|wanted| !runs_with(existing, wanted) && !runs_with(existing, &secret))
+    desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
 }
 
 /// A healthy machine needs a new join target only if the old one would make it initialize a second
@@ -352,18 +352,18 @@ fn empty_disk(
     desired: Option<&NixosConfiguration>,
     node: &NodeState,
 ) -> EmptyDisk {
-    let server = desired.and_then(founding::join_target);
-    let told = view.configuration.and_then(founding::join_target);
-    let would_found = told == Some(machine.as_str());
+    let server = desired.and_then(cluster_init::join_target);
+    let current = view.configuration.and_then(cluster_init::join_target);
+    let would_initialize = current == Some(machine.as_str());
     let is_down = matches!(node, NodeState::Missing(_) | NodeState::NotReady(_));
-    let is_another = told.is_some() && server.is_some() && told != server;
+    let is_another = current.is_some() && server.is_some() && current != server;
     let installed = view
         .machine
         .and_then(|machine| machine.fact("system.machineId")?.as_str());
     let registered = view.node.and_then(|node| node.machine_id.as_deref());
     EmptyDisk {
-        founds: server == Some(machine.as_str()),
-        has_old_server: is_another && (would_found || is_down),
+        initializes: server == Some(machine.as_str()),
+        has_old_join_target: is_another && (would_initialize || is_down),
         is_wiped: desired.is_some_and(|desired| desired.spec.full_install),
         is_new: installed.is_some() && registered.is_some() && installed != registered,
     }
@@ -425,12 +425,12 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
         let is_reboot_due = status.reboot_required == Some(true)
             && activation.is_some_and(|it| it.reboot != RebootPolicy::Never);
         return ConfigurationState::Staged(match status.staged {
-            Some(staged) => Prepared {
+            Some(staged) => StagedRevision {
                 is_running: !is_reboot_due
                     && status.system_path.as_ref() == Some(&staged.system_path),
                 kubernetes_version: staged.kubernetes_version,
             },
-            None => Prepared::default(),
+            None => StagedRevision::default(),
         });
     }
     let progress = Progress {
@@ -443,10 +443,10 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
             .as_ref()
             .filter(|_| is_about_this_spec)
             .and_then(|attempt| attempt.step),
-        obstacle: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {
-            Obstacle::Stalled
+        error: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {
+            ApplyError::Stalled
         } else if has_reason(Reason::MachineNotReachable) {
-            Obstacle::Unreachable
+            ApplyError::Unreachable
         } else if [
             Reason::ActivationFailed,
             Reason::RolledBack,
@@ -455,9 +455,9 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
         .into_iter()
         .any(has_reason)
         {
-            Obstacle::NotActivated
+            ApplyError::NotActivated
         } else {
-            Obstacle::None
+            ApplyError::None
         },
     };
     match (ever_ran, existing.spec.hold) {
@@ -549,16 +549,16 @@ mod tests {
 
     #[test]
     fn the_last_known_nodes_count_while_the_cluster_is_unreachable() {
-        let silent = |last_nodes| Workload::Unreachable {
+        let unreachable = |last_nodes| Workload::Unreachable {
             is_refusal: false,
             since: at(1000),
             last_nodes,
             message: "refused".to_owned(),
         };
-        assert!(member(silent(Some(vec![node("cp-01", &[], true)]))).is_ready());
-        assert!(!member(silent(Some(vec![node("cp-01", &[], false)]))).is_ready());
+        assert!(member(unreachable(Some(vec![node("cp-01", &[], true)]))).is_ready());
+        assert!(!member(unreachable(Some(vec![node("cp-01", &[], false)]))).is_ready());
         assert!(
-            member(silent(None)).is_ready(),
+            member(unreachable(None)).is_ready(),
             "the last status lists it as ready"
         );
     }

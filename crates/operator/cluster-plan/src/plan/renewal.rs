@@ -58,7 +58,7 @@ pub fn is_best(published: &Published, need: Option<Need>, candidate: &Contents) 
     let Ok(known) = &published.contents else {
         return true;
     };
-    let lasts = need != Some(Need::Ending) || lasts_longer(candidate, known);
+    let lasts = need != Some(Need::Ending) || expires_later(candidate, known);
     candidate.authority() == known.authority() && lasts
 }
 
@@ -81,7 +81,7 @@ pub fn replacement<'a>(
                 .then_some((found, Cause::MachineLeft));
         }
         (Ok(_), Some(need @ (Need::Refused | Need::Silent))) => Cause::Need(need),
-        (Ok(known), Some(Need::Ending)) if lasts_longer(found.contents(), known) => {
+        (Ok(known), Some(Need::Ending)) if expires_later(found.contents(), known) => {
             Cause::Need(Need::Ending)
         }
         _ if published.machine.as_ref() == Some(found.machine()) => Cause::Changed,
@@ -100,7 +100,7 @@ fn is_orphaned(published: &Published, control_plane: &[MachineName]) -> bool {
         .is_none_or(|machine| !control_plane.contains(machine))
 }
 
-fn lasts_longer(one: &Contents, other: &Contents) -> bool {
+fn expires_later(one: &Contents, other: &Contents) -> bool {
     match (one.validity(), other.validity()) {
         (None, Some(_)) => true,
         (Some(one), Some(other)) => one.until > other.until,
@@ -131,12 +131,12 @@ mod tests {
         }
     }
 
-    fn silent(since: i64, is_refusal: bool) -> Workload {
+    fn unreachable(since: i64, is_refusal: bool) -> Workload {
         Workload::Unreachable {
             since: at(since),
             last_nodes: None,
             is_refusal,
-            message: "no answer".to_owned(),
+            message: "connection timed out".to_owned(),
         }
     }
 
@@ -153,12 +153,16 @@ mod tests {
         for (published, workload, expected) in [
             (published(LONG), answers(), None),
             (published(SHORT), answers(), Some(Need::Ending)),
-            (published(LONG), silent(NOW - 59, false), None),
-            (published(LONG), silent(NOW - 60, false), Some(Need::Silent)),
-            (published(LONG), silent(NOW, true), Some(Need::Refused)),
+            (published(LONG), unreachable(NOW - 59, false), None),
+            (
+                published(LONG),
+                unreachable(NOW - 60, false),
+                Some(Need::Silent),
+            ),
+            (published(LONG), unreachable(NOW, true), Some(Need::Refused)),
             (
                 published(SHORT),
-                silent(NOW - 60, true),
+                unreachable(NOW - 60, true),
                 Some(Need::Refused),
             ),
             (unusable, answers(), Some(Need::Unusable)),
@@ -198,12 +202,12 @@ mod tests {
             changed,
             Some(Cause::Changed),
         );
-        let new_authority = kubeconfig("cp-01", contents("ca2", "new", Some(LONG)));
+        let new_ca = kubeconfig("cp-01", contents("ca2", "new", Some(LONG)));
         row(
             "a new CA",
             published(LONG),
             answers(),
-            new_authority,
+            new_ca,
             Some(Cause::Changed),
         );
         row(
@@ -229,7 +233,7 @@ mod tests {
             endless,
             need(Need::Ending),
         );
-        let refused = silent(NOW, true);
+        let refused = unreachable(NOW, true);
         row(
             "rejected",
             published(LONG),
@@ -244,19 +248,19 @@ mod tests {
             same(),
             None,
         );
-        let long_silent = silent(NOW - 60, false);
+        let long_outage = unreachable(NOW - 60, false);
         row(
             "unreachable for a minute",
             published(LONG),
-            long_silent,
+            long_outage,
             of_another(),
             need(Need::Silent),
         );
-        let just_silent = silent(NOW - 5, false);
+        let short_outage = unreachable(NOW - 5, false);
         row(
             "briefly unreachable",
             published(LONG),
-            just_silent,
+            short_outage,
             of_another(),
             None,
         );
@@ -298,12 +302,12 @@ mod tests {
         let refused = Published {
             problem: Some(Problem {
                 reason: nico_api::reason::ClusterReason::KubeconfigNotProven,
-                message: "no answer".to_owned(),
+                message: "connection timed out".to_owned(),
                 needs_change: false,
             }),
             ..published(SHORT)
         };
-        let given = replacement(&refused, &silent(0, true), &[name("cp-01")], at(NOW));
+        let given = replacement(&refused, &unreachable(0, true), &[name("cp-01")], at(NOW));
         assert_eq!(given, None);
     }
 

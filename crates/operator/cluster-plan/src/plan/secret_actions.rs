@@ -6,12 +6,12 @@ use nico_api::NixosConfiguration;
 
 use crate::action::Action;
 use crate::observed::Observed;
-use crate::secrets::{Given, Secrets, have_owner, names};
+use crate::secrets::{DeliveredCopies, Secrets, have_owner, names};
 
 impl Secrets {
     /// Creates the copies in `given` that do not exist yet.
-    pub fn copy(&self, given: &Given) -> impl Iterator<Item = Action> {
-        let missing = given.iter();
+    pub fn copy(&self, delivered: &DeliveredCopies) -> impl Iterator<Item = Action> {
+        let missing = delivered.iter();
         let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
         missing.map(|(secret, copy)| Action::CopySecret {
             secret: secret.clone(),
@@ -22,11 +22,12 @@ impl Secrets {
     /// Deletes the copies that are not in `given`, not in use, and not needed for a rollback.
     pub fn clean_up(
         &self,
-        given: &Given,
+        delivered: &DeliveredCopies,
         configurations: &BTreeMap<String, NixosConfiguration>,
     ) -> impl Iterator<Item = Action> {
         let is_used = |copy: &String| {
-            given.values().any(|it| it == copy) || configurations.values().any(|it| names(it, copy))
+            delivered.values().any(|it| it == copy)
+                || configurations.values().any(|it| names(it, copy))
         };
         let unused = self.copies.iter().filter(move |(name, _)| !is_used(name));
         unused.map(|(name, copy)| Action::DeleteSecret {

@@ -12,12 +12,12 @@
 //!
 //! - [`candidates`]: checks whether a machine can be claimed
 //! - [`mismatch`]: replaces members that no longer match the selector
-//! - [`rivals`]: precedence between clusters
+//! - [`precedence`]: precedence between clusters
 //! - [`shortage`]: the messages about missing machines
 
 mod candidates;
 mod mismatch;
-mod rivals;
+mod precedence;
 mod shortage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use crate::plan::inventory::Inventory;
 use crate::plan::{deletion, readiness};
 use crate::role::Role;
 
-use candidates::{PassedOver, Verdict, judge, matching, names};
+use candidates::{Availability, Skipped, check_availability, matching, names};
 pub use mismatch::Kept;
 pub use shortage::Shortage;
 
@@ -76,26 +76,26 @@ impl PlaneSelection {
 pub fn select(inventory: &Inventory<'_>) -> Selection {
     let observed = inventory.observed;
     let spec = &observed.cluster.spec;
-    let left_to_elders = rivals::left_to_elders(inventory);
+    let reserved_by_older = precedence::reserved_by_older(inventory);
     let named_workers = names(spec.data_plane().named_machines());
     let search = |role, plane: &Plane, reserved: &BTreeSet<MachineName>| {
-        examine(inventory, role, plane, reserved, &left_to_elders)
+        examine(inventory, role, plane, reserved, &reserved_by_older)
     };
     let mut control = search(Role::ControlPlane, &spec.control_plane, &named_workers);
-    let chosen: BTreeSet<MachineName> = control
+    let selected: BTreeSet<MachineName> = control
         .members
         .iter()
         .chain(&control.free)
         .cloned()
         .chain(names(spec.control_plane.named_machines()))
         .collect();
-    let mut workers = search(Role::Worker, &spec.data_plane(), &chosen);
+    let mut workers = search(Role::Worker, &spec.data_plane(), &selected);
 
     let mut selection = Selection::default();
-    let in_sight = control.members.len() + control.free.len();
-    if observed.has_started() || in_sight >= control.wanted {
+    let available = control.members.len() + control.free.len();
+    if observed.has_started() || available >= control.wanted {
         selection.claim(Role::ControlPlane, &control);
-    } else if in_sight + control.giving_way.len() < control.wanted {
+    } else if available + control.yielding.len() < control.wanted {
         selection.releases.append(&mut control.members);
     }
     if control.members.len() == control.wanted || observed.has_started() {
@@ -103,8 +103,8 @@ pub fn select(inventory: &Inventory<'_>) -> Selection {
     } else {
         selection.releases.append(&mut workers.members);
     }
-    selection.control_plane = selection.settle(inventory, Role::ControlPlane, control);
-    selection.workers = selection.settle(inventory, Role::Worker, workers);
+    selection.control_plane = selection.finish_plane(inventory, Role::ControlPlane, control);
+    selection.workers = selection.finish_plane(inventory, Role::Worker, workers);
     selection
 }
 
@@ -114,20 +114,25 @@ impl Selection {
         self.control_plane.kept.iter().chain(&self.workers.kept)
     }
 
-    fn claim(&mut self, role: Role, plane: &Examined) {
+    fn claim(&mut self, role: Role, plane: &PlaneCandidates) {
         self.claims
             .extend(plane.free.iter().map(|name| (name.clone(), role)));
     }
 
     /// Completes the selection of a plane. Leaving machines without a configuration are released now.
-    fn settle(&mut self, inventory: &Inventory<'_>, role: Role, plane: Examined) -> PlaneSelection {
+    fn finish_plane(
+        &mut self,
+        inventory: &Inventory<'_>,
+        role: Role,
+        plane: PlaneCandidates,
+    ) -> PlaneSelection {
         let shortage = plane.shortage(role);
         let kept = plane.kept(inventory, role);
-        let (leaving, bare): (Vec<_>, Vec<_>) = plane
+        let (leaving, unconfigured): (Vec<_>, Vec<_>) = plane
             .leaving
             .into_iter()
             .partition(|name| inventory.get(name).configuration.is_some());
-        self.releases.extend(bare);
+        self.releases.extend(unconfigured);
         PlaneSelection {
             wanted: plane.wanted,
             members: plane.members,
@@ -139,7 +144,7 @@ impl Selection {
 }
 
 /// The intermediate selection of one plane.
-struct Examined {
+struct PlaneCandidates {
     wanted: usize,
     members: Vec<MachineName>,
     leaving: Vec<MachineName>,
@@ -148,20 +153,20 @@ struct Examined {
     /// The machines to claim now; at most as many as are missing or have to be replaced.
     free: Vec<MachineName>,
     /// The machines that another cluster has claimed and will release.
-    giving_way: Vec<MachineName>,
-    passed_over: BTreeMap<MachineName, PassedOver>,
+    yielding: Vec<MachineName>,
+    skipped: BTreeMap<MachineName, Skipped>,
     /// Whether the spec lists the machines by name, as opposed to using a selector.
     is_named: bool,
     problem: Option<String>,
 }
 
-impl Examined {
+impl PlaneCandidates {
     /// Moves surplus members to `leaving`, in this order: machines that no longer match the selector,
     /// machines that were already deselected, unhealthy machines, and the most recently selected ones.
     /// The first control plane node is always the last to go.
     ///
     /// Before the cluster has started, machines that no longer match leave immediately.
-    fn let_go(&mut self, inventory: &Inventory<'_>, role: Role) {
+    fn drop_surplus(&mut self, inventory: &Inventory<'_>, role: Role) {
         let observed = inventory.observed;
         if !observed.has_started() {
             let members = std::mem::take(&mut self.members);
@@ -173,25 +178,25 @@ impl Examined {
         if surplus == 0 {
             return;
         }
-        let chosen = chosen(observed, role);
+        let selected = selected(observed, role);
         let is_first = |place: usize| role == Role::ControlPlane && place == 0;
-        let worth = |(place, name): &(usize, MachineName)| {
-            let is_chosen = chosen.iter().any(|chosen| chosen == name.as_str());
+        let priority = |(place, name): &(usize, MachineName)| {
+            let was_selected = selected.iter().any(|selected| selected == name.as_str());
             let works = readiness::judge(inventory, name, role, None).is_alive();
             (
                 is_first(*place),
                 !self.mismatched.contains(name),
-                is_chosen,
+                was_selected,
                 works,
                 std::cmp::Reverse(*place),
             )
         };
-        let mut by_worth: Vec<_> = self.members.drain(..).enumerate().collect();
-        by_worth.sort_by_cached_key(worth);
-        let mut kept = by_worth.split_off(surplus);
+        let mut by_priority: Vec<_> = self.members.drain(..).enumerate().collect();
+        by_priority.sort_by_cached_key(priority);
+        let mut kept = by_priority.split_off(surplus);
         kept.sort_by_key(|(place, _)| *place);
         self.leaving
-            .extend(by_worth.into_iter().map(|(_, name)| name));
+            .extend(by_priority.into_iter().map(|(_, name)| name));
         self.members = kept.into_iter().map(|(_, name)| name).collect();
     }
 }
@@ -202,22 +207,22 @@ fn examine(
     role: Role,
     plane: &Plane,
     reserved: &BTreeSet<MachineName>,
-    left_to_elders: &BTreeSet<MachineName>,
-) -> Examined {
+    reserved_by_older: &BTreeSet<MachineName>,
+) -> PlaneCandidates {
     let observed = inventory.observed;
-    let held: BTreeSet<MachineName> = inventory
+    let claimed: BTreeSet<MachineName> = inventory
         .claimed(role)
         .map(|(name, _)| name.clone())
         .collect();
     let wanted = plane.size();
-    let mut examined = Examined {
+    let mut examined = PlaneCandidates {
         wanted,
         members: vec![],
         leaving: vec![],
         mismatched: BTreeSet::new(),
         free: vec![],
-        giving_way: vec![],
-        passed_over: BTreeMap::new(),
+        yielding: vec![],
+        skipped: BTreeMap::new(),
         is_named: plane.named_machines().is_some(),
         problem: None,
     };
@@ -225,8 +230,8 @@ fn examine(
         Some(list) => {
             let list: Vec<MachineName> = list.iter().filter_map(|name| name.parse().ok()).collect();
             let (members, others): (Vec<_>, Vec<_>) =
-                list.into_iter().partition(|name| held.contains(name));
-            examined.leaving = held
+                list.into_iter().partition(|name| claimed.contains(name));
+            examined.leaving = claimed
                 .into_iter()
                 .filter(|name| !members.contains(name))
                 .collect();
@@ -238,10 +243,10 @@ fn examine(
             if let Ok(matching) = &matching
                 && plane.machine_selector.is_some()
             {
-                examined.mismatched = held.difference(matching).cloned().collect();
+                examined.mismatched = claimed.difference(matching).cloned().collect();
             }
-            examined.members = in_order_of_choice(observed, role, held);
-            examined.let_go(inventory, role);
+            examined.members = in_order_of_choice(observed, role, claimed);
+            examined.drop_surplus(inventory, role);
             let matching = matching.unwrap_or_else(|problem| {
                 examined.problem = Some(problem);
                 BTreeSet::new()
@@ -251,7 +256,7 @@ fn examine(
                 .filter(|name| !reserved.contains(name))
                 .filter(|name| !examined.members.contains(name) && !examined.leaving.contains(name))
                 .collect();
-            candidates.sort_by_key(|name| !observed.had(&observed.machines[name], role));
+            candidates.sort_by_key(|name| !observed.had_role(&observed.machines[name], role));
             candidates
         }
     };
@@ -261,27 +266,27 @@ fn examine(
     // A machine that has lost its claim may still have a configuration for the other role.
     let is_named = examined.is_named;
     let other_role = |name: &MachineName| {
-        let carried = inventory.get(name).configuration.map(deletion::role_of);
-        carried.filter(|carried| *carried != role && !is_named)
+        let configured_role = inventory.get(name).configuration.map(deletion::role_of);
+        configured_role.filter(|configured_role| *configured_role != role && !is_named)
     };
     for name in candidates {
         // A former member of a restored cluster is reclaimed even before its host has been probed.
-        let is_back = observed
+        let is_former_member = observed
             .machines
             .get(&name)
-            .is_some_and(|machine| observed.had(machine, role))
+            .is_some_and(|machine| observed.had_role(machine, role))
             && (inventory.get(&name).configuration.is_some() || observed.has_answered());
-        let verdict = match other_role(&name) {
-            _ if is_back => Verdict::Free,
-            Some(other) => Verdict::PassedOver(PassedOver::OtherRole(other)),
-            None => judge(inventory, &name, left_to_elders),
+        let availability = match other_role(&name) {
+            _ if is_former_member => Availability::Free,
+            Some(other) => Availability::Skipped(Skipped::OtherRole(other)),
+            None => check_availability(inventory, &name, reserved_by_older),
         };
-        match verdict {
-            Verdict::Free if examined.free.len() < claimable => examined.free.push(name),
-            Verdict::Free => {}
-            Verdict::GivingWay => examined.giving_way.push(name),
-            Verdict::PassedOver(why) => {
-                examined.passed_over.insert(name, why);
+        match availability {
+            Availability::Free if examined.free.len() < claimable => examined.free.push(name),
+            Availability::Free => {}
+            Availability::Yielding => examined.yielding.push(name),
+            Availability::Skipped(why) => {
+                examined.skipped.insert(name, why);
             }
         }
     }
@@ -293,22 +298,22 @@ fn examine(
 fn in_order_of_choice(
     observed: &Observed,
     role: Role,
-    held: BTreeSet<MachineName>,
+    claimed: BTreeSet<MachineName>,
 ) -> Vec<MachineName> {
-    let chosen = chosen(observed, role);
+    let selected = selected(observed, role);
     let place = |name: &MachineName| {
-        chosen
+        selected
             .iter()
-            .position(|chosen| chosen == name.as_str())
+            .position(|selected| selected == name.as_str())
             .unwrap_or(usize::MAX)
     };
-    let mut members: Vec<MachineName> = held.into_iter().collect();
+    let mut members: Vec<MachineName> = claimed.into_iter().collect();
     members.sort_by_key(place);
     members
 }
 
 /// The selected machines according to the last status.
-fn chosen(observed: &Observed, role: Role) -> &[String] {
+fn selected(observed: &Observed, role: Role) -> &[String] {
     let status = observed.cluster.status.as_ref();
     status.map_or(&[][..], |status| match role {
         Role::ControlPlane => &status.selected_control_plane_machines,

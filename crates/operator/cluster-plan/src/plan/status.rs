@@ -36,13 +36,13 @@ use super::{Assessment, actions};
 
 /// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Verdict {
+struct ConditionState {
     truth: Truth,
     reason: Reason,
     message: String,
 }
 
-impl Verdict {
+impl ConditionState {
     fn new(truth: impl Into<Truth>, reason: Reason, message: impl Into<String>) -> Self {
         Self {
             truth: truth.into(),
@@ -51,7 +51,7 @@ impl Verdict {
         }
     }
 
-    fn holds(&self) -> bool {
+    fn is_true(&self) -> bool {
         self.truth == Truth::True
     }
 }
@@ -109,7 +109,7 @@ pub fn while_deleting(
     deletion: &Deletion,
     now: Timestamp,
 ) -> KubernetesClusterStatus {
-    let ready = Verdict::new(false, Reason::Deleting, &*deletion.message);
+    let ready = ConditionState::new(false, Reason::Deleting, &*deletion.message);
     KubernetesClusterStatus {
         phase: Some(Phase::Deleting),
         observed_generation: observed.cluster.metadata.generation,
@@ -123,16 +123,16 @@ pub fn while_deleting(
 fn with_conditions<const N: usize>(
     observed: &Observed,
     now: Timestamp,
-    verdicts: [(&str, Verdict); N],
+    states: [(&str, ConditionState); N],
 ) -> Vec<k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition> {
     let mut conditions = last_status(observed).conditions;
-    for (kind, verdict) in verdicts {
+    for (kind, state) in states {
         condition::set(
             &mut conditions,
             kind,
-            verdict.truth,
-            verdict.reason,
-            verdict.message,
+            state.truth,
+            state.reason,
+            state.message,
             observed.cluster.metadata.generation,
             now,
         );
@@ -176,7 +176,7 @@ impl Report<'_> {
         Some(format!("{} {why}", member.machine))
     }
 
-    fn machines_selected(&self) -> Verdict {
+    fn machines_selected(&self) -> ConditionState {
         let selection = &self.assessment.selection;
         let shortages: Vec<_> = [&selection.control_plane, &selection.workers]
             .into_iter()
@@ -201,29 +201,31 @@ impl Report<'_> {
                 names.join(", ")
             ));
         }
-        Verdict::new(truth, reason, messages.join(". "))
+        ConditionState::new(truth, reason, messages.join(". "))
     }
 
-    fn source_resolved(&self) -> Verdict {
+    fn source_resolved(&self) -> ConditionState {
         match &self.observed.source {
             Source::Resolved { repository, commit } => {
                 let reference = self.observed.cluster.spec.reference.as_deref();
                 let reference = reference
                     .filter(|text| !text.is_empty())
                     .unwrap_or("the default branch");
-                Verdict::new(
+                ConditionState::new(
                     true,
                     Reason::Resolved,
                     format!("{reference} of {repository} resolves to commit {commit}"),
                 )
             }
-            Source::Unresolved(problem) => Verdict::new(false, problem.reason, &*problem.message),
+            Source::Unresolved(problem) => {
+                ConditionState::new(false, problem.reason, &*problem.message)
+            }
         }
     }
 
-    fn plane_ready(&self, role: Role, plane: &PlaneSelection) -> Verdict {
+    fn plane_ready(&self, role: Role, plane: &PlaneSelection) -> ConditionState {
         if plane.wanted == 0 {
-            return Verdict::new(true, Reason::NoWorkers, "the spec requests no machines");
+            return ConditionState::new(true, Reason::NoWorkers, "the spec requests no machines");
         }
         if let Some(lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
             return lost;
@@ -236,7 +238,7 @@ impl Report<'_> {
                 Role::ControlPlane => kind::CONTROL_PLANE_READY,
                 Role::Worker => kind::DATA_PLANE_READY,
             };
-            return self.unless_in_doubt(kind, Verdict::new(true, Reason::AllReady, count));
+            return self.unless_uncertain(kind, ConditionState::new(true, Reason::AllReady, count));
         }
         let mut waiting: Vec<String> = members
             .iter()
@@ -248,7 +250,7 @@ impl Report<'_> {
             );
         }
         let message = format!("{count}; {}", waiting.join("; "));
-        Verdict::new(false, self.reason_not_ready(&members, plane), message)
+        ConditionState::new(false, self.reason_not_ready(&members, plane), message)
     }
 
     fn reason_not_ready(&self, members: &[&MachineState], plane: &PlaneSelection) -> Reason {
@@ -279,11 +281,11 @@ impl Report<'_> {
         }
     }
 
-    fn kubeconfig_available(&self, control_plane: &Verdict) -> Verdict {
+    fn kubeconfig_available(&self, control_plane: &ConditionState) -> ConditionState {
         let secret = naming::kubeconfig(&self.observed.name());
         match &self.observed.kubeconfig {
             KubeconfigState::Published(published) => self.published(published, &secret),
-            KubeconfigState::Proven(kubeconfig) => Verdict::new(
+            KubeconfigState::Proven(kubeconfig) => ConditionState::new(
                 false,
                 Reason::WaitingForControlPlane,
                 format!(
@@ -292,9 +294,9 @@ impl Report<'_> {
                 ),
             ),
             KubeconfigState::Missing(Some(problem)) => {
-                Verdict::new(false, problem.reason, &*problem.message)
+                ConditionState::new(false, problem.reason, &*problem.message)
             }
-            KubeconfigState::Missing(None) => Verdict::new(
+            KubeconfigState::Missing(None) => ConditionState::new(
                 false,
                 Reason::WaitingForControlPlane,
                 format!(
@@ -307,7 +309,7 @@ impl Report<'_> {
 
     /// The condition for a published kubeconfig. An unreachable server does not show that the
     /// kubeconfig is broken, and a brief rejection is ignored.
-    fn published(&self, published: &Published, secret: &str) -> Verdict {
+    fn published(&self, published: &Published, secret: &str) -> ConditionState {
         let tried = match &published.problem {
             Some(problem) => format!("; no replacement was found: {}", problem.message),
             None => String::new(),
@@ -316,13 +318,17 @@ impl Report<'_> {
             Some(Need::Unusable) => {
                 let why = published.contents.as_ref().err().map_or("", |why| why);
                 let message = format!("the kubeconfig in Secret {secret} is invalid: {why}{tried}");
-                Verdict::new(false, Reason::KubeconfigInvalid, message)
+                ConditionState::new(false, Reason::KubeconfigInvalid, message)
             }
-            Some(Need::Refused) if self.observed.workload.is_long_silent(self.now) => Verdict::new(
-                false,
-                Reason::KubeconfigRefused,
-                format!("the workload cluster rejects the kubeconfig in Secret {secret}{tried}"),
-            ),
+            Some(Need::Refused) if self.observed.workload.is_long_silent(self.now) => {
+                ConditionState::new(
+                    false,
+                    Reason::KubeconfigRefused,
+                    format!(
+                        "the workload cluster rejects the kubeconfig in Secret {secret}{tried}"
+                    ),
+                )
+            }
             Some(Need::Ending) => {
                 let contents = published.contents.as_ref().ok();
                 let until = contents.and_then(Contents::validity);
@@ -331,9 +337,9 @@ impl Report<'_> {
                     "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}",
                     until.unwrap_or_default()
                 );
-                Verdict::new(true, Reason::KubeconfigEnding, message)
+                ConditionState::new(true, Reason::KubeconfigEnding, message)
             }
-            Some(Need::Refused | Need::Silent) | None => Verdict::new(
+            Some(Need::Refused | Need::Silent) | None => ConditionState::new(
                 true,
                 Reason::Published,
                 format!("the kubeconfig is in Secret {secret}"),
@@ -343,20 +349,20 @@ impl Report<'_> {
 
     /// Turns a true condition into Unknown if it rests on stale data from the workload cluster. A
     /// condition that was already true stays true during a short outage, but none becomes true.
-    fn unless_in_doubt(&self, kind: &str, verdict: Verdict) -> Verdict {
+    fn unless_uncertain(&self, kind: &str, state: ConditionState) -> ConditionState {
         let workload = &self.observed.workload;
-        let held = condition::is_true(&last_status(self.observed).conditions, kind);
+        let was_true = condition::is_true(&last_status(self.observed).conditions, kind);
         match workload.doubt(self.now) {
-            Some(why) if verdict.holds() && (!held || workload.is_long_silent(self.now)) => {
-                Verdict::new(Truth::Unknown, Reason::ClusterUnreachable, why)
+            Some(why) if state.is_true() && (!was_true || workload.is_long_silent(self.now)) => {
+                ConditionState::new(Truth::Unknown, Reason::ClusterUnreachable, why)
             }
-            _ => verdict,
+            _ => state,
         }
     }
 
-    fn nodes_healthy(&self) -> Verdict {
+    fn nodes_healthy(&self) -> ConditionState {
         match &self.observed.workload {
-            Workload::NotAsked => Verdict::new(
+            Workload::NotAsked => ConditionState::new(
                 Truth::Unknown,
                 Reason::WaitingForControlPlane,
                 "waiting for a kubeconfig to query the workload cluster",
@@ -364,16 +370,16 @@ impl Report<'_> {
             Workload::Unreachable { message, .. }
                 if self.observed.workload.is_long_silent(self.now) =>
             {
-                Verdict::new(Truth::Unknown, Reason::ClusterUnreachable, message)
+                ConditionState::new(Truth::Unknown, Reason::ClusterUnreachable, message)
             }
             Workload::Unreachable { .. } | Workload::Answers(_) => {
-                self.unless_in_doubt(kind::NODES_HEALTHY, self.nodes_by_last_answer())
+                self.unless_uncertain(kind::NODES_HEALTHY, self.nodes_by_last_response())
             }
         }
     }
 
-    fn nodes_by_last_answer(&self) -> Verdict {
-        let unwell: Vec<String> = self
+    fn nodes_by_last_response(&self) -> ConditionState {
+        let unhealthy: Vec<String> = self
             .assessment
             .members
             .iter()
@@ -383,62 +389,62 @@ impl Report<'_> {
                 NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { .. } => None,
             })
             .collect();
-        if unwell.is_empty() {
+        if unhealthy.is_empty() {
             let count = self.assessment.members.len();
-            Verdict::new(true, Reason::NodesReady, format!("{count} Nodes are Ready"))
+            ConditionState::new(true, Reason::NodesReady, format!("{count} Nodes are Ready"))
         } else {
-            Verdict::new(false, Reason::NodesNotReady, unwell.join("; "))
+            ConditionState::new(false, Reason::NodesNotReady, unhealthy.join("; "))
         }
     }
 
-    fn paused(&self) -> Verdict {
+    fn paused(&self) -> ConditionState {
         if self.observed.cluster.spec.paused {
-            Verdict::new(
+            ConditionState::new(
                 true,
                 Reason::Paused,
                 "spec.paused is true: no machine is changed",
             )
         } else {
-            Verdict::new(false, Reason::NotPaused, "spec.paused is not set")
+            ConditionState::new(false, Reason::NotPaused, "spec.paused is not set")
         }
     }
 
     fn ready(
         &self,
-        selected: &Verdict,
-        source: &Verdict,
-        rolling_out: &Verdict,
-        planes: [&Verdict; 2],
-        kubeconfig: &Verdict,
-    ) -> Verdict {
+        selected: &ConditionState,
+        source: &ConditionState,
+        rolling_out: &ConditionState,
+        planes: [&ConditionState; 2],
+        kubeconfig: &ConditionState,
+    ) -> ConditionState {
         if let OwnedSecret::Unusable(problem) = &self.observed.join_token {
-            return Verdict::new(false, problem.reason, &*problem.message);
+            return ConditionState::new(false, problem.reason, &*problem.message);
         }
         if let Some(why) = self.lost_join_token() {
-            return Verdict::new(false, Reason::SecretNotFound, why);
+            return ConditionState::new(false, Reason::SecretNotFound, why);
         }
         if let Some(lost) = self.quorum_lost() {
             return lost;
         }
         let has_started = self.observed.has_started();
         if has_started && self.is_changing() {
-            return Verdict::new(false, rolling_out.reason, &*rolling_out.message);
+            return ConditionState::new(false, rolling_out.reason, &*rolling_out.message);
         }
         let before_start = [selected, source].into_iter().filter(|_| !has_started);
-        let mut stand_in_the_way: Vec<&Verdict> = before_start
+        let mut failing: Vec<&ConditionState> = before_start
             .chain(planes)
             .chain([kubeconfig])
-            .filter(|verdict| !verdict.holds())
+            .filter(|state| !state.is_true())
             .collect();
         // A False condition is more informative than an Unknown one.
-        stand_in_the_way.sort_by_key(|verdict| verdict.truth == Truth::Unknown);
-        match stand_in_the_way.first() {
-            Some(verdict) => Verdict::new(verdict.truth, verdict.reason, &*verdict.message),
+        failing.sort_by_key(|state| state.truth == Truth::Unknown);
+        match failing.first() {
+            Some(state) => ConditionState::new(state.truth, state.reason, &*state.message),
             None => {
                 let count = self.assessment.members.len();
                 let message = format!("{count} machines are ready");
-                let all_ready = Verdict::new(true, Reason::AllReady, message);
-                self.unless_in_doubt(kind::READY, all_ready)
+                let all_ready = ConditionState::new(true, Reason::AllReady, message);
+                self.unless_uncertain(kind::READY, all_ready)
             }
         }
     }
@@ -461,9 +467,9 @@ impl Report<'_> {
         })
     }
 
-    fn phase(&self, ready: &Verdict, source: &Verdict) -> Phase {
+    fn phase(&self, ready: &ConditionState, source: &ConditionState) -> Phase {
         let needs_change = match &self.observed.source {
-            Source::Unresolved(problem) => problem.needs_change && !source.holds(),
+            Source::Unresolved(problem) => problem.needs_change && !source.is_true(),
             Source::Resolved { .. } => false,
         };
         let is_stuck = matches!(
@@ -483,10 +489,10 @@ impl Report<'_> {
         ]
         .map(|(role, plane)| self.serves(role, plane, has_served));
         // The phase does not advance while the state of the workload cluster is unknown or stale.
-        let is_in_doubt = self.observed.workload.doubt(self.now).is_some();
-        let may_be_ready = !is_in_doubt || was(&[Phase::Ready]);
-        let may_serve = !is_in_doubt || was(&[Phase::Ready, Phase::ControlPlaneReady]);
-        if ready.holds() {
+        let is_uncertain = self.observed.workload.doubt(self.now).is_some();
+        let may_be_ready = !is_uncertain || was(&[Phase::Ready]);
+        let may_serve = !is_uncertain || was(&[Phase::Ready, Phase::ControlPlaneReady]);
+        if ready.is_true() {
             Phase::Ready
         } else if needs_change || is_stuck || is_stalled || self.quorum_lost().is_some() {
             Phase::Failed
@@ -513,12 +519,12 @@ impl Report<'_> {
     }
 
     /// The last revision that all nodes ran. First recorded when the cluster becomes ready.
-    fn revision(&self, ready: &Verdict) -> Option<Revision> {
+    fn revision(&self, ready: &ConditionState) -> Option<Revision> {
         let before = last_status(self.observed).revision;
         let members = &self.assessment.members;
-        let everybody_runs_it = !members.is_empty() && members.iter().all(MachineState::is_current);
+        let all_are_current = !members.is_empty() && members.iter().all(MachineState::is_current);
         match &self.assessment.wanted {
-            Some(wanted) if everybody_runs_it && (before.is_some() || ready.holds()) => {
+            Some(wanted) if all_are_current && (before.is_some() || ready.is_true()) => {
                 Some(wanted.revision())
             }
             _ => before,

@@ -1,8 +1,8 @@
 //! Tests of the whole planner, one reconcile at a time.
 
+mod outages;
 mod restore;
 mod secrets;
-mod silence;
 
 use nico_api::condition;
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
@@ -10,13 +10,13 @@ use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use super::Intervals;
 use super::topology::without_join;
 use crate::action::Action;
-use crate::fixtures::{World, answers, at, chosen, name, named};
+use crate::fixtures::{World, answers, at, by_label, name, named};
 use crate::observed::{KubeconfigState, Node, OwnedSecret, Problem, Source};
 use kube::ResourceExt;
 use nico_api::labels;
 use nico_api::reason::ClusterReason;
 
-fn words(world: &World) -> Vec<String> {
+fn action_names(world: &World) -> Vec<String> {
     world
         .plan()
         .actions
@@ -33,19 +33,27 @@ fn words(world: &World) -> Vec<String> {
             Action::CreateJoinToken => "join token".to_owned(),
             Action::RestoreJoinToken { copy } => format!("join token from {copy}"),
             Action::CopySecret { copy, .. } => format!("copy {copy}"),
-            Action::CreateConfiguration(made) if made.spec.hold => {
-                format!("prepare {}", made.spec.machine_ref.name)
+            Action::CreateConfiguration(written) if written.spec.hold => {
+                format!("create staged {}", written.spec.machine_ref.name)
             }
-            Action::CreateConfiguration(made) => format!("create {}", made.spec.machine_ref.name),
-            Action::UpdateConfiguration(made) => format!("update {}", made.spec.machine_ref.name),
-            Action::StageConfiguration(made) => format!("stage {}", made.spec.machine_ref.name),
-            Action::InformMachine(made) => format!("inform {}", made.spec.machine_ref.name),
-            Action::SettleConfiguration(made) => format!("settle {}", made.spec.machine_ref.name),
+            Action::CreateConfiguration(written) => {
+                format!("create {}", written.spec.machine_ref.name)
+            }
+            Action::UpdateConfiguration(written) => {
+                format!("update {}", written.spec.machine_ref.name)
+            }
+            Action::StageConfiguration(written) => {
+                format!("stage {}", written.spec.machine_ref.name)
+            }
+            Action::InformMachine(written) => format!("retarget {}", written.spec.machine_ref.name),
+            Action::SettleConfiguration(written) => {
+                format!("complete {}", written.spec.machine_ref.name)
+            }
             Action::RollBackConfiguration { configuration, .. } => {
                 format!("roll back {}", configuration.spec.machine_ref.name)
             }
             Action::NoteFailure { configuration, .. } => {
-                format!("note failure {}", configuration.spec.machine_ref.name)
+                format!("record failure {}", configuration.spec.machine_ref.name)
             }
             Action::DrainNode { node, .. } => format!("drain {node}"),
             Action::EvictPod { name, .. } => format!("evict {name}"),
@@ -56,7 +64,7 @@ fn words(world: &World) -> Vec<String> {
             Action::MarkInstalled { machine, .. } => format!("installed {machine}"),
             Action::PublishKubeconfig(_) => "publish".to_owned(),
             Action::RenewKubeconfig { kubeconfig, .. } => {
-                format!("renew of {}", kubeconfig.machine())
+                format!("renew from {}", kubeconfig.machine())
             }
             Action::DeleteSecret { name, .. } => format!("delete {name}"),
             Action::RemoveFinalizer => "finish".to_owned(),
@@ -78,7 +86,7 @@ fn condition(world: &World, kind: &str) -> (String, String, String) {
 fn home() -> World {
     World::new(
         named(&["cp-01", "cp-02", "cp-03"]),
-        Some(chosen("w", 2)),
+        Some(by_label("w", 2)),
         &["cp-01", "cp-02", "cp-03", "w-01", "w-02"],
     )
 }
@@ -94,26 +102,29 @@ fn push(world: &mut World, digit: &str) {
 fn a_cluster_is_created_in_the_order_finalizer_claims_token_configurations() {
     let mut world = home();
     world.observed.cluster.metadata.finalizers = None;
-    assert_eq!(words(&world), ["finalizer"]);
+    assert_eq!(action_names(&world), ["finalizer"]);
     world.observed.cluster.metadata.finalizers = home().observed.cluster.metadata.finalizers;
-    assert_eq!(words(&world), ["claim cp-01", "claim cp-02", "claim cp-03"]);
+    assert_eq!(
+        action_names(&world),
+        ["claim cp-01", "claim cp-02", "claim cp-03"]
+    );
     world.step();
-    assert_eq!(words(&world), ["claim w-01", "claim w-02"]);
+    assert_eq!(action_names(&world), ["claim w-01", "claim w-02"]);
     world.step();
-    assert_eq!(words(&world), ["join token"]);
+    assert_eq!(action_names(&world), ["join token"]);
     world.step();
     assert_eq!(
-        words(&world),
+        action_names(&world),
         [
             "create cp-01",
-            "prepare cp-02",
-            "prepare cp-03",
+            "create staged cp-02",
+            "create staged cp-03",
             "create w-01",
             "create w-02"
         ]
     );
     world.step();
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
 }
 
 #[test]
@@ -149,7 +160,7 @@ fn nothing_is_created_while_the_source_is_not_resolved() {
     });
     world.step();
     world.step();
-    assert_eq!(words(&world), ["join token"]);
+    assert_eq!(action_names(&world), ["join token"]);
     assert_eq!(
         condition(&world, kind::SOURCE_RESOLVED).1,
         "RepositoryNotFound"
@@ -162,18 +173,18 @@ fn nothing_is_created_while_the_source_is_not_resolved() {
 #[test]
 fn no_update_starts_while_the_source_is_not_resolved() {
     let mut world = home().applied().with_secrets();
-    let away = Source::Unresolved(Problem {
+    let unresolved = Source::Unresolved(Problem {
         reason: ClusterReason::GitUnreachable,
-        message: "git.example does not answer".to_owned(),
+        message: "git.example is unreachable".to_owned(),
         needs_change: false,
     });
     push(&mut world, "b");
     let pushed = world.observed.source.clone();
     world.step();
     world.apply_all();
-    assert_eq!(words(&world), ["update w-01"]);
-    world.observed.source = away.clone();
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), ["update w-01"]);
+    world.observed.source = unresolved.clone();
+    assert_eq!(action_names(&world), [""; 0]);
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "Updating");
 
     world.observed.source = pushed;
@@ -183,8 +194,8 @@ fn no_update_starts_while_the_source_is_not_resolved() {
     world.apply("w-01");
     world.step();
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "NodeFailed");
-    world.observed.source = away;
-    assert_eq!(words(&world), [""; 0]);
+    world.observed.source = unresolved;
+    assert_eq!(action_names(&world), [""; 0]);
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "NodeFailed");
 }
 
@@ -192,7 +203,7 @@ fn no_update_starts_while_the_source_is_not_resolved() {
 fn run(world: &mut World) -> Vec<String> {
     let mut done = vec![];
     for _ in 0..60 {
-        let changes = words(world);
+        let changes = action_names(world);
         if changes.is_empty() {
             return done;
         }
@@ -210,9 +221,9 @@ fn a_new_commit_is_staged_everywhere_then_activated_on_workers_then_on_control_p
     let machines = ["w-01", "w-02", "cp-01", "cp-02", "cp-03"];
     let in_turn = machines
         .iter()
-        .flat_map(|machine| [format!("update {machine}"), format!("settle {machine}")]);
-    let prepared = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"].map(|name| format!("stage {name}"));
-    let expected: Vec<String> = prepared.into_iter().chain(in_turn).collect();
+        .flat_map(|machine| [format!("update {machine}"), format!("complete {machine}")]);
+    let staged = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"].map(|name| format!("stage {name}"));
+    let expected: Vec<String> = staged.into_iter().chain(in_turn).collect();
     assert_eq!(run(&mut world), expected);
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "Finished");
     assert_eq!(
@@ -236,7 +247,11 @@ fn during_a_rollout_the_cluster_is_not_ready_but_keeps_its_phase() {
             world.apply_all();
         }
     }
-    assert_eq!(words(&world), [""; 0], "no action while w-01 is not ready");
+    assert_eq!(
+        action_names(&world),
+        [""; 0],
+        "no action while w-01 is not ready"
+    );
     let status = world.plan().status;
     assert_eq!(status.rollout.unwrap().current, ["w-01"]);
     assert_eq!(status.phase, Some(Phase::Ready));
@@ -248,10 +263,10 @@ fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
     push(&mut world, "b");
     world.step();
     world.apply_all();
-    assert_eq!(words(&world), ["update w-01"]);
+    assert_eq!(action_names(&world), ["update w-01"]);
     world.step();
     world.say("w-01", "ActivationFailed", "exit status 4");
-    assert_eq!(words(&world), ["roll back w-01"]);
+    assert_eq!(action_names(&world), ["roll back w-01"]);
     world.step();
     let spec = &world.configuration("w-01").spec;
     assert_eq!(
@@ -259,9 +274,13 @@ fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
         (&*"a".repeat(40), false)
     );
     world.apply_all();
-    assert_eq!(words(&world), ["settle w-01"]);
+    assert_eq!(action_names(&world), ["complete w-01"]);
     world.step();
-    assert_eq!(words(&world), [""; 0], "the other machines are not changed");
+    assert_eq!(
+        action_names(&world),
+        [""; 0],
+        "the other machines are not changed"
+    );
     let (_, reason, message) = condition(&world, kind::ROLLING_OUT);
     assert_eq!(reason, "NodeFailed");
     assert!(
@@ -277,7 +296,7 @@ fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
         .cluster
         .annotations_mut()
         .insert(request, "now".to_owned());
-    assert_eq!(words(&again), ["stage w-01"]);
+    assert_eq!(action_names(&again), ["stage w-01"]);
 
     push(&mut world, "c");
     run(&mut world);
@@ -294,7 +313,7 @@ fn reverting_to_the_old_commit_finishes_a_failed_rollout() {
     world.step();
     world.apply_all();
     world.step();
-    world.say("w-01", "RolledBack", "nobody confirmed");
+    world.say("w-01", "RolledBack", "not confirmed in time");
     world.step();
     push(&mut world, "a");
     run(&mut world);
@@ -313,7 +332,7 @@ fn nothing_is_changed_while_the_cluster_is_paused() {
     let mut world = home().applied();
     push(&mut world, "b");
     world.observed.cluster.spec.paused = true;
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
     assert_eq!(condition(&world, kind::PAUSED).0, "True");
 }
 
@@ -326,7 +345,7 @@ fn a_machine_that_may_not_be_wiped_is_left_alone_and_reported() {
     });
     world.step();
     world.step();
-    assert!(!words(&world).contains(&"create cp-02".to_owned()));
+    assert!(!action_names(&world).contains(&"create cp-02".to_owned()));
     let (_, reason, message) = condition(&world, kind::CONTROL_PLANE_READY);
     assert_eq!(reason, "MachineNotInstallable");
     assert!(message.contains("cp-02 runs Debian"), "{message}");
@@ -341,7 +360,7 @@ fn a_full_installation_is_recorded_on_the_machine_once() {
         .as_mut()
         .unwrap()
         .full_disk_install_completed = Some(true);
-    assert_eq!(words(&world), ["installed cp-01"]);
+    assert_eq!(action_names(&world), ["installed cp-01"]);
     world.change("cp-01", |machine| {
         let key = nico_api::labels::FULL_INSTALLATION_APPLIED.to_owned();
         machine
@@ -350,7 +369,7 @@ fn a_full_installation_is_recorded_on_the_machine_once() {
             .get_or_insert_default()
             .insert(key, "home-cp-01".to_owned());
     });
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
 }
 
 #[test]
@@ -384,7 +403,7 @@ fn a_failed_configuration_fails_the_cluster_until_it_is_fixed() {
     );
     assert_eq!(world.plan().status.phase, Some(Phase::Failed));
     push(&mut world, "b");
-    assert_eq!(words(&world), ["update cp-01"]);
+    assert_eq!(action_names(&world), ["update cp-01"]);
     world.step();
     assert_eq!(world.plan().status.phase, Some(Phase::Provisioning));
 }
@@ -442,15 +461,15 @@ fn a_removed_worker_leaves_once_all_other_machines_are_healthy() {
             "stage cp-01",
             "stage w-01",
             "update w-01",
-            "settle w-01",
+            "complete w-01",
             "update cp-01",
-            "settle cp-01",
+            "complete cp-01",
             "remove w-02"
         ]
     );
     world.finish_removal("w-02");
     // The machine may have a Node until the workload cluster shows otherwise.
-    assert_eq!(words(&world), Vec::<String>::new());
+    assert_eq!(action_names(&world), Vec::<String>::new());
     let selected = condition(&world, kind::MACHINES_SELECTED);
     assert!(
         selected.2.contains("cannot release w-02 until"),
@@ -460,25 +479,25 @@ fn a_removed_worker_leaves_once_all_other_machines_are_healthy() {
         name: "w-02".to_owned(),
         ..Node::default()
     }]);
-    assert_eq!(words(&world), ["delete node w-02", "release w-02"]);
+    assert_eq!(action_names(&world), ["delete node w-02", "release w-02"]);
 }
 
 #[test]
 fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged() {
     let mut world = World::new(
         named(&["cp-01"]),
-        Some(chosen("w", 2)),
+        Some(by_label("w", 2)),
         &["cp-01", "w-01", "w-02"],
     )
     .applied();
     world.observed.machines.remove(&name("w-02"));
     // The machine may have a Node until the workload cluster shows otherwise.
-    assert_eq!(words(&world), ["stage cp-01", "stage w-01"]);
+    assert_eq!(action_names(&world), ["stage cp-01", "stage w-01"]);
     world.observed.workload = answers(vec![]);
     assert!(
-        words(&world).contains(&"remove w-02".to_owned()),
+        action_names(&world).contains(&"remove w-02".to_owned()),
         "{:?}",
-        words(&world)
+        action_names(&world)
     );
     assert_eq!(world.plan().status.data_plane.unwrap().total, 2);
     assert_eq!(
@@ -496,7 +515,7 @@ fn a_join_token_that_cannot_be_used_stops_creation() {
         message: "Secret default/home-join-token has no key \"token\"".to_owned(),
         needs_change: true,
     });
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
     assert_eq!(condition(&world, kind::READY).1, "SecretNotFound");
 }
 
@@ -531,7 +550,7 @@ fn a_deletion_in_the_middle_of_a_creation_finds_everything_without_the_status() 
     world.observed.cluster.metadata.deletion_timestamp = Some(
         k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(900)),
     );
-    assert_eq!(words(&world), ["remove w-01"]);
+    assert_eq!(action_names(&world), ["remove w-01"]);
     assert_eq!(world.plan().status.phase, Some(Phase::Deleting));
 }
 

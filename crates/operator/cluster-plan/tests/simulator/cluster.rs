@@ -40,7 +40,7 @@ pub(crate) struct Cluster {
     /// The plan that last requested a disruption of each machine.
     pub(crate) decisions: BTreeMap<MachineName, Rc<Decision>>,
     /// The time since which the API has been reachable; `None` during an outage.
-    pub(crate) answers_since: Option<i64>,
+    pub(crate) reachable_since: Option<i64>,
     /// The Nodes that went down during an API outage and are still reported as Ready.
     pub(crate) unnoticed: BTreeSet<MachineName>,
 }
@@ -49,15 +49,15 @@ pub(crate) struct Cluster {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeObject {
     /// The Node's `Ready` condition, which may be stale or wrong.
-    pub(crate) says_ready: bool,
+    pub(crate) reports_ready: bool,
     /// The `renewTime` of the Node's Lease.
     pub(crate) renewed_at: i64,
     pub(crate) is_tainted: bool,
     pub(crate) unschedulable: bool,
-    pub(crate) is_cordoned_by_a_person: bool,
+    pub(crate) is_cordoned_by_user: bool,
     pub(crate) drain: Option<Drain>,
     pub(crate) has_pod: bool,
-    pub(crate) is_held_by_budget: bool,
+    pub(crate) is_blocked_by_budget: bool,
     pub(crate) minor: Option<u32>,
     /// The installation that was on the machine's disk when the Node registered.
     pub(crate) installation: usize,
@@ -98,7 +98,7 @@ impl Cluster {
             is_gone: false,
             etcd: Etcd::default(),
             decisions: BTreeMap::new(),
-            answers_since: None,
+            reachable_since: None,
             unnoticed: BTreeSet::new(),
         }
     }
@@ -174,7 +174,7 @@ impl Cluster {
             .any(|condition| condition.reason == "ClusterUnreachable")
     }
 
-    pub(crate) fn as_rival(&self) -> Rival {
+    pub(crate) fn as_other_cluster(&self) -> Rival {
         Rival {
             uid: self.object.uid().unwrap(),
             created: self.object.metadata.creation_timestamp.as_ref().unwrap().0,
@@ -190,12 +190,12 @@ impl Cluster {
 }
 
 impl NodeObject {
-    pub(crate) fn shown(&self, name: &MachineName, with_lease: bool) -> Node {
+    pub(crate) fn observed(&self, name: &MachineName, with_lease: bool) -> Node {
         Node {
             name: name.to_string(),
             uid: format!("uid-of-{name}"),
             addresses: vec![],
-            ready: self.says_ready,
+            ready: self.reports_ready,
             message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
             repels_pods: self.is_tainted,
@@ -215,7 +215,7 @@ impl NodeObject {
             is_leaving: false,
             has_empty_dir: false,
             has_controller: true,
-            held_by: self.is_held_by_budget.then(|| "budget".to_owned()),
+            held_by: self.is_blocked_by_budget.then(|| "budget".to_owned()),
         };
         self.has_pod.then_some(pod).into_iter().collect()
     }

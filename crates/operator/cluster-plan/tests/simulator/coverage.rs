@@ -37,7 +37,7 @@ impl Situation {
 pub(crate) struct Coverage(BTreeMap<Situation, u64>);
 
 impl Coverage {
-    pub(crate) fn note(&mut self, situation: Situation) {
+    pub(crate) fn record(&mut self, situation: Situation) {
         *self.0.entry(situation).or_default() += 1;
     }
 

@@ -148,7 +148,7 @@ pub(crate) enum Event {
     /// The next command of a MachineOperation fails.
     FailOperation,
     /// The condition `Ready` of a Node flips, until its kubelet or the node controller corrects it.
-    Lie(usize),
+    FlipNodeReady(usize),
     /// A user pushes a commit for a cluster.
     Push(usize, Quality),
     /// A user reverts a cluster to the first commit.
@@ -311,7 +311,7 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         2 => which.clone().prop_map(Event::PowerOff),
         3 => which.clone().prop_map(Event::PowerOn),
         2 => which.clone().prop_map(Event::ToggleSsh),
-        2 => which.clone().prop_map(Event::Lie),
+        2 => which.clone().prop_map(Event::FlipNodeReady),
         5 => (which.clone(), quality).prop_map(|(cluster, quality)| Event::Push(cluster, quality)),
         1 => which.clone().prop_map(Event::Revert),
         1 => which.clone().prop_map(Event::TogglePause),

@@ -57,7 +57,7 @@ pub(crate) struct Host {
     /// The host's number, by which a bad commit selects the host that it breaks.
     pub(crate) number: usize,
     pub(crate) has_power: bool,
-    pub(crate) answers_ssh: bool,
+    pub(crate) is_ssh_up: bool,
     /// A failure of the API server alone, which a restart clears.
     pub(crate) has_api_server_fault: bool,
     pub(crate) system: Option<System>,
@@ -65,7 +65,7 @@ pub(crate) struct Host {
     /// Whether the host's Node or etcd member was removed. Neither returns until a restart.
     pub(crate) was_removed: bool,
     /// Whether NICO broke the working host by activating a bad revision.
-    pub(crate) is_victim: bool,
+    pub(crate) was_broken_by_update: bool,
     pub(crate) cause: Cause,
     /// Identifies the installation on the host's disk, like `/etc/machine-id`.
     pub(crate) installation: usize,
@@ -86,12 +86,12 @@ impl Host {
         Self {
             number,
             has_power: true,
-            answers_ssh: true,
+            is_ssh_up: true,
             has_api_server_fault: false,
             system: None,
             data: None,
             was_removed: false,
-            is_victim: false,
+            was_broken_by_update: false,
             cause: Cause::Environment,
             installation: 0,
             failures: (None, 0),
@@ -103,7 +103,7 @@ impl Host {
     }
 
     pub(crate) fn can_be_reached(&self, now: i64) -> bool {
-        self.has_power && self.answers_ssh && now >= self.booted_at
+        self.has_power && self.is_ssh_up && now >= self.booted_at
     }
 
     /// The host's system, if it belongs to this cluster.
@@ -204,16 +204,16 @@ impl Host {
     }
 
     /// Activates `#minimal`, which stops Kubernetes and deletes its data.
-    pub(crate) fn empty(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.system = None;
         self.data = None;
-        self.is_victim = false;
+        self.was_broken_by_update = false;
         self.was_removed = false;
     }
 
     /// Replaces the disk and installs NixOS manually.
     pub(crate) fn reinstall(&mut self) {
-        self.empty();
+        self.reset();
         self.cause = Cause::Environment;
         self.installation += 1;
     }

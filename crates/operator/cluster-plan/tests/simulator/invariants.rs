@@ -4,11 +4,11 @@
 //! - [`progress`]: the `RollingOut` condition
 //! - [`control_planes`]: drains, the etcd leader, learners and alarms
 //! - [`departures`]: leaving machines
-//! - [`ending`]: the final state, once the faults have stopped
+//! - [`final_state`]: the final state, once the faults have stopped
 
 mod control_planes;
 mod departures;
-mod ending;
+mod final_state;
 mod progress;
 mod safety;
 
@@ -22,7 +22,7 @@ use nico_api::{Machine, NixosConfiguration, condition, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Node, Observed, Source, Workload};
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::configuration::asks_for_the_same;
+use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
@@ -30,9 +30,9 @@ use nico_cluster_plan::role::Role;
 use crate::configuration::{machine_of, role_of as role};
 use crate::world::World;
 
-pub(crate) use ending::of_the_end;
+pub(crate) use final_state::of_final_state;
 pub(crate) use safety::{
-    Decision, Disruption, of_bad_revision, of_budget, of_emptying, of_member_removal, of_quorum,
+    Decision, Disruption, of_bad_revision, of_budget, of_member_removal, of_quorum, of_reset,
 };
 
 /// Seconds for which a cluster may be unreachable before its state counts as unknown.
@@ -56,7 +56,7 @@ pub(crate) fn of_world(world: &World) -> Result<(), String> {
             let claimant = annotations.and_then(|all| all.get(labels::CLUSTER_UID));
             // A Machine that a user has deleted and recreated has no claim until the operator's next
             // reconcile.
-            let may_lack_claim = world.made_again.contains(&name);
+            let may_lack_claim = world.recreated.contains(&name);
             let is_right = match claimant {
                 Some(claimant) => claimant == uid || cluster.past_uids.contains(claimant),
                 None => may_lack_claim,
@@ -83,7 +83,7 @@ pub(crate) fn of_status(
 }
 
 /// A cluster becomes ready only when its Nodes are observed to be, and is not ready during a long outage.
-/// Its phase does not advance while it is unreachable.
+/// The phase does not advance while the cluster is unreachable.
 fn health(
     world: &World,
     number: usize,
@@ -95,7 +95,7 @@ fn health(
     }
     let before = observed.cluster.status.clone().unwrap_or_default();
     let unnoticed = &world.clusters[number].operator.unnoticed;
-    let is_silent = matches!(observed.workload, Workload::Unreachable { .. });
+    let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
     for kind in [kind::READY, kind::NODES_HEALTHY] {
         if !condition::is_true(&after.conditions, kind) {
             continue;
@@ -109,7 +109,7 @@ fn health(
             ));
         }
         let is_new = !condition::is_true(&before.conditions, kind);
-        if is_new && is_silent {
+        if is_new && is_unreachable {
             return Err(format!(
                 "{kind} becomes true while the cluster is unreachable"
             ));
@@ -126,7 +126,7 @@ fn health(
         }
     }
     let rises = after.phase == Some(Phase::Ready) && before.phase != Some(Phase::Ready);
-    if rises && is_silent {
+    if rises && is_unreachable {
         return Err(format!(
             "the phase advances from {:?} while the cluster is unreachable",
             before.phase
@@ -149,7 +149,7 @@ fn first_control_plane(
         return Ok(());
     };
     let name: MachineName = first.parse().unwrap();
-    let is_held = world.machines.get(&name).is_some_and(|machine| {
+    let is_claimed = world.machines.get(&name).is_some_and(|machine| {
         let annotations = machine.metadata.annotations.as_ref();
         let claimant = annotations.and_then(|all| all.get(labels::CLUSTER_UID));
         claimant == cluster.object.metadata.uid.as_ref()
@@ -157,7 +157,7 @@ fn first_control_plane(
     let has_started = !cluster.configurations.is_empty() || !before.applied_machines.is_empty();
     let now_first = after.selected_control_plane_machines.first();
     let is_deleted = cluster.object.metadata.deletion_timestamp.is_some();
-    if is_held && has_started && !is_deleted && now_first.is_some_and(|now| now != first) {
+    if is_claimed && has_started && !is_deleted && now_first.is_some_and(|now| now != first) {
         return Err(format!(
             "the first control plane was {first} and is {now_first:?}"
         ));
@@ -166,7 +166,7 @@ fn first_control_plane(
 }
 
 /// A serving machine whose update a plan activates.
-struct Taken<'a> {
+struct Activation<'a> {
     role: Role,
     node: Option<&'a Node>,
     /// Whether the machine has not been returned to service since its last update.
@@ -200,20 +200,20 @@ pub(crate) fn of_plan(
     if activated.is_empty() {
         return Ok(());
     }
-    let everything_is_there = members(observed, plan).iter().all(|configuration| {
+    let is_staged_everywhere = members(observed, plan).iter().all(|configuration| {
         let is_waited_for = configuration.spec.hold && has_joined(world, number, configuration);
-        !is_waited_for || is_prepared(world, configuration)
+        !is_waited_for || is_staged_or_unavailable(world, configuration)
     });
-    if !everything_is_there {
+    if !is_staged_everywhere {
         return Err("a node is updated before the revision is staged on every machine".to_owned());
     }
     let nodes = match &observed.workload {
         Workload::Answers(view) => view.nodes.clone(),
         Workload::NotAsked | Workload::Unreachable { .. } => vec![],
     };
-    let taken: Vec<Taken<'_>> = activated
+    let activations: Vec<Activation<'_>> = activated
         .iter()
-        .map(|configuration| Taken {
+        .map(|configuration| Activation {
             role: role(configuration),
             is_in_progress: Marks::of(configuration).changing_since.is_some(),
             node: nodes
@@ -221,8 +221,8 @@ pub(crate) fn of_plan(
                 .find(|node| node.name == configuration.spec.machine_ref.name),
         })
         .collect();
-    one_control_plane(world, number, observed, plan, &taken)?;
-    workers(world, number, observed, plan, &nodes, &taken)
+    one_control_plane(world, number, observed, plan, &activations)?;
+    workers(world, number, observed, plan, &nodes, &activations)
 }
 
 /// No member of the cluster is drained while the desired revision is unknown.
@@ -277,7 +277,7 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
             .filter(|host| host.kubelet_works(world.now))
             .filter_map(|host| Some(host.system.as_ref()?.commit.minor))
             .min();
-        if oldest.is_some_and(|oldest| minor > oldest) && tells_the_truth(world, number) {
+        if oldest.is_some_and(|oldest| minor > oldest) && node_status_is_accurate(world, number) {
             return Err(format!(
                 "{} joins with 1.{minor} while the oldest control plane node has {oldest:?}",
                 created.spec.machine_ref.name
@@ -289,10 +289,10 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
 
 /// Whether the status of every Node is accurate. A Node that went down during a long outage counts as
 /// accurate, because the operator is required to wait until the cluster has noticed.
-fn tells_the_truth(world: &World, number: usize) -> bool {
+fn node_status_is_accurate(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
     cluster.nodes.iter().all(|(machine, node)| {
-        node.says_ready == world.kubelet_works(number, machine)
+        node.reports_ready == world.kubelet_works(number, machine)
             || cluster.operator.unnoticed.contains(machine)
     })
 }
@@ -302,18 +302,18 @@ fn one_control_plane(
     number: usize,
     observed: &Observed,
     plan: &Plan,
-    taken: &[Taken<'_>],
+    activations: &[Activation<'_>],
 ) -> Result<(), String> {
-    let taken: Vec<&Taken<'_>> = taken
+    let activations: Vec<&Activation<'_>> = activations
         .iter()
-        .filter(|taken| taken.role == Role::ControlPlane)
+        .filter(|it| it.role == Role::ControlPlane)
         .collect();
-    let in_hand = changing(world, number, &members(observed, plan), Role::ControlPlane);
-    let answers = matches!(observed.workload, Workload::Answers(_));
-    if answers && taken.len() + in_hand > 1 && !taken.is_empty() {
+    let in_progress = changing(world, number, &members(observed, plan), Role::ControlPlane);
+    let is_reachable = matches!(observed.workload, Workload::Answers(_));
+    if is_reachable && activations.len() + in_progress > 1 && !activations.is_empty() {
         return Err(format!(
-            "{} control plane updates start while {in_hand} are in progress",
-            taken.len()
+            "{} control plane updates start while {in_progress} are in progress",
+            activations.len()
         ));
     }
     Ok(())
@@ -325,15 +325,15 @@ fn workers(
     observed: &Observed,
     plan: &Plan,
     nodes: &[Node],
-    taken: &[Taken<'_>],
+    activations: &[Activation<'_>],
 ) -> Result<(), String> {
     let budget = world.clusters[number].shape.budget;
-    let taken = taken
+    let activations = activations
         .iter()
-        .filter(|taken| !taken.is_in_progress)
-        .filter(|taken| taken.role == Role::Worker && taken.node.is_some_and(|node| node.ready))
+        .filter(|it| !it.is_in_progress)
+        .filter(|it| it.role == Role::Worker && it.node.is_some_and(|node| node.ready))
         .count();
-    if taken == 0 {
+    if activations == 0 {
         return Ok(());
     }
     let is_down = |configuration: &&&NixosConfiguration| {
@@ -347,10 +347,10 @@ fn workers(
     };
     let members = members(observed, plan);
     let down = members.iter().filter(is_down).count();
-    let in_hand = changing(world, number, &members, Role::Worker);
-    if taken + down + in_hand > budget {
+    let in_progress = changing(world, number, &members, Role::Worker);
+    if activations + down + in_progress > budget {
         return Err(format!(
-            "{taken} worker updates start while {down} workers are down and {in_hand} are being updated; the budget is {budget}"
+            "{activations} worker updates start while {down} workers are down and {in_progress} are being updated; the budget is {budget}"
         ));
     }
     Ok(())
@@ -373,11 +373,11 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
 }
 
 /// Whether the machine already runs the desired spec, because its staged one was never activated.
-fn runs_already(existing: &NixosConfiguration, wanted: &NixosConfiguration) -> bool {
+fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> bool {
     let marks = Marks::of(existing);
     let runs = marks.previous();
     marks.changing_since.is_none()
-        && runs.is_some_and(|runs| asks_for_the_same(&runs, &wanted.spec))
+        && runs.is_some_and(|runs| is_same_revision(&runs, &desired.spec))
 }
 
 /// Whether a configuration has ever been applied to its machine, regardless of its status.
@@ -389,10 +389,10 @@ fn has_joined(world: &World, number: usize, configuration: &NixosConfiguration) 
 }
 
 /// The number of machines of a role whose update is in progress.
-fn changing(world: &World, number: usize, members: &[&NixosConfiguration], wanted: Role) -> usize {
+fn changing(world: &World, number: usize, members: &[&NixosConfiguration], desired: Role) -> usize {
     members
         .iter()
-        .filter(|configuration| role(configuration) == wanted && !configuration.spec.hold)
+        .filter(|configuration| role(configuration) == desired && !configuration.spec.hold)
         .filter(|configuration| has_joined(world, number, configuration))
         .filter(|configuration| Marks::of(configuration).changing_since.is_some())
         .filter(|configuration| Marks::of(configuration).failure.is_none())
@@ -400,7 +400,7 @@ fn changing(world: &World, number: usize, members: &[&NixosConfiguration], wante
 }
 
 /// Whether the closure is on the machine, or the machine is known to be unavailable.
-fn is_prepared(world: &World, configuration: &NixosConfiguration) -> bool {
+fn is_staged_or_unavailable(world: &World, configuration: &NixosConfiguration) -> bool {
     let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
     let conditions = configuration
         .status

@@ -19,7 +19,7 @@ use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
 
 /// The maximum number of operator steps per machine before a cluster must have no work left.
-const LOOKS: usize = 200;
+const MAX_STEPS_PER_MACHINE: usize = 200;
 
 /// The operator's pending actions and in-memory state for one cluster.
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(crate) struct Operator {
     status: Option<KubernetesClusterStatus>,
     /// The time since which the operator has seen each API server fail.
     pub(crate) failing_since: BTreeMap<MachineName, i64>,
-    pub(crate) meets_conflict: bool,
+    pub(crate) fails_next_action: bool,
     pub(crate) contact: Option<Contact>,
     /// The Nodes in the workload cluster's last response.
     pub(crate) last_nodes: Option<Vec<Node>>,
@@ -47,7 +47,7 @@ impl World {
         }
         let operator = &mut self.clusters[number].operator;
         if let Some(action) = operator.actions.pop_front() {
-            let is_refused = std::mem::take(&mut operator.meets_conflict);
+            let is_refused = std::mem::take(&mut operator.fails_next_action);
             if is_refused || !self.perform(number, &action)? {
                 self.clusters[number].operator.actions.clear();
             }
@@ -85,7 +85,7 @@ impl World {
 
     pub(crate) fn operate_until_idle(&mut self, number: usize) -> Result<(), String> {
         // Each machine may need several reconciles of several steps each.
-        for _ in 0..LOOKS * (1 + self.hosts.len()) {
+        for _ in 0..MAX_STEPS_PER_MACHINE * (1 + self.hosts.len()) {
             if !self.operate(number)? {
                 return Ok(());
             }
@@ -95,7 +95,7 @@ impl World {
 
     /// Executes an action. Returns false if the API server rejects it.
     fn perform(&mut self, number: usize, action: &Action) -> Result<bool, String> {
-        if is_for_workload_cluster(action) && !self.answers(number) {
+        if is_for_workload_cluster(action) && !self.is_reachable(number) {
             return Ok(false);
         }
         if let Some(machine) = disrupted_by(action) {
@@ -103,7 +103,7 @@ impl World {
             let decision = Rc::clone(&cluster.operator.decision);
             cluster.decisions.insert(machine, decision);
         }
-        self.tell(&format!("c-{number} {}", short(action)));
+        self.log(&format!("c-{number} {}", short(action)));
         let decision = Rc::clone(&self.clusters[number].operator.decision);
         let uid = self.clusters[number].object.uid().unwrap();
         let name = self.clusters[number].object.name_any();
@@ -131,10 +131,10 @@ impl World {
                 role,
                 version,
             } => {
-                if !self.is_as_read(machine, version) {
+                if !self.is_unchanged(machine, version) {
                     return Ok(false);
                 }
-                self.made_again.remove(machine);
+                self.recreated.remove(machine);
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
                     node.lost_its_machine = false;
                 }
@@ -150,7 +150,7 @@ impl World {
                 });
             }
             Action::Release { machine, version } => {
-                if !self.is_as_read(machine, version) {
+                if !self.is_unchanged(machine, version) {
                     return Ok(!self.machines.contains_key(machine));
                 }
                 self.clusters[number]
@@ -229,7 +229,7 @@ impl World {
             }
             Action::EvictPod { machine, .. } => {
                 if let Some(node) = self.clusters[number].nodes.get_mut(machine) {
-                    node.has_pod &= node.is_held_by_budget;
+                    node.has_pod &= node.is_blocked_by_budget;
                 }
             }
             Action::RestoreNode {
@@ -239,7 +239,7 @@ impl World {
                     node.drain = None;
                     if *uncordon {
                         node.unschedulable = false;
-                        node.is_cordoned_by_a_person = false;
+                        node.is_cordoned_by_user = false;
                     }
                 }
             }
@@ -282,7 +282,7 @@ impl World {
             .is_some()
     }
 
-    fn is_as_read(&self, machine: &MachineName, version: &str) -> bool {
+    fn is_unchanged(&self, machine: &MachineName, version: &str) -> bool {
         self.machines
             .get(machine)
             .is_some_and(|found| found.metadata.resource_version.as_deref() == Some(version))
@@ -362,8 +362,8 @@ fn short(action: &Action) -> String {
                 operation.spec.machine_ref.name
             )
         }
-        Action::InformMachine(it) => format!("inform {}", it.name_any()),
-        Action::SettleConfiguration(it) => format!("settle {}", it.name_any()),
+        Action::InformMachine(it) => format!("update join target of {}", it.name_any()),
+        Action::SettleConfiguration(it) => format!("complete update of {}", it.name_any()),
         Action::RollBackConfiguration {
             configuration,
             failure,
@@ -371,7 +371,10 @@ fn short(action: &Action) -> String {
         Action::NoteFailure {
             configuration,
             failure,
-        } => format!("note failure of {}: {failure:?}", configuration.name_any()),
+        } => format!(
+            "record failure of {}: {failure:?}",
+            configuration.name_any()
+        ),
         Action::DrainNode { machine, .. } => format!("drain {machine}"),
         Action::EvictPod { machine, .. } => format!("evict from {machine}"),
         Action::RestoreNode { machine, .. } => format!("restore Node {machine}"),

@@ -48,11 +48,11 @@ impl Script {
             }
             for event in &self.events {
                 world.played += 1;
-                world.happen(event)?;
+                world.apply_event(event)?;
             }
-            world.settle()
+            world.recover_and_converge()
         };
-        let outcome = play().map_err(|violation| format!("{violation}\n{}", world.story()));
+        let outcome = play().map_err(|violation| format!("{violation}\n{}", world.recent_log()));
         (world, outcome)
     }
 

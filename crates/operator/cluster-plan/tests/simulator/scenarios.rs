@@ -19,7 +19,7 @@ fn play(setup: &Setup, events: &[Event], situation: Situation) {
     };
     let (world, outcome) = script.play();
     outcome.unwrap_or_else(|violation| panic!("{violation}\n{script:?}"));
-    assert!(world.coverage.has(situation), "{}", world.story());
+    assert!(world.coverage.has(situation), "{}", world.recent_log());
 }
 
 fn push_that_breaks(component: Component, after: i64) -> Event {

@@ -56,7 +56,7 @@ impl Token {
     }
 
     /// Simulates a user who recreates the Secret with the token that the machines use.
-    pub(crate) fn put_back(&mut self, known: Option<u32>) {
+    pub(crate) fn recreate(&mut self, known: Option<u32>) {
         if self.value.is_none() && self.copies.is_empty() {
             self.value = known.or(Some(self.last));
         }
@@ -86,7 +86,7 @@ impl Token {
     }
 
     /// The token that a configuration delivers; `None` while the Secret that it references is missing.
-    pub(crate) fn asked_for(&self, spec: &NixosConfigurationSpec) -> Option<u32> {
+    pub(crate) fn delivered_by(&self, spec: &NixosConfigurationSpec) -> Option<u32> {
         let files = spec.additional_files.iter();
         let mut names = files.filter_map(|file| Some(&file.secret_ref.as_ref()?.name));
         let name = names.next().unwrap();
@@ -97,7 +97,7 @@ impl Token {
     }
 
     /// The Secret, as the operator observes it.
-    pub(crate) fn shown(&self) -> OwnedSecret {
+    pub(crate) fn observed(&self) -> OwnedSecret {
         match self.value {
             Some(_) => OwnedSecret::Ours {
                 uid: "token".to_owned(),

@@ -80,7 +80,7 @@ impl World {
         let rivals = others
             .filter(|(other, cluster)| *other != number && !cluster.is_gone)
             .filter(|(_, cluster)| cluster.object.metadata.deletion_timestamp.is_none())
-            .map(|(_, cluster)| cluster.as_rival());
+            .map(|(_, cluster)| cluster.as_other_cluster());
         Observed {
             cluster: cluster.object.clone(),
             machines: self.machines.clone(),
@@ -115,7 +115,7 @@ impl World {
                     (machine, configuration.name_any())
                 })
                 .collect(),
-            source: match self.git_answers {
+            source: match self.is_git_reachable {
                 true => Source::Resolved {
                     repository: "https://git.example/clusters.git".parse().unwrap(),
                     commit: format!("{:040x}", cluster.head).parse().unwrap(),
@@ -126,7 +126,7 @@ impl World {
                     needs_change: false,
                 }),
             },
-            join_token: cluster.token.shown(),
+            join_token: cluster.token.observed(),
             secrets: cluster.token.secrets(),
             has_bootstrap_token: true,
             kubeconfig: cluster.kubeconfig.clone(),
@@ -139,12 +139,12 @@ impl World {
 
     fn workload(&mut self, number: usize, with_leases: bool) -> Workload {
         let now = at(self.now);
-        let answers = self.answers(number);
+        let is_reachable = self.is_reachable(number);
         let cluster = &mut self.clusters[number];
         let was_in_doubt = cluster.was_in_doubt();
         let contact = &mut cluster.operator.contact;
         let contact = contact.get_or_insert_with(|| Contact::new(was_in_doubt));
-        if !answers {
+        if !is_reachable {
             return Workload::Unreachable {
                 is_refusal: false,
                 since: contact.failed(now),
@@ -156,7 +156,7 @@ impl World {
         let nodes: Vec<Node> = cluster
             .nodes
             .iter()
-            .map(|(name, node)| node.shown(name, with_leases))
+            .map(|(name, node)| node.observed(name, with_leases))
             .collect();
         cluster.operator.last_nodes = Some(nodes.clone());
         if back_since == Some(now) {
@@ -174,15 +174,15 @@ impl World {
             self.hosts[*it].is_control_plane() || cluster.etcd.members.contains_key(*it)
         });
         let members = control_planes.map(|machine| {
-            let how = match (
+            let state = match (
                 cluster.etcd.is_voter(machine),
-                cluster.nodes[machine].says_ready,
+                cluster.nodes[machine].reports_ready,
             ) {
                 (false, _) => EtcdMember::Joining,
                 (true, true) => EtcdMember::Healthy,
                 (true, false) => EtcdMember::Unhealthy,
             };
-            (machine.to_string(), how)
+            (machine.to_string(), state)
         });
         let members = members.collect();
         Workload::Answers(View {

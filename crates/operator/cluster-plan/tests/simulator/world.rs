@@ -1,11 +1,11 @@
 //! The simulated world: its hosts and clusters, and the effects of events on them.
 
 mod activation;
-mod happen;
+mod convergence;
+mod effects;
 mod kubernetes;
-mod machine_layer;
+mod machine_controllers;
 mod operations;
-mod settling;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -26,7 +26,7 @@ use crate::invariants::{self, Decision};
 const FIRST_MINOR: u32 = 30;
 
 /// The number of log lines that are printed when an invariant is violated.
-const STORY: usize = 60;
+const LOG_LINES: usize = 60;
 
 pub(crate) fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -50,7 +50,7 @@ pub(crate) struct World {
     /// The Machine objects that exist.
     pub(crate) machines: BTreeMap<MachineName, Arc<Machine>>,
     /// The Machines that a user has deleted or recreated, and that have not been claimed since.
-    pub(crate) made_again: BTreeSet<MachineName>,
+    pub(crate) recreated: BTreeSet<MachineName>,
     pub(crate) clusters: Vec<Cluster>,
     /// The MachineOperations, oldest first.
     pub(crate) operations: Vec<MachineOperation>,
@@ -58,17 +58,17 @@ pub(crate) struct World {
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     fails_next_operation: bool,
     pub(crate) commits: Vec<Commit>,
-    pub(crate) git_answers: bool,
+    pub(crate) is_git_reachable: bool,
     pub(crate) coverage: Coverage,
-    story: VecDeque<String>,
+    recent_log: VecDeque<String>,
     /// The total number of lines that have been logged.
-    told: u64,
+    lines_logged: u64,
     versions: u64,
 }
 
 impl World {
     pub(crate) fn new(setup: &Setup) -> Self {
-        let wanted: usize = setup
+        let desired: usize = setup
             .clusters
             .iter()
             .map(|shape| shape.control_planes + shape.workers)
@@ -79,7 +79,7 @@ impl World {
             played: 0,
             hosts: BTreeMap::new(),
             machines: BTreeMap::new(),
-            made_again: BTreeSet::new(),
+            recreated: BTreeSet::new(),
             clusters: vec![],
             operations: vec![],
             approvals: BTreeMap::new(),
@@ -88,13 +88,13 @@ impl World {
                 quality: Quality::Good,
                 minor: FIRST_MINOR,
             }],
-            git_answers: true,
+            is_git_reachable: true,
             coverage: Coverage::default(),
-            story: VecDeque::new(),
-            told: 0,
+            recent_log: VecDeque::new(),
+            lines_logged: 0,
             versions: 0,
         };
-        for number in 0..wanted + setup.spare {
+        for number in 0..desired + setup.spare {
             let name: MachineName = format!("m-{number:03}").parse().unwrap();
             world.hosts.insert(name.clone(), Host::new(number));
             world.create_machine(&name);
@@ -132,24 +132,24 @@ impl World {
         }
     }
 
-    pub(crate) fn tell(&mut self, line: &str) {
-        self.told += 1;
-        if self.story.len() == STORY {
-            self.story.pop_front();
+    pub(crate) fn log(&mut self, line: &str) {
+        self.lines_logged += 1;
+        if self.recent_log.len() == LOG_LINES {
+            self.recent_log.pop_front();
         }
-        self.story.push_back(format!("{} {line}", self.now));
+        self.recent_log.push_back(format!("{} {line}", self.now));
     }
 
     /// The most recent log lines.
-    pub(crate) fn story(&self) -> String {
-        Vec::from(self.story.clone()).join("\n")
+    pub(crate) fn recent_log(&self) -> String {
+        Vec::from(self.recent_log.clone()).join("\n")
     }
 
     /// Counts a step and checks the invariants that must hold after every step.
     pub(crate) fn step(&mut self) -> Result<(), String> {
         self.steps += 1;
         for number in 0..self.clusters.len() {
-            self.note_availability(number);
+            self.track_availability(number);
         }
         invariants::of_world(self)
     }

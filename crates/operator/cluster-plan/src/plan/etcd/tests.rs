@@ -55,7 +55,7 @@ fn healthy(members: &[u64]) -> World {
     world
 }
 
-fn verdict(world: &World, kind: &str) -> String {
+fn condition_text(world: &World, kind: &str) -> String {
     let conditions = world.plan().status.conditions;
     let found = condition::find(&conditions, kind).unwrap();
     format!("{}: {}", found.reason, found.message)
@@ -71,7 +71,7 @@ fn the_status_has_the_distribution_the_members_and_the_leader() {
     let machines = etcd.members.into_iter().map(|it| it.machine.unwrap());
     assert_eq!(Vec::from_iter(machines), THREE);
     assert_eq!(
-        verdict(&world, ETCD_HEALTHY),
+        condition_text(&world, ETCD_HEALTHY),
         "EtcdMembersHealthy: 3 of 3 members are healthy"
     );
 }
@@ -79,7 +79,7 @@ fn the_status_has_the_distribution_the_members_and_the_leader() {
 #[test]
 fn a_member_without_a_node_or_machine_is_reported() {
     assert_eq!(
-        verdict(&healthy(&[1, 2, 3, 9]), ETCD_HEALTHY),
+        condition_text(&healthy(&[1, 2, 3, 9]), ETCD_HEALTHY),
         "EtcdDegraded: the etcd member member-9 (ID 9) belongs to no machine of the cluster and does not answer"
     );
 }
@@ -89,7 +89,7 @@ fn another_etcd_on_a_control_plane_does_not_replace_the_member_list() {
     let mut world = healthy(&[1, 2, 3]);
     inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
     assert_eq!(
-        verdict(&world, ETCD_HEALTHY),
+        condition_text(&world, ETCD_HEALTHY),
         "EtcdDegraded: the etcd member of cp-03 does not answer"
     );
 }
@@ -102,13 +102,13 @@ fn a_lost_quorum_is_reported_even_while_the_survivor_restarts() {
         since: at(900),
         last_nodes: None,
         is_refusal: false,
-        message: "no answer".to_owned(),
+        message: "connection timed out".to_owned(),
     };
     for machine in THREE {
         let off = Err("timed out".to_owned());
         world.observed.inspections.insert(name(machine), off);
     }
-    let unknown = verdict(&world, ETCD_HEALTHY);
+    let unknown = condition_text(&world, ETCD_HEALTHY);
     assert!(
         unknown.starts_with("EtcdNotObserved"),
         "the operator may be cut off: {unknown}"
@@ -119,7 +119,7 @@ fn a_lost_quorum_is_reported_even_while_the_survivor_restarts() {
     ] {
         inspect(&mut world, "cp-01", survivor);
         assert_eq!(
-            [ETCD_HEALTHY, READY].map(|kind| verdict(&world, kind)),
+            [ETCD_HEALTHY, READY].map(|kind| condition_text(&world, kind)),
             [lost; 2]
         );
         assert_eq!(world.plan().status.control_plane_ready.unwrap(), "0/3");

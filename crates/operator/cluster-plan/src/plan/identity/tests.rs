@@ -128,8 +128,8 @@ fn a_failed_search_lists_a_limited_number_of_unmatched_nodes() {
         search(std::slice::from_ref(&of_another)),
         format!("{looked}; all Nodes are named after other Machines")
     );
-    let strangers = (0..300).map(|number| node((&format!("x{number}"), "", "")));
-    let nodes: Vec<Node> = std::iter::once(of_another).chain(strangers).collect();
+    let unmatched = (0..300).map(|number| node((&format!("x{number}"), "", "")));
+    let nodes: Vec<Node> = std::iter::once(of_another).chain(unmatched).collect();
     assert_eq!(
         search(&nodes),
         format!("{looked}; Nodes not named after a Machine: x0, x1, x2, x3, x4 and 295 more")
@@ -204,9 +204,9 @@ proptest! {
                 *hostname = hostname.to_uppercase();
             });
         }
-        let turned: Vec<Node> = nodes.iter().rev().cloned().collect();
+        let reversed: Vec<Node> = nodes.iter().rev().cloned().collect();
         for (machine, _) in &machines {
-            prop_assert_eq!(found(&one, &nodes, machine), found(&other, &turned, machine));
+            prop_assert_eq!(found(&one, &nodes, machine), found(&other, &reversed, machine));
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
 use crate::plan::host::Operation;
-use crate::plan::readiness::{ConfigurationState, MachineState, NodeState, Obstacle};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState, NodeState};
 use crate::role::Role;
 
 use super::blocker::Blocker;
@@ -172,9 +172,9 @@ impl RolloutNode<'_> {
     /// Whether updates wait until the revision is staged on this machine. They do not wait for a
     /// machine that is down and cannot be changed.
     pub(super) fn blocks_staging(&self) -> bool {
-        let obstacle = self.machine.progress().map(|progress| progress.obstacle);
+        let error = self.machine.progress().map(|progress| progress.error);
         let can_be_staged =
-            self.machine.host.is_available && obstacle != Some(Obstacle::Unreachable);
+            self.machine.host.is_available && error != Some(ApplyError::Unreachable);
         match self.stage {
             Stage::Outdated => true,
             Stage::Staging => self.machine.is_alive() || can_be_staged,
@@ -186,7 +186,7 @@ impl RolloutNode<'_> {
     pub(super) fn has_yet_to_join(&self) -> bool {
         let machine = self.machine;
         let is_absent = machine.configuration == ConfigurationState::Absent;
-        self.stage == Stage::Joining && (is_absent || machine.is_held || !machine.updated)
+        self.stage == Stage::Joining && (is_absent || machine.is_on_hold || !machine.updated)
     }
 }
 
@@ -261,7 +261,7 @@ impl<'a> ClusterState<'a> {
 
     /// The machines of a role that are down and only appear to be new: they have a Node, but their
     /// configuration was lost, for example in a restore of the management cluster.
-    pub(super) fn forgotten(&self, role: Role) -> impl Iterator<Item = &MachineState> {
+    pub(super) fn down_and_unconfigured(&self, role: Role) -> impl Iterator<Item = &MachineState> {
         let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
         // A machine blocked by version skew is waiting for these updates, so it must not block them.
         let may_join = joining::version_skew(self).is_none();

@@ -79,12 +79,12 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     let is_draining = own.is_some_and(RolloutNode::is_draining);
     // A drain has restarted nothing yet, so it must not block the repair that it waits for. If two
     // healthy nodes are being drained, the first one whose drain completes is updated.
-    let gives_way = |node: &RolloutNode<'_>| {
+    let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
     };
-    let is_in_the_way =
-        |node: &&RolloutNode<'_>| !gives_way(node) && !needs_other_control_planes(cluster, node);
-    blockers.extend(others().filter(is_in_the_way).find_map(active_change));
+    let is_blocking =
+        |node: &&RolloutNode<'_>| !yields(node) && !needs_other_control_planes(cluster, node);
+    blockers.extend(others().filter(is_blocking).find_map(active_change));
     match machine.is_alive() {
         true => blockers.extend(healthy_control_plane(cluster, machine)),
         false => blockers.extend(unhealthy_control_plane(cluster, machine)),
@@ -108,10 +108,10 @@ fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<B
         false => node.active.is_some() && !node.is_draining(),
     };
     let mut down = names(others().filter(is_unavailable));
-    let forgotten = cluster
-        .forgotten(Role::Worker)
+    let down_and_unconfigured = cluster
+        .down_and_unconfigured(Role::Worker)
         .filter(|_| machine.is_alive());
-    down.extend(forgotten.map(|it| it.machine.clone()));
+    down.extend(down_and_unconfigured.map(|it| it.machine.clone()));
     (down.len() >= limit).then_some(Blocker::MaxUnavailable { down, limit })
 }
 
@@ -154,9 +154,9 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
             .filter(|node| node.active.is_none() && !node.machine.is_alive())
             .filter(|node| may_join || !node.has_yet_to_join()),
     );
-    for forgotten in cluster.forgotten(Role::ControlPlane) {
-        if !unhealthy.contains(&forgotten.machine) {
-            unhealthy.push(forgotten.machine.clone());
+    for down_and_unconfigured in cluster.down_and_unconfigured(Role::ControlPlane) {
+        if !unhealthy.contains(&down_and_unconfigured.machine) {
+            unhealthy.push(down_and_unconfigured.machine.clone());
         }
     }
     unhealthy.extend(lost_control_planes(cluster, machine));
@@ -317,7 +317,7 @@ pub(super) fn unhealthy_peers(
     let peers = cluster.input.etcd.iter().flat_map(|etcd| &etcd.peers);
     peers
         .filter(|peer| !peer.is_of(&machine.machine) && !is_ignored(peer))
-        .filter_map(Peer::complaint)
+        .filter_map(Peer::describe_problem)
         .map(Blocker::EtcdMemberUnhealthy)
         .collect()
 }

@@ -8,7 +8,7 @@ use nico_drain::Remaining;
 
 use crate::plan::health_check::has_elapsed;
 use crate::plan::marks::Failure;
-use crate::plan::readiness::{MachineState, Obstacle};
+use crate::plan::readiness::{ApplyError, MachineState};
 
 use super::blocker::Blocker;
 use super::cluster::{RolloutInput, RolloutNode};
@@ -32,8 +32,8 @@ fn of_change(
     machine: &MachineState,
     since: Timestamp,
 ) -> Option<Failure> {
-    let obstacle = machine.progress().map(|progress| progress.obstacle);
-    if matches!(obstacle, Some(Obstacle::Stalled | Obstacle::NotActivated)) {
+    let error = machine.progress().map(|progress| progress.error);
+    if matches!(error, Some(ApplyError::Stalled | ApplyError::NotActivated)) {
         return Some(of_apply(input, machine));
     }
     let boot = match input.strategy.reboot {

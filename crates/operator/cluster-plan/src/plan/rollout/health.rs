@@ -124,7 +124,7 @@ pub(super) fn problem(
         (!machine.awaits_reboot && !runs.satisfies(expected))
             .then(|| format!("its kubelet reports version {runs}, but the system has {expected}"))
     };
-    let etcd = input.peer_of(machine).and_then(Peer::complaint);
+    let etcd = input.peer_of(machine).and_then(Peer::describe_problem);
     etcd.or_else(version)
 }
 

@@ -15,7 +15,7 @@ use nico_distribution::Distribution;
 use crate::action::Action;
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::etcd::Peer;
-use crate::plan::readiness::{ConfigurationState, MachineState, NodeState, Obstacle};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState, NodeState};
 use crate::plan::version::Version;
 use crate::role::Role;
 
@@ -25,17 +25,17 @@ use super::{Move, Planner, Stage, departure, disruption, membership};
 
 /// The time for which etcd must be connected to all voters before it accepts another member
 /// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
-const SETTLING: SignedDuration = SignedDuration::from_secs(5);
+const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
 
 /// Plans first configurations, join targets, and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
     if !planner.cluster.input.paused {
         let skew = version_skew(&planner.cluster);
-        let follower = next_to_copy_secrets(&nodes);
+        let next_to_switch = next_to_copy_secrets(&nodes);
         for node in &nodes {
             let machine = node.machine;
-            if machine.has_stale_join_target() || follower.is_some_and(|it| it.is(machine)) {
+            if machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine)) {
                 planner.push(machine, Move::UpdateJoinTarget);
             }
             if node.stage != Stage::Joining {
@@ -63,7 +63,7 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
     let Workload::Answers(view) = input.workload else {
         return;
     };
-    let was_restaged = machine.is_held && machine.marks.changing_since.is_some();
+    let was_restaged = machine.is_on_hold && machine.marks.changing_since.is_some();
     // An unreachable host may have kept its failed system, and its etcd member.
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || has_failed(machine))
@@ -151,27 +151,25 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> (Option<Move>, Op
         ConfigurationState::Absent => Some(Move::StageJoin),
         _ if !machine.updated && is_turn => Some(Move::Correct),
         _ if !machine.updated => Some(Move::StageJoin),
-        _ if machine.is_held && is_turn => Some(Move::Join),
+        _ if machine.is_on_hold && is_turn => Some(Move::Join),
         // The join target went down during the join, so the failure does not count.
         _ if !is_turn && has_failed(machine) => Some(Move::StageJoin),
         _ => None,
     };
-    let is_activating =
-        machine.configuration != ConfigurationState::Absent && !machine.is_held && step.is_none();
+    let is_activating = machine.configuration != ConfigurationState::Absent
+        && !machine.is_on_hold
+        && step.is_none();
     (step, blocker.filter(|_| !is_activating))
 }
 
 fn has_failed(machine: &MachineState) -> bool {
-    !machine.is_held
-        && machine
-            .progress()
-            .is_some_and(|it| it.obstacle.is_failure())
+    !machine.is_on_hold && machine.progress().is_some_and(|it| it.error.is_failure())
 }
 
 /// Blocks a control plane node until it is its turn to join.
 fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    if machine.role == Role::Worker || machine.disk.founds {
+    if machine.role == Role::Worker || machine.disk.initializes {
         return None;
     }
     let view = match input.workload {
@@ -180,7 +178,7 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
             return Some(Blocker::StateUnknown(message.clone()));
         }
         Workload::NotAsked => {
-            let init = input.machines.iter().find(|other| other.disk.founds);
+            let init = input.machines.iter().find(|other| other.disk.initializes);
             return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
         }
     };
@@ -251,7 +249,7 @@ fn without_configuration(
     input: &RolloutInput<'_>,
     machine: &MachineState,
 ) -> Option<(Option<Move>, Blocker)> {
-    let initializes = machine.disk.founds;
+    let initializes = machine.disk.initializes;
     match input.workload {
         Workload::NotAsked => None,
         Workload::Answers(_) => initializes.then(|| {
@@ -271,14 +269,14 @@ fn without_configuration(
 /// from a clock that is ahead, and is ignored.
 fn is_recent(voted: Timestamp, now: Timestamp) -> bool {
     let elapsed = now.duration_since(voted);
-    !elapsed.is_negative() && elapsed < SETTLING
+    !elapsed.is_negative() && elapsed < PROMOTION_COOLDOWN
 }
 
 /// Whether a machine is also waiting for its turn to join, and has no error.
 fn is_about_to_join(machine: &MachineState) -> bool {
     match &machine.configuration {
         ConfigurationState::Absent => true,
-        ConfigurationState::New(progress) => progress.obstacle == Obstacle::None,
+        ConfigurationState::New(progress) => progress.error == ApplyError::None,
         _ => false,
     }
 }
@@ -288,7 +286,7 @@ fn is_about_to_join(machine: &MachineState) -> bool {
 fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     match &machine.configuration {
         ConfigurationState::New(progress) => {
-            !machine.is_held && progress.obstacle == Obstacle::None
+            !machine.is_on_hold && progress.error == ApplyError::None
         }
         ConfigurationState::Applied => {
             machine.seen.is_none() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)

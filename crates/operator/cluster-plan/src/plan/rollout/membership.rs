@@ -14,7 +14,7 @@ use nico_etcd::Effect;
 use crate::action::Action;
 use crate::plan::etcd::Peer;
 use crate::plan::health_check::has_elapsed;
-use crate::plan::readiness::{ConfigurationState, MachineState, Obstacle};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::cluster::{ClusterState, RolloutInput, RolloutNode};
@@ -111,7 +111,7 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
 fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
     let is_activating = match &machine.configuration {
         ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {
-            !machine.is_held && progress.obstacle == Obstacle::None
+            !machine.is_on_hold && progress.error == ApplyError::None
         }
         ConfigurationState::Applied => machine.role == Role::ControlPlane,
         _ => false,

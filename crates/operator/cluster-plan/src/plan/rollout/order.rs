@@ -25,13 +25,13 @@ pub struct Order {
 /// # Errors
 /// The reason why the version change is refused until a user sets the order explicitly.
 pub fn decide(
-    wanted: RolloutOrder,
+    configured: RolloutOrder,
     so_far: Option<RolloutOrder>,
     members: &[MachineState],
 ) -> Result<Order, String> {
-    if wanted != RolloutOrder::Auto {
+    if configured != RolloutOrder::Auto {
         return Ok(Order {
-            first: wanted,
+            first: configured,
             why: "rollout.order requires it".to_owned(),
         });
     }
@@ -41,8 +41,8 @@ pub fn decide(
             "{refused}; set rollout.order explicitly to proceed anyway"
         ));
     }
-    let rise = changes.iter().find(|change| change.to > change.from);
-    let (first, why) = match (rise, so_far) {
+    let upgrade = changes.iter().find(|change| change.to > change.from);
+    let (first, why) = match (upgrade, so_far) {
         (None, _) if members.iter().any(|member| member.has_old_token) => (
             RolloutOrder::ControlPlaneFirst,
             "the servers need the new join token before the agents".to_owned(),
@@ -59,9 +59,12 @@ pub fn decide(
             RolloutOrder::WorkersFirst,
             "this is not a Kubernetes upgrade".to_owned(),
         ),
-        (Some(rise), _) => (
+        (Some(upgrade), _) => (
             RolloutOrder::ControlPlaneFirst,
-            format!("Kubernetes is upgraded from {} to {}", rise.from, rise.to),
+            format!(
+                "Kubernetes is upgraded from {} to {}",
+                upgrade.from, upgrade.to
+            ),
         ),
     };
     Ok(Order { first, why })
@@ -77,14 +80,14 @@ struct Change<'a> {
 impl<'a> Change<'a> {
     /// Returns `None` if nothing is staged, or a version is unknown.
     fn of(member: &'a MachineState) -> Option<Self> {
-        let ConfigurationState::Staged(prepared) = &member.configuration else {
+        let ConfigurationState::Staged(staged) = &member.configuration else {
             return None;
         };
         let from = member.seen.as_ref()?.kubelet_version.as_deref()?;
         Some(Self {
             member,
             from: Version::read(from)?,
-            to: Version::read(prepared.kubernetes_version.as_deref()?)?,
+            to: Version::read(staged.kubernetes_version.as_deref()?)?,
         })
     }
 
@@ -112,7 +115,7 @@ impl<'a> Change<'a> {
 mod tests {
     use super::*;
     use crate::observed::Node;
-    use crate::plan::readiness::Prepared;
+    use crate::plan::readiness::StagedRevision;
 
     fn member(line: &str) -> MachineState {
         let words: Vec<&str> = line.split(' ').collect();
@@ -120,7 +123,7 @@ mod tests {
             panic!("{line}")
         };
         MachineState {
-            configuration: ConfigurationState::Staged(Prepared {
+            configuration: ConfigurationState::Staged(StagedRevision {
                 kubernetes_version: (to != "-").then(|| to.to_owned()),
                 is_running: false,
             }),
@@ -202,8 +205,8 @@ mod tests {
             let refusal = first(&[line]).unwrap_err();
             assert!(refusal.contains(word), "{refusal}");
             assert!(refusal.contains("rollout.order"), "{refusal}");
-            let by_hand = decide(RolloutOrder::WorkersFirst, None, &[member(line)]);
-            assert_eq!(by_hand.unwrap().first, RolloutOrder::WorkersFirst);
+            let explicit = decide(RolloutOrder::WorkersFirst, None, &[member(line)]);
+            assert_eq!(explicit.unwrap().first, RolloutOrder::WorkersFirst);
         }
     }
 }

@@ -26,13 +26,13 @@ pub enum Stage {
     },
     /// The machine runs the desired revision and has passed its health check, but still has the
     /// rollout annotations.
-    Arrived,
+    Verified,
     /// The machine needs no update in this rollout.
     Current,
     /// This rollout failed on the machine.
     Failed {
         /// Whether the machine is ready again, normally on its previous revision.
-        is_back: bool,
+        has_recovered: bool,
     },
 }
 
@@ -43,13 +43,15 @@ impl Stage {
             self,
             Self::Draining
                 | Self::Changing { .. }
-                | Self::Arrived
-                | Self::Failed { is_back: false }
+                | Self::Verified
+                | Self::Failed {
+                    has_recovered: false
+                }
         )
     }
 
     /// Whether the machine needs an update, is being updated, or has failed its update.
-    pub fn is_part_of_a_change(self) -> bool {
+    pub fn is_part_of_rollout(self) -> bool {
         !matches!(self, Self::Joining | Self::Leaving | Self::Current)
     }
 }
@@ -69,7 +71,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
         _ if is_failed => Stage::Failed {
-            is_back: member.is_ready(),
+            has_recovered: member.is_ready(),
         },
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Staging(_) => Stage::Staging,
@@ -80,7 +82,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Behind(_) | ConfigurationState::Applied => {
             match member.marks.changing_since {
                 None => Stage::Current,
-                Some(_) if member.is_current() => Stage::Arrived,
+                Some(_) if member.is_current() => Stage::Verified,
                 Some(since) => Stage::Changing { since },
             }
         }

@@ -69,7 +69,7 @@ pub(super) fn of(
     if let Some((machine, failure)) = failure {
         return State::Failed { machine, failure };
     }
-    if !any(|node| node.stage.is_part_of_a_change()) {
+    if !any(|node| node.stage.is_part_of_rollout()) {
         return if !input.leaving.is_empty() {
             State::Leaving {
                 is_drain_blocked: is_drain_blocked(Change::Remove),

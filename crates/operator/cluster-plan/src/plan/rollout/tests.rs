@@ -1,11 +1,16 @@
 //! Tests for the rules of a rollout, mostly as tables of small clusters. This file has the fixtures.
 
-mod coming_and_going;
+mod control_plane;
 mod disruptions;
 mod drain;
 mod etcd;
+mod failures;
 mod health;
 mod joining;
+mod order;
+mod outages;
+mod removal;
+mod staging;
 
 use nico_api::MachineOperation;
 use nico_api::NixosConfigurationSpec;
@@ -17,7 +22,7 @@ use nico_distribution::{ApiServer, Distribution, LocalEtcd};
 
 use super::super::marks::Marks;
 use super::super::readiness::{
-    ConfigurationState, EmptyDisk, NodeState, Obstacle, Prepared, Progress,
+    ApplyError, ConfigurationState, EmptyDisk, NodeState, Progress, StagedRevision,
 };
 use super::*;
 use crate::fixtures::at;
@@ -38,34 +43,34 @@ pub(super) fn member(line: &str) -> MachineState {
     let [name, state, health] = words[..] else {
         panic!("{line}");
     };
-    let progress = |obstacle| Progress {
+    let progress = |error| Progress {
         message: "the configuration's message".to_owned(),
         step: None,
-        obstacle,
+        error,
     };
     let since = |seconds: i64| Some(at(NOW - seconds));
     let configuration = match state {
         "none" => ConfigurationState::Absent,
-        "new" | "new-old" | "held" => ConfigurationState::New(progress(Obstacle::None)),
-        "refused" => ConfigurationState::New(progress(Obstacle::NotActivated)),
+        "new" | "new-old" | "new-staged" => ConfigurationState::New(progress(ApplyError::None)),
+        "new-failed" => ConfigurationState::New(progress(ApplyError::NotActivated)),
         "staging" if health == "down" => {
-            ConfigurationState::Staging(progress(Obstacle::Unreachable))
+            ConfigurationState::Staging(progress(ApplyError::Unreachable))
         }
-        "staging" => ConfigurationState::Staging(progress(Obstacle::None)),
-        "stalled" => ConfigurationState::Staging(progress(Obstacle::Stalled)),
-        "staged" | "draining" => ConfigurationState::Staged(Prepared::default()),
-        "staged-same" => ConfigurationState::Staged(Prepared {
+        "staging" => ConfigurationState::Staging(progress(ApplyError::None)),
+        "stalled" => ConfigurationState::Staging(progress(ApplyError::Stalled)),
+        "staged" | "draining" => ConfigurationState::Staged(StagedRevision::default()),
+        "staged-same" => ConfigurationState::Staged(StagedRevision {
             is_running: true,
-            ..Prepared::default()
+            ..StagedRevision::default()
         }),
-        "changing" => ConfigurationState::Behind(progress(Obstacle::None)),
-        "not-activated" => ConfigurationState::Behind(progress(Obstacle::NotActivated)),
-        "old" | "activated" | "arrived" | "current" | "failed" => ConfigurationState::Applied,
+        "changing" => ConfigurationState::Behind(progress(ApplyError::None)),
+        "not-activated" => ConfigurationState::Behind(progress(ApplyError::NotActivated)),
+        "old" | "activated" | "verified" | "current" | "failed" => ConfigurationState::Applied,
         _ => panic!("{line}"),
     };
     let in_progress = matches!(
         state,
-        "changing" | "not-activated" | "activated" | "arrived"
+        "changing" | "not-activated" | "activated" | "verified"
     );
     let failure = || Failure {
         attempt: ATTEMPT.to_owned(),
@@ -82,16 +87,16 @@ pub(super) fn member(line: &str) -> MachineState {
         updated: !matches!(state, "none" | "new-old" | "old" | "failed"),
         follows_a_secret: false,
         has_old_token: false,
-        runs_wanted: false,
-        runs_commit: matches!(state, "current" | "activated" | "arrived"),
+        runs_desired: false,
+        runs_commit: matches!(state, "current" | "activated" | "verified"),
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
             _ => NodeState::Ready,
         },
         is_fresh: true,
-        is_held: matches!(
+        is_on_hold: matches!(
             state,
-            "held" | "staging" | "stalled" | "staged" | "staged-same" | "draining"
+            "new-staged" | "staging" | "stalled" | "staged" | "staged-same" | "draining"
         ),
         disk: EmptyDisk::default(),
         seen: Some(Node {
@@ -113,7 +118,7 @@ pub(super) fn member(line: &str) -> MachineState {
         operations: vec![],
         marks: Marks {
             health_check: HealthCheck {
-                phase: if state == "arrived" {
+                phase: if state == "verified" {
                     Phase::Passed
                 } else {
                     Phase::Pending
@@ -239,7 +244,7 @@ impl Case {
         Vec::from_iter(blocked.iter().map(ToString::to_string)).join("; ")
     }
 
-    fn silent(mut self) -> Self {
+    fn unreachable(mut self) -> Self {
         self.workload = Workload::Unreachable {
             is_refusal: false,
             since: at(NOW),
@@ -276,19 +281,19 @@ impl Case {
     fn moves(&self) -> Vec<String> {
         let word = |what: &Move| match what {
             Move::Create => "create",
-            Move::StageJoin => "prepare",
-            Move::Readopt => "take up",
+            Move::StageJoin => "stage join of",
+            Move::Readopt => "readopt",
             Move::Join => "join",
-            Move::UpdateJoinTarget => "inform",
-            Move::Correct => "correct",
-            Move::Unstage => "return",
+            Move::UpdateJoinTarget => "retarget",
+            Move::Correct => "replace revision of",
+            Move::Unstage => "unstage",
             Move::Stage => "stage",
             Move::RecordHealth(_) => "record health of",
             Move::RemoveEtcdMember { .. } => "remove a member from",
             Move::Activate(_) => "activate",
-            Move::Complete => "settle",
+            Move::Complete => "complete",
             Move::RollBack(_) => "roll back",
-            Move::NoteFailure(_) => "note failure",
+            Move::NoteFailure(_) => "record failure of",
             Move::Remove => "remove",
             Move::Act(Action::DrainNode { .. }) => "drain",
             Move::Act(Action::EvictPod { .. }) => "evict",
@@ -313,312 +318,6 @@ fn moves(lines: &[&str]) -> Vec<String> {
 }
 
 const NOTHING: [&str; 0] = [];
-
-#[test]
-fn the_revision_is_staged_everywhere_before_the_first_update() {
-    let table: &[(&[&str], &[&str])] = &[
-        (
-            &["cp-01 old ready", "w-01 old ready"],
-            &["stage cp-01", "stage w-01"],
-        ),
-        (&["cp-01 staged ready", "w-01 old ready"], &["stage w-01"]),
-        (&["cp-01 staged ready", "w-01 staging ready"], &[]),
-        (
-            &["cp-01 staged ready", "w-01 staged ready"],
-            &["activate w-01"],
-        ),
-    ];
-    for (lines, expected) in table {
-        assert_eq!(moves(lines), *expected, "{lines:?}");
-    }
-}
-
-#[test]
-fn a_flake_that_does_not_evaluate_for_one_node_changes_none() {
-    let case = Case::of(&[
-        "cp-01 staged ready",
-        "w-01 stalled ready",
-        "w-02 staged ready",
-    ]);
-    assert_eq!(case.moves(), NOTHING);
-    let State::Failed { machine, .. } = case.step().state else {
-        panic!("{:?}", case.step());
-    };
-    assert_eq!(machine.as_str(), "w-01");
-}
-
-#[test]
-fn an_unreachable_machine_that_is_down_does_not_block_staging() {
-    let mut case = Case::of(&[
-        "cp-01 staged ready",
-        "w-01 staging down",
-        "w-02 staged ready",
-    ]);
-    assert_eq!(case.moves(), NOTHING, "w-01 uses up the budget");
-    assert_eq!(case.step().state, State::Unhealthy);
-    case.strategy.max_unavailable_workers =
-        k8s_openapi::apimachinery::pkg::util::intstr::IntOrString::Int(2);
-    assert_eq!(case.moves(), ["activate w-02"]);
-}
-
-#[test]
-fn workers_are_updated_one_at_a_time_before_control_plane_nodes() {
-    let table: &[(&[&str], &[&str])] = &[
-        (
-            &[
-                "cp-01 staged ready",
-                "w-01 staged ready",
-                "w-02 staged ready",
-            ],
-            &["activate w-01"],
-        ),
-        (
-            &[
-                "cp-01 staged ready",
-                "w-01 changing down",
-                "w-02 staged ready",
-            ],
-            &[],
-        ),
-        (
-            &[
-                "cp-01 staged ready",
-                "w-01 arrived ready",
-                "w-02 staged ready",
-            ],
-            &["settle w-01"],
-        ),
-        (
-            &[
-                "cp-01 staged ready",
-                "w-01 current ready",
-                "w-02 staged ready",
-            ],
-            &["activate w-02"],
-        ),
-        (
-            &[
-                "cp-01 staged ready",
-                "cp-02 staged ready",
-                "w-01 current ready",
-            ],
-            &["activate cp-01"],
-        ),
-        (
-            &[
-                "cp-01 current ready",
-                "cp-02 staged ready",
-                "w-01 current ready",
-            ],
-            &["activate cp-02"],
-        ),
-        (&["cp-01 current ready", "w-01 current ready"], &[]),
-    ];
-    for (lines, expected) in table {
-        assert_eq!(moves(lines), *expected, "{lines:?}");
-    }
-}
-
-#[test]
-fn an_explicit_order_is_respected() {
-    let mut case = Case::of(&["cp-01 staged ready", "w-01 staged ready"]);
-    case.strategy.order = RolloutOrder::ControlPlaneFirst;
-    assert_eq!(case.moves(), ["activate cp-01"]);
-    let mut case = Case::of(&["cp-01 changing ready", "w-01 staged ready"]);
-    case.strategy.order = RolloutOrder::ControlPlaneFirst;
-    assert_eq!(case.moves(), NOTHING);
-}
-
-#[test]
-fn a_machine_that_is_down_is_updated_first() {
-    assert_eq!(
-        moves(&[
-            "cp-01 staged ready",
-            "w-01 staged ready",
-            "w-02 staged down"
-        ]),
-        ["activate w-02"]
-    );
-    assert_eq!(
-        moves(&[
-            "cp-01 staged ready",
-            "cp-02 staged down",
-            "w-01 staged ready"
-        ]),
-        ["activate cp-02", "activate w-01"]
-    );
-}
-
-#[test]
-fn a_control_plane_node_goes_down_only_while_all_others_are_healthy() {
-    let others_down = Case::of(&[
-        "cp-01 staged ready",
-        "cp-02 current down",
-        "cp-03 current ready",
-    ]);
-    assert_eq!(others_down.moves(), NOTHING);
-    assert_eq!(others_down.step().state, State::Unhealthy);
-    let three = [
-        "cp-01 staged ready",
-        "cp-02 current ready",
-        "cp-03 current ready",
-    ];
-    let sick =
-        Case::of(&three).etcd(&[("cp-01", Healthy), ("cp-02", Unhealthy), ("cp-03", Healthy)]);
-    assert_eq!(sick.moves(), NOTHING);
-    assert!(sick.waits_for().contains("etcd member of cp-02"));
-    let well = Case::of(&three).etcd(&[("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Healthy)]);
-    assert_eq!(well.moves(), ["activate cp-01"]);
-    let mut unready = Case::of(&three);
-    unready.view().not_ready = Some("etcd failed".to_owned());
-    assert_eq!(unready.moves(), NOTHING);
-    let joining = Case::of(&["cp-01 staged ready", "cp-02 new down"]);
-    assert_eq!(joining.moves(), NOTHING);
-}
-
-#[test]
-fn a_control_plane_node_that_is_down_is_not_restarted_while_the_quorum_needs_it() {
-    let lines = [
-        "cp-01 staged down",
-        "cp-02 staged ready",
-        "cp-03 staged ready",
-    ];
-    let counts =
-        Case::of(&lines).etcd(&[("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Unhealthy)]);
-    assert_eq!(counts.moves(), NOTHING);
-    let does_not =
-        Case::of(&lines).etcd(&[("cp-01", Unhealthy), ("cp-02", Healthy), ("cp-03", Healthy)]);
-    assert_eq!(does_not.moves(), ["activate cp-01"]);
-}
-
-#[test]
-fn one_or_two_control_plane_nodes_are_updated_with_a_warning() {
-    for (lines, word) in [
-        (&["cp-01 staged ready"][..], "only control plane"),
-        (&["cp-01 staged ready", "cp-02 staged ready"], "no quorum"),
-    ] {
-        let step = Case::of(lines).step();
-        assert_eq!(step.moves.len(), 1);
-        assert!(
-            step.remarks.iter().any(|remark| remark.contains(word)),
-            "{step:?}"
-        );
-        assert!(
-            step.remarks
-                .iter()
-                .any(|remark| remark.contains("no etcd members"))
-        );
-    }
-}
-
-#[test]
-fn no_healthy_node_is_disrupted_right_after_an_outage() {
-    let back = |mut case: Case, seconds: i64| {
-        case.view().back_since = Some(at(NOW - seconds));
-        case
-    };
-    for lines in [
-        &["cp-01 staged ready"][..],
-        &["cp-01 current ready", "w-01 staged ready"],
-        &["cp-01 current ready", "w-01 draining ready"],
-    ] {
-        let drained = || {
-            let mut case = Case::of(lines);
-            case.view().draining.insert("w-01".to_owned(), vec![]);
-            case
-        };
-        let case = back(drained(), 89);
-        assert_eq!(case.moves(), NOTHING, "{lines:?}");
-        let waits_for = case.waits_for();
-        assert!(
-            waits_for.contains("became reachable again at"),
-            "{waits_for}"
-        );
-        assert_eq!(back(drained(), 90).moves().len(), 1, "{lines:?}");
-    }
-    let leaves = || Case::of(&["cp-01 current ready"]).leaving(&["w-01 current ready"]);
-    assert_eq!(back(leaves(), 89).moves(), NOTHING);
-    assert_eq!(back(leaves(), 90).moves(), ["remove w-01"]);
-    let down = back(Case::of(&["cp-01 current ready", "w-01 staged down"]), 1);
-    assert_eq!(down.moves(), ["activate w-01"], "the update may repair it");
-}
-
-#[test]
-fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
-    let silent = |lines: &[&str]| Case::of(lines).silent().moves();
-    assert_eq!(
-        silent(&["cp-01 staged ready", "w-01 staged ready"]),
-        NOTHING
-    );
-    assert_eq!(
-        silent(&["cp-01 staged down", "w-01 staged ready"]),
-        ["activate cp-01"]
-    );
-    // An earlier rollout left the machine in an unknown state, which only an update can repair.
-    let mut case = Case::of(&["cp-01 staged ready"]).silent();
-    case.members[0].marks.changing_since = Some(at(NOW - 100));
-    assert_eq!(case.moves(), ["activate cp-01"]);
-}
-
-#[test]
-fn a_failed_node_is_rolled_back_and_stops_the_rollout() {
-    let case = Case::of(&[
-        "cp-01 staged ready",
-        "w-01 not-activated ready",
-        "w-02 staged ready",
-    ]);
-    assert_eq!(case.moves(), ["roll back w-01"]);
-    let failed = Case::of(&[
-        "cp-01 staged ready",
-        "w-01 failed ready",
-        "w-02 staged ready",
-    ]);
-    assert_eq!(failed.moves(), NOTHING);
-    assert!(matches!(failed.step().state, State::Failed { .. }));
-    let mut stop = Case::of(&[
-        "cp-01 staged ready",
-        "w-01 not-activated down",
-        "w-02 staged ready",
-    ]);
-    stop.strategy.on_failure = FailurePolicy::Stop;
-    assert_eq!(stop.moves(), NOTHING);
-    assert!(matches!(stop.step().state, State::Failed { .. }));
-}
-
-#[test]
-fn a_node_that_is_not_ready_in_time_fails_its_update() {
-    let mut case = Case::of(&["w-01 changing down"]);
-    assert_eq!(case.moves(), NOTHING);
-    case.members[0].marks.changing_since = Some(at(NOW - 601));
-    assert_eq!(case.moves(), ["roll back w-01"]);
-    case.members[0].marks.previous = None;
-    assert_eq!(case.moves(), ["note failure w-01"]);
-}
-
-#[test]
-fn a_failure_of_another_rollout_does_not_count() {
-    let mut case = Case::of(&["cp-01 current ready", "w-01 failed ready"]);
-    case.members[1].marks.failure.as_mut().unwrap().attempt = "another".to_owned();
-    assert_eq!(case.moves(), ["stage w-01"]);
-}
-
-#[test]
-fn a_paused_rollout_completes_updates_in_progress_and_starts_no_others() {
-    let paused = |lines: &[&str]| {
-        let mut case = Case::of(lines);
-        case.paused = true;
-        case
-    };
-    assert_eq!(paused(&["w-01 old ready"]).moves(), NOTHING);
-    assert_eq!(paused(&["w-01 staged ready"]).step().state, State::Paused);
-    let mut draining = paused(&["w-01 draining ready", "w-02 staged ready"]);
-    draining.view().draining.insert("w-01".to_owned(), vec![]);
-    assert_eq!(draining.moves(), ["activate w-01"]);
-    assert_eq!(
-        paused(&["w-01 arrived ready", "w-02 staged ready"]).moves(),
-        ["settle w-01"]
-    );
-}
 
 fn pod(name: &str) -> DrainedPod {
     DrainedPod {

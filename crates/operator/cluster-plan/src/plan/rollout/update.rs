@@ -67,8 +67,14 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 /// Removes the annotations and the cordon from a machine that is healthy again.
 fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let machine = node.machine;
-    let is_back = matches!(node.stage, Stage::Arrived | Stage::Failed { is_back: true });
-    if is_back && machine.marks.changing_since.is_some() {
+    let has_recovered = matches!(
+        node.stage,
+        Stage::Verified
+            | Stage::Failed {
+                has_recovered: true
+            }
+    );
+    if has_recovered && machine.marks.changing_since.is_some() {
         planner.push(machine, Move::Complete);
     }
     if let Some(seen) = &machine.seen
@@ -92,7 +98,7 @@ fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> {
     let input = planner.cluster.input;
     let nodes = planner.cluster.nodes.clone();
-    if !nodes.iter().any(|node| node.stage.is_part_of_a_change()) {
+    if !nodes.iter().any(|node| node.stage.is_part_of_rollout()) {
         return None;
     }
     let paused = input.paused.then_some(Blocker::Paused);
@@ -125,7 +131,7 @@ fn stage(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
         Stage::Outdated => {
             let step = match machine.configuration {
                 ConfigurationState::Absent => Move::Readopt,
-                _ if machine.runs_wanted => Move::Unstage,
+                _ if machine.runs_desired => Move::Unstage,
                 _ => Move::Stage,
             };
             planner.push(machine, step);
@@ -196,14 +202,14 @@ fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bo
     role == first
         || cluster
             .of_role(first)
-            .all(|node| !node.stage.is_part_of_a_change() || node.stage == Stage::Staging)
+            .all(|node| !node.stage.is_part_of_rollout() || node.stage == Stage::Staging)
 }
 
 /// The warnings to show while control plane nodes are being updated.
 pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> {
     let control_planes = || cluster.of_role(Role::ControlPlane);
     let is_updating = is_turn_of(Role::ControlPlane, cluster, order.first)
-        && control_planes().any(|node| node.stage.is_part_of_a_change());
+        && control_planes().any(|node| node.stage.is_part_of_rollout());
     if !is_updating {
         return vec![];
     }

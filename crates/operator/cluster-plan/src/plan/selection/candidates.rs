@@ -14,15 +14,15 @@ use crate::observed::{Claim, Observed};
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
-use super::rivals;
+use super::precedence;
 
 /// The reason why a machine cannot be claimed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum PassedOver {
+pub(super) enum Skipped {
     Missing,
     Unreadable(String),
     BeingDeleted,
-    LeftToElder,
+    ReservedByOlderCluster,
     Claimed(String),
     Configured(String),
     OtherRole(Role),
@@ -32,41 +32,43 @@ pub(super) enum PassedOver {
 }
 
 /// Whether a machine can be claimed.
-pub(super) enum Verdict {
+pub(super) enum Availability {
     Free,
-    GivingWay,
-    PassedOver(PassedOver),
+    Yielding,
+    Skipped(Skipped),
 }
 
 /// Checks whether a machine can be claimed now.
-pub(super) fn judge(
+pub(super) fn check_availability(
     inventory: &Inventory<'_>,
     name: &MachineName,
-    left_to_elders: &BTreeSet<MachineName>,
-) -> Verdict {
+    reserved_by_older: &BTreeSet<MachineName>,
+) -> Availability {
     let observed = inventory.observed;
     let Some(machine) = observed.machines.get(name) else {
-        return Verdict::PassedOver(match observed.unreadable_machines.get(name.as_str()) {
-            Some(error) => PassedOver::Unreadable(error.clone()),
-            None => PassedOver::Missing,
+        return Availability::Skipped(match observed.unreadable_machines.get(name.as_str()) {
+            Some(error) => Skipped::Unreadable(error.clone()),
+            None => Skipped::Missing,
         });
     };
     let claim = observed.claim(machine);
-    let gives_way = match &claim {
+    let yields = match &claim {
         Claim::None => false,
-        Claim::Ours(role) => return Verdict::PassedOver(PassedOver::OtherRole(*role)),
+        Claim::Ours(role) => return Availability::Skipped(Skipped::OtherRole(*role)),
         Claim::Other { cluster, .. } => {
-            if !rivals::claimant_gives_way(observed, machine) {
-                return Verdict::PassedOver(PassedOver::Claimed((*cluster).to_owned()));
+            if !precedence::claimant_yields(observed, machine) {
+                return Availability::Skipped(Skipped::Claimed((*cluster).to_owned()));
             }
             true
         }
     };
     match unfit(inventory, name, machine) {
-        Some(why) => Verdict::PassedOver(why),
-        None if gives_way => Verdict::GivingWay,
-        None if left_to_elders.contains(name) => Verdict::PassedOver(PassedOver::LeftToElder),
-        None => Verdict::Free,
+        Some(why) => Availability::Skipped(why),
+        None if yields => Availability::Yielding,
+        None if reserved_by_older.contains(name) => {
+            Availability::Skipped(Skipped::ReservedByOlderCluster)
+        }
+        None => Availability::Free,
     }
 }
 
@@ -75,7 +77,7 @@ pub(super) fn unfit(
     inventory: &Inventory<'_>,
     name: &MachineName,
     machine: &Machine,
-) -> Option<PassedOver> {
+) -> Option<Skipped> {
     let conditions = machine
         .status
         .as_ref()
@@ -85,17 +87,17 @@ pub(super) fn unfit(
         .as_ref()
         .and_then(|status| status.applied_configuration.clone());
     if machine.metadata.deletion_timestamp.is_some() {
-        Some(PassedOver::BeingDeleted)
+        Some(Skipped::BeingDeleted)
     } else if let Some(other) = inventory.observed.configured_by_others.get(name) {
-        Some(PassedOver::Configured(other.clone()))
+        Some(Skipped::Configured(other.clone()))
     } else if machine.has_configuration() && inventory.get(name).configuration.is_none() {
-        Some(PassedOver::Configured(applied.unwrap_or_default()))
+        Some(Skipped::Configured(applied.unwrap_or_default()))
     } else if machine.spec.maintenance {
-        Some(PassedOver::Maintenance)
+        Some(Skipped::Maintenance)
     } else if condition::is_true(conditions, NEEDS_CLEANUP) {
-        Some(PassedOver::NeedsCleanup)
+        Some(Skipped::NeedsCleanup)
     } else if !machine.is_discoverable() {
-        Some(PassedOver::NotDiscoverable)
+        Some(Skipped::NotDiscoverable)
     } else {
         None
     }
@@ -127,14 +129,14 @@ pub(super) fn names(list: Option<&[String]>) -> BTreeSet<MachineName> {
         .collect()
 }
 
-impl PassedOver {
+impl Skipped {
     /// The reason, worded to follow the machine's name.
     pub(super) fn sentence(&self) -> String {
         match self {
             Self::Missing => "does not exist".to_owned(),
             Self::Unreadable(error) => format!("cannot be read ({error})"),
             Self::BeingDeleted => "is being deleted".to_owned(),
-            Self::LeftToElder => "is about to be claimed by an older cluster".to_owned(),
+            Self::ReservedByOlderCluster => "is about to be claimed by an older cluster".to_owned(),
             Self::Claimed(cluster) => format!("is claimed by cluster {cluster}"),
             Self::Configured(name) if name.is_empty() => {
                 "already has another configuration".to_owned()
@@ -157,9 +159,10 @@ impl PassedOver {
             Self::Missing => "missing",
             Self::Unreadable(_) => "unreadable",
             Self::BeingDeleted => "being deleted",
-            Self::LeftToElder | Self::Claimed(_) | Self::Configured(_) | Self::OtherRole(_) => {
-                "in use"
-            }
+            Self::ReservedByOlderCluster
+            | Self::Claimed(_)
+            | Self::Configured(_)
+            | Self::OtherRole(_) => "in use",
             Self::Maintenance => "in maintenance",
             Self::NeedsCleanup => "in need of cleanup",
             Self::NotDiscoverable => "not discoverable",
@@ -172,7 +175,7 @@ impl PassedOver {
             Self::Claimed(_) | Self::Configured(_) | Self::OtherRole(_) => {
                 ClusterReason::MachineInUse
             }
-            Self::LeftToElder => ClusterReason::ClaimContended,
+            Self::ReservedByOlderCluster => ClusterReason::ClaimContended,
             Self::NotDiscoverable => ClusterReason::MachineNotDiscoverable,
             Self::BeingDeleted | Self::Maintenance | Self::NeedsCleanup => {
                 ClusterReason::NotEnoughMachines

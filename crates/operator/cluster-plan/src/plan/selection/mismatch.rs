@@ -13,7 +13,7 @@ use crate::plan::inventory::Inventory;
 use crate::plan::readiness;
 use crate::role::Role;
 
-use super::Examined;
+use super::PlaneCandidates;
 
 /// Machines that no longer match the selector but stay for now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,12 +48,12 @@ impl Kept {
     }
 }
 
-impl Examined {
+impl PlaneCandidates {
     /// The number of replacement machines to claim now.
     pub(super) fn replacements(&self, inventory: &Inventory<'_>, role: Role) -> usize {
         let mismatched = self.replaceable(role).len();
         match role {
-            _ if mismatched == 0 || self.obstacle_to_replacing(inventory, role).is_some() => 0,
+            _ if mismatched == 0 || self.replacement_blocker(inventory, role).is_some() => 0,
             Role::ControlPlane => 1,
             Role::Worker => mismatched,
         }
@@ -75,8 +75,8 @@ impl Examined {
         let machines = Some(self.replaceable(role)).filter(|machines| !machines.is_empty());
         let others = machines.and_then(|machines| {
             let why = self
-                .obstacle_to_replacing(inventory, role)
-                .or_else(|| self.free.is_empty().then(|| self.nobody_is_free()))?;
+                .replacement_blocker(inventory, role)
+                .or_else(|| self.free.is_empty().then(|| self.no_replacement_message()))?;
             Some(Kept {
                 role,
                 machines,
@@ -86,8 +86,8 @@ impl Examined {
         first.into_iter().chain(others).collect()
     }
 
-    fn nobody_is_free(&self) -> String {
-        match &self.why_passed_over()[..] {
+    fn no_replacement_message(&self) -> String {
+        match &self.skip_counts()[..] {
             [] => "no other Machine matches".to_owned(),
             counts => format!("no other matching Machine is free: {}", counts.join(", ")),
         }
@@ -111,7 +111,7 @@ impl Examined {
     }
 
     /// The reason why no member can be replaced now.
-    fn obstacle_to_replacing(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
+    fn replacement_blocker(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
         if inventory.observed.cluster.spec.paused {
             return Some("spec.paused is true".to_owned());
         }
@@ -121,11 +121,11 @@ impl Examined {
         if let Some(name) = self.leaving.first() {
             return Some(format!("{name} must leave first"));
         }
-        let is_unwell = |name: &&MachineName| {
+        let is_unhealthy = |name: &&MachineName| {
             !self.mismatched.contains(*name)
                 && !readiness::judge(inventory, name, role, None).is_alive()
         };
-        let unwell = self.members.iter().find(is_unwell)?;
-        Some(format!("{unwell} is unhealthy"))
+        let unhealthy = self.members.iter().find(is_unhealthy)?;
+        Some(format!("{unhealthy} is unhealthy"))
     }
 }

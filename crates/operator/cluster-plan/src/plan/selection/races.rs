@@ -14,7 +14,7 @@ use nico_api::{Machine, NixosConfiguration, labels};
 use proptest::prelude::*;
 
 use crate::action::Action;
-use crate::fixtures::{World, at, chosen, cluster, machine, name, named};
+use crate::fixtures::{World, at, by_label, cluster, machine, name, named};
 use crate::observed::{Observed, OwnedSecret, Rival, claimant_uid};
 use crate::plan::inventory::Inventory;
 use crate::plan::selection::select;
@@ -32,7 +32,7 @@ struct Contender {
     control_plane: Plane,
     data_plane: Option<Plane>,
     created: i64,
-    in_hand: VecDeque<Action>,
+    pending: VecDeque<Action>,
 }
 
 #[derive(Clone, Debug)]
@@ -123,9 +123,9 @@ impl Race {
     /// Executes the next action of contender `index`, or plans again if it has none. Returns whether
     /// there was any work.
     fn step(&mut self, index: usize, age: usize) -> bool {
-        if let Some(action) = self.contenders[index].in_hand.pop_front() {
+        if let Some(action) = self.contenders[index].pending.pop_front() {
             if !self.perform(index, &action) {
-                self.contenders[index].in_hand.clear();
+                self.contenders[index].pending.clear();
             }
             return true;
         }
@@ -135,7 +135,7 @@ impl Race {
         world.observed.cluster.status = None;
         let actions = world.plan().actions;
         let has_work = !actions.is_empty();
-        self.contenders[index].in_hand = actions.into();
+        self.contenders[index].pending = actions.into();
         has_work
     }
 
@@ -196,7 +196,7 @@ impl Race {
     }
 
     /// Runs all contenders in turn, with fresh snapshots, until none has any work.
-    fn settle(&mut self) {
+    fn converge(&mut self) {
         for _ in 0..200 {
             let mut busy = false;
             for index in 0..self.contenders.len() {
@@ -209,7 +209,7 @@ impl Race {
         panic!("the clusters never converge: {:?}", self.contenders);
     }
 
-    fn held_by(&self, index: usize) -> usize {
+    fn claimed_by(&self, index: usize) -> usize {
         let uid = uid(index);
         self.now()
             .machines
@@ -257,7 +257,7 @@ fn contender(control_plane: Plane, data_plane: Option<Plane>) -> Contender {
         control_plane,
         data_plane,
         created: 100,
-        in_hand: VecDeque::new(),
+        pending: VecDeque::new(),
     }
 }
 
@@ -267,10 +267,10 @@ fn any_contender() -> impl Strategy<Value = Contender> {
         let names: Vec<String> = numbers.iter().map(|number| format!("m-{number}")).collect();
         named(&names.iter().map(String::as_str).collect::<Vec<_>>())
     });
-    let by_selector = (1..6).prop_map(|count| chosen("m", count));
+    let by_selector = (1..6).prop_map(|count| by_label("m", count));
     (
         prop_oneof![by_name, by_selector],
-        prop::option::of((0..4).prop_map(|count| chosen("m", count))),
+        prop::option::of((0..4).prop_map(|count| by_label("m", count))),
         100..103_i64,
     )
         .prop_map(|(control_plane, data_plane, created)| Contender {
@@ -291,13 +291,13 @@ proptest! {
         for (index, age) in schedule {
             race.step(index.index(count), age);
         }
-        race.settle();
+        race.converge();
         for index in 0..count {
             let selection = select(&Inventory::of(&race.observe(index, 0)));
             if race.has_started(index) {
                 prop_assert!(selection.control_plane.is_complete());
             } else {
-                prop_assert_eq!(race.held_by(index), 0, "c-{} has claimed machines that it cannot use", index);
+                prop_assert_eq!(race.claimed_by(index), 0, "c-{} has claimed machines that it cannot use", index);
                 prop_assert!(selection.control_plane.shortage.is_some(), "c-{} does not report its shortage", index);
             }
         }
@@ -308,7 +308,7 @@ proptest! {
 
 #[test]
 fn of_two_clusters_that_want_the_same_machines_one_gets_all_and_the_other_none() {
-    let five = || contender(named(&["m-0", "m-1", "m-2"]), Some(chosen("m", 2)));
+    let five = || contender(named(&["m-0", "m-1", "m-2"]), Some(by_label("m", 2)));
     let mut backwards = five();
     backwards.control_plane = named(&["m-2", "m-1", "m-0"]);
     let mut race = Race::new(5, vec![five(), backwards]);
@@ -317,8 +317,8 @@ fn of_two_clusters_that_want_the_same_machines_one_gets_all_and_the_other_none()
         race.step(0, 0);
         race.step(1, 0);
     }
-    race.settle();
-    assert_eq!((race.held_by(0), race.held_by(1)), (5, 0));
+    race.converge();
+    assert_eq!((race.claimed_by(0), race.claimed_by(1)), (5, 0));
     let loser = select(&Inventory::of(&race.observe(1, 0)))
         .control_plane
         .shortage
@@ -332,12 +332,14 @@ fn of_two_clusters_that_want_the_same_machines_one_gets_all_and_the_other_none()
 
 #[test]
 fn a_hundred_clusters_that_start_together_share_nothing() {
-    let contenders = (0..100).map(|_| contender(chosen("m", 3), None)).collect();
+    let contenders = (0..100)
+        .map(|_| contender(by_label("m", 3), None))
+        .collect();
     let mut race = Race::new(30, contenders);
     for index in 0..100 {
         race.step(index, 0);
     }
-    race.settle();
+    race.converge();
     let started = (0..100).filter(|index| race.has_started(*index)).count();
     assert_eq!(started, 10, "thirty machines are ten clusters of three");
     let workers = |index: &usize| {
@@ -348,7 +350,7 @@ fn a_hundred_clusters_that_start_together_share_nothing() {
     };
     assert_eq!((0..100).map(|index| workers(&index)).sum::<usize>(), 0);
     assert!(
-        (0..100).all(|index| matches!(race.held_by(index), 0 | 3)),
+        (0..100).all(|index| matches!(race.claimed_by(index), 0 | 3)),
         "{:?}",
         Role::ControlPlane
     );

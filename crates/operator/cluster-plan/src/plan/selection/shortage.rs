@@ -7,8 +7,8 @@ use nico_api::reason::ClusterReason;
 
 use crate::role::Role;
 
-use super::Examined;
-use super::candidates::PassedOver;
+use super::PlaneCandidates;
+use super::candidates::Skipped;
 
 /// The reason why a plane has too few machines.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct Shortage {
     pub message: String,
 }
 
-impl Examined {
+impl PlaneCandidates {
     /// The reason why there are fewer members than requested; `None` if there are enough.
     pub(super) fn shortage(&self, role: Role) -> Option<Shortage> {
         if self.members.len() >= self.wanted {
@@ -51,28 +51,28 @@ impl Examined {
     }
 
     fn named_shortage(&self, count: &str) -> Shortage {
-        let contended = self.giving_way.iter().map(|name| {
+        let contended = self.yielding.iter().map(|name| {
             format!("{name} is claimed by a newer cluster that is about to release it")
         });
-        let passed_over = self
-            .passed_over
+        let skipped = self
+            .skipped
             .iter()
             .map(|(name, why)| format!("{name} {}", why.sentence()));
-        let details: Vec<String> = passed_over.chain(contended).collect();
+        let details: Vec<String> = skipped.chain(contended).collect();
         Shortage {
             reason: self
-                .passed_over
+                .skipped
                 .values()
                 .min()
-                .map_or(ClusterReason::ClaimContended, PassedOver::reason),
+                .map_or(ClusterReason::ClaimContended, Skipped::reason),
             message: format!("{count}; {}", details.join("; ")),
         }
     }
 
     fn selector_shortage(&self, count: &str) -> Shortage {
         let usable = self.members.len() + self.free.len();
-        let matching = self.passed_over.len() + self.giving_way.len() + usable;
-        let details = self.why_passed_over();
+        let matching = self.skipped.len() + self.yielding.len() + usable;
+        let details = self.skip_counts();
         let message = if matching == 0 {
             format!(
                 "{count}; no free Machine matches the selector; label more Machines, or fix machineSelector"
@@ -87,7 +87,7 @@ impl Examined {
                 details.join(", ")
             )
         };
-        let reason = if self.giving_way.is_empty() {
+        let reason = if self.yielding.is_empty() {
             ClusterReason::NotEnoughMachines
         } else {
             ClusterReason::ClaimContended
@@ -96,13 +96,13 @@ impl Examined {
     }
 
     /// Counts the matching machines that cannot be claimed, by reason.
-    pub(super) fn why_passed_over(&self) -> Vec<String> {
+    pub(super) fn skip_counts(&self) -> Vec<String> {
         let mut groups: BTreeMap<&'static str, usize> = BTreeMap::new();
-        for why in self.passed_over.values() {
+        for why in self.skipped.values() {
             *groups.entry(why.group()).or_default() += 1;
         }
-        if !self.giving_way.is_empty() {
-            *groups.entry("in use").or_default() += self.giving_way.len();
+        if !self.yielding.is_empty() {
+            *groups.entry("in use").or_default() += self.yielding.len();
         }
         let mut counts: Vec<(&str, usize)> = groups.into_iter().collect();
         counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));

@@ -11,7 +11,7 @@ use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 
 use super::{Kept, Selection, select};
-use crate::fixtures::{World, at, chosen, named};
+use crate::fixtures::{World, at, by_label, named};
 use crate::observed::Rival;
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
@@ -29,7 +29,7 @@ fn selected(world: &World) -> Selection {
 }
 
 /// Applies the selection's claims and releases until there are no more.
-fn settle(world: &mut World) -> Selection {
+fn converge(world: &mut World) -> Selection {
     loop {
         let selection = selected(world);
         if selection.claims.is_empty() && selection.releases.is_empty() {
@@ -52,12 +52,12 @@ fn members(selection: &Selection, role: Role) -> Vec<String> {
     plane.members.iter().map(ToString::to_string).collect()
 }
 
-fn rival(name: &str, created: i64) -> Rival {
+fn other_cluster(name: &str, created: i64) -> Rival {
     Rival {
         uid: format!("{name}-uid"),
         created: at(created),
         control_plane: named(&["m-1", "m-2", "m-3"]),
-        data_plane: chosen("none", 0),
+        data_plane: by_label("none", 0),
         started: false,
     }
 }
@@ -70,7 +70,7 @@ fn named_machines_are_selected_in_the_listed_order() {
         &["cp-01", "cp-02", "cp-03"],
     );
     assert_eq!(
-        members(&settle(&mut world), Role::ControlPlane),
+        members(&converge(&mut world), Role::ControlPlane),
         ["cp-03", "cp-01"]
     );
 }
@@ -78,18 +78,18 @@ fn named_machines_are_selected_in_the_listed_order() {
 #[test]
 fn a_selector_picks_the_first_count_machines_by_name() {
     let mut world = World::new(
-        chosen("cp", 1),
-        Some(chosen("w", 2)),
+        by_label("cp", 1),
+        Some(by_label("w", 2)),
         &["cp-02", "cp-01", "w-3", "w-1", "w-2"],
     );
-    let selection = settle(&mut world);
+    let selection = converge(&mut world);
     assert_eq!(members(&selection, Role::ControlPlane), ["cp-01"]);
     assert_eq!(members(&selection, Role::Worker), ["w-1", "w-2"]);
 }
 
 #[test]
 fn match_expressions_are_applied() {
-    let mut plane = chosen("w", 2);
+    let mut plane = by_label("w", 2);
     plane.machine_selector.as_mut().unwrap().match_expressions =
         Some(vec![LabelSelectorRequirement {
             key: "disk".to_owned(),
@@ -109,7 +109,7 @@ fn match_expressions_are_applied() {
             .unwrap()
             .insert("disk".to_owned(), "small".to_owned());
     });
-    assert_eq!(members(&settle(&mut world), Role::Worker), ["w-2", "w-3"]);
+    assert_eq!(members(&converge(&mut world), Role::Worker), ["w-2", "w-3"]);
 }
 
 #[test]
@@ -153,11 +153,11 @@ fn only_free_and_usable_machines_are_selected() {
     for (expected, change) in unfit {
         let mut world = World::new(
             named(&["cp-01"]),
-            Some(chosen("w", 2)),
+            Some(by_label("w", 2)),
             &["cp-01", "w-1", "w-2"],
         );
         change(&mut world);
-        let selection = settle(&mut world);
+        let selection = converge(&mut world);
         assert_eq!(members(&selection, Role::Worker), ["w-2"]);
         let shortage = selection.workers.shortage.unwrap();
         assert_eq!(shortage.reason, ClusterReason::NotEnoughMachines);
@@ -172,7 +172,7 @@ fn only_free_and_usable_machines_are_selected() {
 #[test]
 fn skipped_machines_are_counted_by_reason() {
     let machines = ["cp-01", "w-1", "w-2", "w-3", "w-4", "w-5"];
-    let mut world = World::new(named(&["cp-01"]), Some(chosen("w", 3)), &machines);
+    let mut world = World::new(named(&["cp-01"]), Some(by_label("w", 3)), &machines);
     for machine in ["w-1", "w-2"] {
         world.claim_for(machine, Role::Worker, "other");
     }
@@ -181,36 +181,36 @@ fn skipped_machines_are_counted_by_reason() {
         machine.status.as_mut().unwrap().discoverable = Some(false);
     });
     assert_eq!(
-        settle(&mut world).workers.shortage.unwrap().message,
+        converge(&mut world).workers.shortage.unwrap().message,
         "data plane: 1 of 3 machines; 5 match the selector, 1 of them usable: 2 in use, 1 in maintenance, 1 not discoverable"
     );
 }
 
 #[test]
 fn selected_machines_keep_their_order_when_better_ones_appear() {
-    let mut world = World::new(chosen("cp", 2), None, &["cp-02", "cp-03"]);
+    let mut world = World::new(by_label("cp", 2), None, &["cp-02", "cp-03"]);
     world.step();
     world.step();
-    let mut more = World::new(chosen("cp", 2), None, &["cp-01"]);
+    let mut more = World::new(by_label("cp", 2), None, &["cp-01"]);
     world.observed.machines.append(&mut more.observed.machines);
     world.change("cp-02", |machine| {
         machine.status.as_mut().unwrap().discoverable = Some(false);
     });
     assert_eq!(
-        members(&settle(&mut world), Role::ControlPlane),
+        members(&converge(&mut world), Role::ControlPlane),
         ["cp-02", "cp-03"]
     );
 }
 
 #[test]
 fn the_replacement_of_a_missing_machine_is_appended() {
-    let mut world = World::new(chosen("cp", 2), None, &["cp-01", "cp-02", "cp-03"]).applied();
+    let mut world = World::new(by_label("cp", 2), None, &["cp-01", "cp-02", "cp-03"]).applied();
     world
         .observed
         .machines
         .remove(&crate::fixtures::name("cp-01"));
     assert_eq!(
-        members(&settle(&mut world), Role::ControlPlane),
+        members(&converge(&mut world), Role::ControlPlane),
         ["cp-02", "cp-03"]
     );
 }
@@ -219,7 +219,7 @@ fn the_replacement_of_a_missing_machine_is_appended() {
 fn nothing_is_claimed_while_the_control_plane_cannot_be_complete() {
     let world = World::new(
         named(&["cp-01", "cp-02"]),
-        Some(chosen("w", 1)),
+        Some(by_label("w", 1)),
         &["cp-01", "w-1"],
     );
     let selection = selected(&world);
@@ -243,7 +243,7 @@ fn workers_are_claimed_after_the_control_plane_and_do_not_block_it() {
     assert_eq!(claims(&selected(&world)), ["cp-01"]);
     world.claim("cp-01", Role::ControlPlane);
     assert_eq!(claims(&selected(&world)), ["w-1"]);
-    let selection = settle(&mut world);
+    let selection = converge(&mut world);
     assert!(selection.control_plane.is_complete());
     assert_eq!(
         selection.workers.shortage.unwrap().reason,
@@ -288,15 +288,18 @@ fn the_older_cluster_waits_and_the_younger_one_releases_its_claims() {
     let mut world = World::new(named(&machines), None, &machines);
     world.claim("m-1", Role::ControlPlane);
     world.claim_for("m-2", Role::ControlPlane, "other");
-    world.observed.rivals = vec![rival("other", 200)];
-    let elder = selected(&world);
-    assert_eq!((elder.claims, elder.releases), (vec![], vec![]));
+    world.observed.rivals = vec![other_cluster("other", 200)];
+    let older_cluster = selected(&world);
     assert_eq!(
-        elder.control_plane.shortage.unwrap().reason,
+        (older_cluster.claims, older_cluster.releases),
+        (vec![], vec![])
+    );
+    assert_eq!(
+        older_cluster.control_plane.shortage.unwrap().reason,
         ClusterReason::ClaimContended
     );
 
-    world.observed.rivals = vec![rival("other", 50)];
+    world.observed.rivals = vec![other_cluster("other", 50)];
     let younger = selected(&world);
     assert_eq!(younger.releases, [crate::fixtures::name("m-1")]);
     assert_eq!(younger.claims, []);
@@ -309,7 +312,7 @@ fn a_cluster_that_has_started_keeps_its_claims() {
     let mut world = World::new(named(&machines), None, &machines).applied();
     world.release("m-3");
     world.claim_for("m-3", Role::Worker, "other");
-    world.observed.rivals = vec![rival("other", 50)];
+    world.observed.rivals = vec![other_cluster("other", 50)];
     let selection = selected(&world);
     assert_eq!(selection.releases, []);
     assert_eq!(members(&selection, Role::ControlPlane), ["m-1", "m-2"]);
@@ -317,7 +320,7 @@ fn a_cluster_that_has_started_keeps_its_claims() {
 
 #[test]
 fn the_first_control_plane_machine_stays_when_the_count_is_lowered() {
-    let mut world = World::new(chosen("cp", 3), None, &["cp-01", "cp-02", "cp-03"]).applied();
+    let mut world = World::new(by_label("cp", 3), None, &["cp-01", "cp-02", "cp-03"]).applied();
     world.observed.cluster.spec.control_plane.count = Some(1);
     let selection = selected(&world);
     assert_eq!(members(&selection, Role::ControlPlane), ["cp-01"]);
@@ -327,7 +330,7 @@ fn the_first_control_plane_machine_stays_when_the_count_is_lowered() {
 
 #[test]
 fn an_invalid_selector_is_reported() {
-    let mut plane = chosen("w", 1);
+    let mut plane = by_label("w", 1);
     plane.machine_selector.as_mut().unwrap().match_expressions =
         Some(vec![LabelSelectorRequirement {
             key: "disk".to_owned(),

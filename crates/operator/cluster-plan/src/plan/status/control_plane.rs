@@ -5,7 +5,7 @@ use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdClusterStatus};
 use nico_api::reason::ClusterReason as Reason;
 use nico_distribution::{ApiServer, LocalEtcd};
 
-use super::{Report, Verdict};
+use super::{ConditionState, Report};
 use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::history::last_status;
@@ -48,7 +48,7 @@ impl Report<'_> {
 
     /// The condition for a cluster whose etcd has no leader. Restarting one of two control plane nodes
     /// looks the same, so this is reported only once the cluster has been unreachable for a minute.
-    pub(super) fn quorum_lost(&self) -> Option<Verdict> {
+    pub(super) fn quorum_lost(&self) -> Option<ConditionState> {
         let etcd = self.observed_etcd()?;
         if !etcd.is_leaderless || !self.observed.workload.is_long_silent(self.now) {
             return None;
@@ -74,14 +74,15 @@ impl Report<'_> {
             ),
         };
         let message = format!("etcd has lost its quorum: {cause}");
-        Some(Verdict::new(false, Reason::EtcdQuorumLost, message))
+        Some(ConditionState::new(false, Reason::EtcdQuorumLost, message))
     }
 
-    pub(super) fn etcd_healthy(&self) -> Verdict {
+    pub(super) fn etcd_healthy(&self) -> ConditionState {
         if let Some(lost) = self.quorum_lost() {
             return lost;
         }
-        let unobserved = |cause| Verdict::new(Truth::Unknown, Reason::EtcdNotObserved, cause);
+        let unobserved =
+            |cause| ConditionState::new(Truth::Unknown, Reason::EtcdNotObserved, cause);
         let Some(etcd) = self.observed_etcd() else {
             return unobserved("no control plane node has reported an etcd member list");
         };
@@ -89,12 +90,16 @@ impl Report<'_> {
         if etcd.peers.iter().all(|peer| !peer.is_up) && !answers {
             return unobserved("no etcd member reports a leader");
         }
-        let complaints: Vec<String> = etcd.peers.iter().filter_map(Peer::complaint).collect();
-        if complaints.is_empty() {
+        let problems: Vec<String> = etcd
+            .peers
+            .iter()
+            .filter_map(Peer::describe_problem)
+            .collect();
+        if problems.is_empty() {
             let message = format!("{0} of {0} members are healthy", etcd.peers.len());
-            Verdict::new(true, Reason::EtcdMembersHealthy, message)
+            ConditionState::new(true, Reason::EtcdMembersHealthy, message)
         } else {
-            Verdict::new(false, Reason::EtcdDegraded, complaints.join("; "))
+            ConditionState::new(false, Reason::EtcdDegraded, problems.join("; "))
         }
     }
 }

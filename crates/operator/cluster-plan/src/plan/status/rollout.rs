@@ -7,14 +7,14 @@ use nico_api::kubernetes_cluster::{RolloutOrder, RolloutStatus};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
 
-use super::{Report, Verdict, count};
+use super::{ConditionState, Report, count};
 use crate::plan::history::{last_status, rollout_so_far};
 use crate::plan::rollout::{Order, RolloutPlan, State, WAY_ON};
 
 impl Report<'_> {
-    pub(super) fn rolling_out(&self) -> Verdict {
+    pub(super) fn rolling_out(&self) -> ConditionState {
         let Some(rollout) = self.rollout() else {
-            return Verdict::new(
+            return ConditionState::new(
                 false,
                 Reason::NotStarted,
                 match last_status(self.observed).revision {
@@ -27,10 +27,10 @@ impl Report<'_> {
             "{} of {} nodes run the desired revision",
             rollout.updated, rollout.total
         );
-        let (goes_on, reason, rest) = match &self.assessment.rollout.state {
+        let (is_rolling_out, reason, rest) = match &self.assessment.rollout.state {
             State::Joining if self.was_rolling_out() => (true, Reason::Updating, rollout.message),
             State::Finished | State::Joining => {
-                return Verdict::new(false, Reason::Finished, progress);
+                return ConditionState::new(false, Reason::Finished, progress);
             }
             State::Staging => (true, Reason::Staging, rollout.message),
             State::Changing
@@ -47,7 +47,7 @@ impl Report<'_> {
             State::Refused(_) => (false, Reason::VersionChangeRefused, rollout.message),
         };
         let rest = rest.unwrap_or_default();
-        Verdict::new(goes_on, reason, format!("{progress}; {rest}"))
+        ConditionState::new(is_rolling_out, reason, format!("{progress}; {rest}"))
     }
 
     /// Whether the last rollout had not finished. A joining machine counts as part of the rollout that

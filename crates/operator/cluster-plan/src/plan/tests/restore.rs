@@ -3,7 +3,7 @@
 use nico_api::kubernetes_cluster::conditions as kind;
 use nico_api::labels::RESTORED;
 
-use super::{condition, home, words};
+use super::{action_names, condition, home};
 use crate::fixtures::{World, answers};
 use crate::observed::{Node, OwnedSecret, Workload};
 use kube::ResourceExt;
@@ -30,7 +30,10 @@ fn ready(name: &str) -> Node {
 #[test]
 fn running_machines_get_their_configurations_back_without_an_activation() {
     let mut world = without_configurations();
-    assert_eq!(words(&world), MACHINES.map(|it| format!("prepare {it}")));
+    assert_eq!(
+        action_names(&world),
+        MACHINES.map(|it| format!("create staged {it}"))
+    );
     world.step();
     for configuration in world.observed.configurations.values() {
         assert!(configuration.spec.hold && !configuration.spec.full_install);
@@ -45,8 +48,12 @@ fn a_machine_without_a_node_joins_only_after_the_others_are_readopted() {
         unreachable!()
     };
     view.nodes.retain(|node| node.name != "w-01");
-    let expected = ["cp-01", "cp-02", "cp-03", "w-02"].map(|it| format!("prepare {it}"));
-    assert_eq!(words(&world), expected, "they may run an older Kubernetes");
+    let expected = ["cp-01", "cp-02", "cp-03", "w-02"].map(|it| format!("create staged {it}"));
+    assert_eq!(
+        action_names(&world),
+        expected,
+        "they may run an older Kubernetes"
+    );
 }
 
 #[test]
@@ -54,7 +61,7 @@ fn no_new_token_is_generated_for_machines_that_have_one() {
     let mut world = without_configurations();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets = Default::default();
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
     let (truth, reason, message) = condition(&world, kind::READY);
     assert_eq!(
         (&*truth, &*reason),

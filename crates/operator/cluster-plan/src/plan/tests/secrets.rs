@@ -2,18 +2,18 @@
 
 use nico_api::kubernetes_cluster::conditions as kind;
 
-use super::{condition, home, run, words};
+use super::{action_names, condition, home, run};
 use crate::fixtures::World;
 use crate::observed::OwnedSecret;
 
 const TOKEN: &str = "home-join-token";
 
 /// A converged cluster whose machines use copies of the token `one`.
-fn settled() -> World {
+fn converged() -> World {
     let mut world = home().applied().with_secrets();
     world.fill_secret(TOKEN, "one");
     run(&mut world);
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
     world
 }
 
@@ -29,19 +29,19 @@ fn machines_that_reference_a_secret_switch_to_copies_one_at_a_time() {
     assert_eq!(names(&mut world, "cp-01"), TOKEN);
     world.fill_secret(TOKEN, "one");
     let copy = format!("copy {TOKEN}.home.one");
-    assert_eq!(words(&world), [&*copy, "inform cp-01"]);
+    assert_eq!(action_names(&world), [&*copy, "retarget cp-01"]);
     let machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
-    let expected = machines.map(|machine| format!("inform {machine}"));
+    let expected = machines.map(|machine| format!("retarget {machine}"));
     assert_eq!(run(&mut world), [&[copy][..], &expected].concat());
     assert_eq!(condition(&world, kind::ROLLING_OUT).1, "NotStarted");
 }
 
 #[test]
 fn a_new_token_is_rolled_out() {
-    let mut world = settled();
+    let mut world = converged();
     world.fill_secret(TOKEN, "two");
     world.observed.cluster.spec.paused = true;
-    assert_eq!(words(&world), [format!("copy {TOKEN}.home.two")]);
+    assert_eq!(action_names(&world), [format!("copy {TOKEN}.home.two")]);
     world.observed.cluster.spec.paused = false;
     let done = run(&mut world);
     let machines = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
@@ -59,7 +59,7 @@ fn a_new_token_is_rolled_out() {
 
 #[test]
 fn a_deleted_token_is_restored_from_its_copy_without_changing_machines() {
-    let mut world = settled();
+    let mut world = converged();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets.current.clear();
     assert_eq!(
@@ -73,10 +73,10 @@ fn a_deleted_token_is_restored_from_its_copy_without_changing_machines() {
 
 #[test]
 fn a_token_that_only_machines_have_is_never_regenerated() {
-    let mut world = settled();
+    let mut world = converged();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets = Default::default();
-    assert_eq!(words(&world), [""; 0]);
+    assert_eq!(action_names(&world), [""; 0]);
     let (truth, reason, message) = condition(&world, kind::READY);
     assert_eq!((&*truth, &*reason), ("False", "SecretNotFound"));
     assert!(message.contains("recreate the Secret"), "{message}");

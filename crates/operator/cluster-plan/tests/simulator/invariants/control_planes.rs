@@ -41,7 +41,7 @@ pub(super) fn of_plan(
         let is_serving = role_of(existing) == Role::ControlPlane
             && has_joined(world, number, existing)
             && Marks::of(existing).changing_since.is_none()
-            && node.says_ready
+            && node.reports_ready
             && world.api_server_works(number, &machine)
             && world.hosts[&machine].works(world.now);
         let is_update = existing.spec.hold && cluster.selects(&machine);
@@ -72,7 +72,7 @@ fn is_observable(world: &World, number: usize) -> bool {
     let is_inspected = |machine: &MachineName| {
         world.hosts[machine].can_be_reached(world.now)
             && world.machines.contains_key(machine)
-            && !world.made_again.contains(machine)
+            && !world.recreated.contains(machine)
     };
     cluster.shape.distribution != Distribution::Unknown
         && cluster.etcd.members.keys().all(is_inspected)
@@ -95,7 +95,7 @@ fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(),
     let cluster = &world.clusters[number];
     let mut others = cluster.nodes.iter().filter(|(name, _)| *name != machine);
     let has_room =
-        others.any(|(_, node)| node.says_ready && !node.unschedulable && !node.is_tainted);
+        others.any(|(_, node)| node.reports_ready && !node.unschedulable && !node.is_tainted);
     let is_restarted = !world.runs_staged_system(number, machine);
     match cluster.shape.drains && is_restarted && has_room && cluster.nodes[machine].has_pod {
         true => Err(format!("{machine} is updated before it is drained")),

@@ -45,14 +45,15 @@ pub(super) fn of_plan(
         };
         let is_worker = role(configuration) == Role::Worker;
         let has_left_etcd = !is_worker && !cluster.etcd.members.contains_key(machine);
-        let is_on_its_way = configuration.metadata.deletion_timestamp.is_some() || has_left_etcd;
-        if node.ready && !is_on_its_way && observed.machines.contains_key(machine) {
+        let is_already_leaving =
+            configuration.metadata.deletion_timestamp.is_some() || has_left_etcd;
+        if node.ready && !is_already_leaving && observed.machines.contains_key(machine) {
             others_are_ready(observed, plan, view, machine)?;
         }
         let pods = view.draining.get(&node.name);
         let is_drained = node.drain.is_some() && pods.is_some_and(Vec::is_empty);
         let drains = cluster.shape.drains;
-        if node.ready && drains && is_worker && !is_drained && !is_on_its_way {
+        if node.ready && drains && is_worker && !is_drained && !is_already_leaving {
             return Err(format!("{machine} leaves before it is drained"));
         }
         if is_worker || has_left_etcd || matches!(action, Action::DeleteConfiguration { .. }) {

@@ -25,11 +25,11 @@ pub(super) fn of_plan(
     }
     let mut nodes = members(observed, plan);
     nodes.retain(|configuration| has_joined(world, number, configuration));
-    let answers = matches!(observed.workload, Workload::Answers(_));
+    let is_reachable = matches!(observed.workload, Workload::Answers(_));
     let outcome = if rolling_out.reason == ClusterReason::Finished.as_str() {
         every_node_is_current(world, number, &nodes)
     } else if rolling_out.reason == ClusterReason::Staging.as_str()
-        && answers
+        && is_reachable
         && plan.actions.is_empty()
     {
         staging_waits_for_a_live_machine(world, number, &nodes)
@@ -53,10 +53,10 @@ fn every_node_is_current(
         let Some(system) = host.system_of(number) else {
             continue;
         };
-        if configuration.spec.hold || (world.git_answers && system.spec.reference != head) {
+        if configuration.spec.hold || (world.is_git_reachable && system.spec.reference != head) {
             return Err(format!("RollingOut is Finished, and {machine} is outdated"));
         }
-        if host.is_victim {
+        if host.was_broken_by_update {
             return Err(format!("RollingOut is Finished, and it broke {machine}"));
         }
     }
@@ -73,7 +73,7 @@ fn staging_waits_for_a_live_machine(
         let machine = machine_of(configuration);
         let node = world.clusters[number].nodes.get(&machine);
         !world.hosts[&machine].has_power
-            && node.is_none_or(|node| !node.says_ready)
+            && node.is_none_or(|node| !node.reports_ready)
             && !world.machines[&machine].is_discoverable()
             && reason_of(configuration).is_some()
     };

@@ -19,7 +19,7 @@ pub(crate) enum Disruption {
     /// An update, its rollback, a reboot, or a restart of Kubernetes.
     Restart,
     /// The removal of the machine's configuration.
-    Empty,
+    Reset,
     RemoveMember,
 }
 
@@ -49,13 +49,13 @@ pub(crate) struct Decision {
 impl Decision {
     pub(crate) fn of(world: &World, number: usize, observed: &Observed, plan: &Plan) -> Self {
         let cluster = &world.clusters[number];
-        let says_ready =
-            |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.says_ready);
+        let reports_ready =
+            |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.reports_ready);
         // On a host that cannot be inspected, a Node is the only evidence of its member.
         let is_hidden = |name: &MachineName| {
             let is_blind = cluster.shape.distribution == Distribution::Unknown
                 || !world.machines.contains_key(name);
-            let looks_ready = says_ready(name) && !cluster.operator.unnoticed.contains(name);
+            let looks_ready = reports_ready(name) && !cluster.operator.unnoticed.contains(name);
             // Another cluster may claim a machine that has lost its claim and its configuration.
             let is_forgotten = observed.configuration_of(name).is_none()
                 && !observed.inspections.contains_key(name);
@@ -63,7 +63,7 @@ impl Decision {
         };
         // A cluster is not in use before its kubeconfig exists.
         let working = cluster.nodes.keys().filter(|_| observed.has_answered());
-        let working = working.filter(|it| says_ready(it) && world.hosts[*it].works(world.now));
+        let working = working.filter(|it| reports_ready(it) && world.hosts[*it].works(world.now));
         let failed = cluster.etcd.members.keys();
         let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));
         let configurations = cluster.configurations.values();
@@ -75,15 +75,15 @@ impl Decision {
             ready: cluster
                 .nodes
                 .keys()
-                .filter(|it| says_ready(it))
+                .filter(|it| reports_ready(it))
                 .cloned()
                 .collect(),
-            answered: world.answers(number),
+            answered: world.is_reachable(number),
             working: working.cloned().collect(),
             not_ready: cluster
                 .nodes
                 .keys()
-                .filter(|it| !says_ready(it))
+                .filter(|it| !reports_ready(it))
                 .cloned()
                 .collect(),
             members: cluster.etcd.members.values().map(|it| it.id).collect(),
@@ -152,7 +152,7 @@ pub(crate) fn of_member_removal(
 }
 
 /// A control plane node is not stopped or reset before its etcd member has left.
-pub(crate) fn of_emptying(
+pub(crate) fn of_reset(
     world: &World,
     number: usize,
     machine: &MachineName,
@@ -210,7 +210,7 @@ pub(crate) fn of_bad_revision(
     let victims: Vec<&str> = world
         .hosts
         .iter()
-        .filter(|(_, host)| host.is_victim && host.system_of(number).is_some())
+        .filter(|(_, host)| host.was_broken_by_update && host.system_of(number).is_some())
         .filter(|(name, host)| host.is_control_plane() == is_control_plane && cluster.selects(name))
         .map(|(name, _)| name.as_str())
         .collect();

@@ -5,7 +5,7 @@ use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_cluster_plan::plan::marks::Marks;
-use nico_cluster_plan::plan::{founding, readiness};
+use nico_cluster_plan::plan::{cluster_init, readiness};
 use nico_cluster_plan::role::Role;
 
 use super::World;
@@ -44,7 +44,7 @@ impl World {
             true => self.update(configuration, system)?,
             false => self.join(&machine, system)?,
         };
-        self.tell(&format!("{machine} activates commit {commit}: {reason:?}"));
+        self.log(&format!("{machine} activates commit {commit}: {reason:?}"));
         Ok(reason)
     }
 
@@ -70,7 +70,8 @@ impl World {
             host.cause = Cause::Nico { was_serving };
             if !fails {
                 host.system = Some(system);
-                host.is_victim = host.has_bad_revision() && (worked || host.is_victim);
+                host.was_broken_by_update =
+                    host.has_bad_revision() && (worked || host.was_broken_by_update);
             }
         })?;
         // A rollback uses the place in the budget that its update has taken.
@@ -85,16 +86,16 @@ impl World {
         if (!worked || host.has_api_server_fault)
             && nodes.any(|(other, node)| other != machine && node.drain.is_some())
         {
-            self.coverage.note(Situation::RepairedDuringDrain);
+            self.coverage.record(Situation::RepairedDuringDrain);
         }
         self.coverage
-            .note(match (host.is_victim, host.is_control_plane()) {
+            .record(match (host.was_broken_by_update, host.is_control_plane()) {
                 (true, true) => Situation::BadRevisionOnControlPlane,
                 (true, false) => Situation::BadRevisionOnWorker,
                 (false, true) => Situation::ControlPlaneUpdated,
                 (false, false) => Situation::WorkerUpdated,
             });
-        if worked && self.hosts[machine].is_victim {
+        if worked && self.hosts[machine].was_broken_by_update {
             invariants::of_bad_revision(self, number, machine)?;
         }
         Ok(Reason::Applied)
@@ -104,7 +105,8 @@ impl World {
     fn join(&mut self, machine: &MachineName, system: System) -> Result<Reason, String> {
         let (number, now, distribution) = (system.cluster, self.now, system.distribution);
         let is_control_plane = system.role == Role::ControlPlane;
-        let is_init_node = founding::told_by(&system.spec) == Some(machine.as_str());
+        let is_init_node =
+            cluster_init::join_target_in_spec(&system.spec) == Some(machine.as_str());
         let host = &self.hosts[machine];
         let fails_late = system.commit.quality == Quality::FailsAfterJoining(host.number);
         // The guard cannot protect etcd data whose location it does not know.
@@ -120,7 +122,7 @@ impl World {
             return Ok(Reason::RolledBack);
         }
         let host = self.hosts.get_mut(machine).unwrap();
-        host.empty();
+        host.reset();
         host.restart(now);
         host.cause = Cause::Environment;
         host.system = Some(system);
@@ -144,7 +146,7 @@ impl World {
         if !fails_late {
             return Ok(Reason::Applied);
         }
-        self.coverage.note(Situation::JoinFailedAfterPromotion);
+        self.coverage.record(Situation::JoinFailedAfterPromotion);
         self.hosts.get_mut(machine).unwrap().finish_start(now);
         self.tick(number);
         // The guard keeps a system whose host has etcd data.
@@ -178,7 +180,7 @@ impl World {
     ) -> Result<(), String> {
         match disruption {
             Disruption::Restart => {}
-            Disruption::Empty => invariants::of_emptying(self, number, machine, decision)?,
+            Disruption::Reset => invariants::of_reset(self, number, machine, decision)?,
             Disruption::RemoveMember => {
                 invariants::of_member_removal(self, number, machine, decision)?;
             }

@@ -15,7 +15,7 @@ const LEASE_INTERVAL: i64 = 10;
 const GRACE_PERIOD: i64 = 50;
 
 /// Seconds after a promotion in which etcd refuses another member.
-const SETTLING: i64 = 5;
+const PROMOTION_COOLDOWN: i64 = 5;
 
 /// The longest time between two updates of the world, in seconds.
 const TICK: i64 = 5;
@@ -55,7 +55,7 @@ impl World {
     }
 
     /// Whether the endpoint of a cluster is reachable: any working API server is enough.
-    pub(crate) fn answers(&self, number: usize) -> bool {
+    pub(crate) fn is_reachable(&self, number: usize) -> bool {
         let mut voters = self.clusters[number].etcd.voters();
         voters.any(|voter| self.api_server_works(number, voter))
     }
@@ -72,8 +72,10 @@ impl World {
         // Only k3s fails its activation: the others try again until they are accepted.
         let is_settling = cluster.shape.distribution == Distribution::K3s
             && etcd.voters().count() > 1
-            && etcd.promoted_at.is_some_and(|at| self.now - at < SETTLING);
-        self.answers(number)
+            && etcd
+                .promoted_at
+                .is_some_and(|at| self.now - at < PROMOTION_COOLDOWN);
+        self.is_reachable(number)
             && etcd.voters().all(|voter| self.member_works(number, voter))
             && etcd.learner().is_none()
             && !etcd.members.contains_key(machine)
@@ -104,8 +106,8 @@ impl World {
 
     /// Advances the processes of a cluster to the current time.
     pub(super) fn tick(&mut self, number: usize) {
-        self.note_availability(number);
-        if !self.answers(number) {
+        self.track_availability(number);
+        if !self.is_reachable(number) {
             return;
         }
         if let Some(learner) = self.clusters[number].etcd.learner().cloned()
@@ -171,7 +173,7 @@ impl World {
     fn update_nodes(&mut self, number: usize) {
         let now = self.now;
         let cluster = &mut self.clusters[number];
-        let answers_since = cluster.answers_since.unwrap_or(now);
+        let reachable_since = cluster.reachable_since.unwrap_or(now);
         for (machine, node) in &mut cluster.nodes {
             let host = &self.hosts[machine];
             let system = host.system_of(number).filter(|_| host.kubelet_works(now));
@@ -181,36 +183,38 @@ impl World {
                     if now - node.renewed_at >= LEASE_INTERVAL {
                         node.renewed_at = now;
                     }
-                    node.says_ready = true;
+                    node.reports_ready = true;
                     node.minor = Some(system.commit.minor);
                     node.has_pod |= !node.unschedulable;
                 }
-                None => node.says_ready &= now - node.renewed_at.max(answers_since) < GRACE_PERIOD,
+                None => {
+                    node.reports_ready &= now - node.renewed_at.max(reachable_since) < GRACE_PERIOD
+                }
             }
         }
     }
 
     /// Elects a leader if there is none, and tracks the outages of the API.
-    pub(super) fn note_availability(&mut self, number: usize) {
+    pub(super) fn track_availability(&mut self, number: usize) {
         let leader = self.clusters[number].etcd.leader.as_ref();
         if !self.has_quorum(number) || leader.is_none_or(|it| !self.member_works(number, it)) {
             self.elect(number, self.commits.len());
         }
-        let answers = self.answers(number);
+        let is_reachable = self.is_reachable(number);
         let now = self.now;
         let cluster = &mut self.clusters[number];
         let is_lost = |name: &MachineName, node: &NodeObject| {
-            node.says_ready && !self.hosts[name].kubelet_works(now)
+            node.reports_ready && !self.hosts[name].kubelet_works(now)
         };
-        if answers {
-            cluster.answers_since.get_or_insert(now);
+        if is_reachable {
+            cluster.reachable_since.get_or_insert(now);
             let nodes = &cluster.nodes;
             let is_still_lost =
                 |name: &MachineName| nodes.get(name).is_some_and(|node| is_lost(name, node));
             cluster.unnoticed.retain(is_still_lost);
             cluster.operator.unnoticed.retain(is_still_lost);
         } else {
-            cluster.answers_since = None;
+            cluster.reachable_since = None;
             // The operator's next observation decides whether it knows of this outage.
             cluster.operator.unnoticed.clear();
             let lost = cluster.nodes.iter();

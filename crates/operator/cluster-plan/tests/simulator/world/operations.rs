@@ -59,7 +59,7 @@ impl World {
         };
         if let Some(phase) = next {
             self.set_phase(index, phase);
-            self.tell(&format!("{} on {machine}: {phase:?}", operation.name_any()));
+            self.log(&format!("{} on {machine}: {phase:?}", operation.name_any()));
         }
         Ok(())
     }
@@ -175,7 +175,7 @@ impl World {
             effect(world, Cause::Nico { was_serving });
         })?;
         self.coverage
-            .note(match self.hosts[machine].is_control_plane() {
+            .record(match self.hosts[machine].is_control_plane() {
                 true => Situation::ControlPlaneRebooted,
                 false => Situation::WorkerRebooted,
             });
@@ -198,7 +198,7 @@ impl World {
             return Ok(true);
         };
         self.coverage
-            .note(match self.clusters[number].nodes.contains_key(&machine) {
+            .record(match self.clusters[number].nodes.contains_key(&machine) {
                 true => Situation::MemberRemoved,
                 false => Situation::MemberWithoutNodeRemoved,
             });

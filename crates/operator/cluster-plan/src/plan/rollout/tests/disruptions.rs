@@ -32,7 +32,7 @@ fn an_update_that_caused_an_outage_does_not_reach_a_second_control_plane_node() 
     let lines = ["cp-01 activated ready", "cp-02 staged ready"];
     let mut case = Case::of(&lines)
         .observed(Distribution::K3s, &THREE[..2])
-        .silent();
+        .unreachable();
     case.members[0].host.etcd = LocalEtcd::Down("refused".to_owned());
     case.members[1].host.api_server = ApiServer::NotReady("etcd failed".to_owned());
     assert_eq!(case.moves(), NOTHING);
@@ -85,7 +85,7 @@ fn a_dead_machine_in_maintenance_blocks_no_update() {
         let mut case = Case::of(&["cp-01 staged ready", &line]);
         case.members[1].host.is_available = false;
         if let ConfigurationState::Staging(progress) = &mut case.members[1].configuration {
-            progress.obstacle = Obstacle::None;
+            progress.error = ApplyError::None;
         }
         assert_eq!(case.moves(), ["activate cp-01"], "{state}");
     }
@@ -165,7 +165,7 @@ fn a_repair_waits_while_a_leader_proves_a_quorum_of_members_that_cannot_be_check
 
 #[test]
 fn a_voter_that_lost_its_configuration_is_readopted_without_a_restart() {
-    for (third, step) in [(Healthy, "take up cp-03"), (Unhealthy, "create cp-03")] {
+    for (third, step) in [(Healthy, "readopt cp-03"), (Unhealthy, "create cp-03")] {
         let lines = [
             "cp-01 current ready",
             "cp-02 current ready",

@@ -26,24 +26,26 @@ fn a_worker_is_drained_before_its_update_and_uncordoned_afterwards() {
         .draining
         .insert("w-01".to_owned(), vec![pod("db-0")]);
     assert_eq!(case.moves(), ["evict w-01"]);
-    let held = DrainedPod {
+    let blocked = DrainedPod {
         held_by: Some("db".to_owned()),
         ..pod("db-0")
     };
-    case.view().draining.insert("w-01".to_owned(), vec![held]);
+    case.view()
+        .draining
+        .insert("w-01".to_owned(), vec![blocked]);
     assert_eq!(case.moves(), NOTHING);
     assert_eq!(case.step().state, State::DrainBlocked);
     assert!(case.waits_for().contains("PodDisruptionBudget db"));
     case.view().draining.insert("w-01".to_owned(), vec![]);
     assert_eq!(case.moves(), ["activate w-01"]);
-    let mut back = member("w-01 arrived ready");
+    let mut back = member("w-01 verified ready");
     back.seen.as_mut().unwrap().drain = Some(Drain {
         since: at(NOW - 10),
         attempt: ATTEMPT.to_owned(),
         cordoned: true,
     });
     case.members[1] = back;
-    assert_eq!(case.moves(), ["settle w-01", "restore w-01"]);
+    assert_eq!(case.moves(), ["complete w-01", "restore w-01"]);
 }
 
 #[test]
@@ -64,7 +66,7 @@ fn a_pod_without_a_controller_is_evicted_only_with_force() {
 #[test]
 fn a_drain_timeout_stops_the_rollout_and_uncordons_the_node() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 draining ready"]).drained();
-    let held = DrainedPod {
+    let blocked = DrainedPod {
         namespace: "default".to_owned(),
         name: "db-0".to_owned(),
         uid: "u".to_owned(),
@@ -73,10 +75,12 @@ fn a_drain_timeout_stops_the_rollout_and_uncordons_the_node() {
         has_controller: true,
         held_by: Some("db".to_owned()),
     };
-    case.view().draining.insert("w-01".to_owned(), vec![held]);
+    case.view()
+        .draining
+        .insert("w-01".to_owned(), vec![blocked]);
     let seen = case.members[1].seen.as_mut().unwrap();
     seen.drain.as_mut().unwrap().since = at(NOW - 301);
-    assert_eq!(case.moves(), ["note failure w-01"]);
+    assert_eq!(case.moves(), ["record failure of w-01"]);
     case.members[1].marks.failure = Some(Failure {
         attempt: ATTEMPT.to_owned(),
         ..Failure::default()

@@ -62,7 +62,7 @@ fn a_control_plane_that_has_left_etcd_is_stopped_even_if_the_api_went_with_it() 
     let case = Case::of(&TWO).drained().leaving(&["cp-03 draining ready"]);
     let mut case = case
         .observed(Distribution::K3s, &three(Healthy)[..2])
-        .silent();
+        .unreachable();
     case.leaving[0].machine.host.etcd = LocalEtcd::Down("refused".to_owned());
     assert_eq!(case.moves(), ["remove cp-03"]);
 }
@@ -90,7 +90,7 @@ fn the_member_of_a_wiped_machine_is_removed_before_the_machine_joins_again() {
         case.members[2].host.etcd = LocalEtcd::NoData;
         case
     };
-    let case = emptied("cp-03 held down", Unhealthy);
+    let case = emptied("cp-03 new-staged down", Unhealthy);
     assert_eq!(case.moves(), ["remove a member from cp-01"]);
     assert_eq!(case.reasons(), [BlockerReason::EtcdMemberRemains]);
     let joining = emptied("cp-03 new down", Joining);
@@ -111,7 +111,7 @@ fn a_member_without_a_machine_is_reported_and_never_removed() {
 
 #[test]
 fn the_password_of_a_machine_without_a_node_is_deleted_before_it_joins_again() {
-    let mut case = Case::of(&[TWO[0], "w-01 refused down"]);
+    let mut case = Case::of(&[TWO[0], "w-01 new-failed down"]);
     case.distribution = Some(Distribution::K3s);
     case.members[1].seen = None;
     let secret = ("w-01.node-password.k3s".to_owned(), "uid".to_owned());

@@ -51,8 +51,8 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
             "its API server cannot be checked",
         ),
         (
-            |case| case.peers()[2].problem = Some("does not answer".to_owned()),
-            "the etcd member of cp-01 does not answer",
+            |case| case.peers()[2].problem = Some("does not respond".to_owned()),
+            "the etcd member of cp-01 does not respond",
         ),
         (
             |case| case.members[0].marks.health_check.kubelet_version = Some("1.35.0".to_owned()),

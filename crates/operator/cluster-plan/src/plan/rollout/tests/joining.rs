@@ -3,15 +3,15 @@
 use super::*;
 
 /// A cluster whose init node is `cp-01`.
-fn founded_by_the_first(lines: &[&str]) -> Case {
+fn with_init_node(lines: &[&str]) -> Case {
     let mut case = Case::of(lines);
-    case.members[0].disk.founds = true;
+    case.members[0].disk.initializes = true;
     case
 }
 
 #[test]
 fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
-    let mut case = founded_by_the_first(&[
+    let mut case = with_init_node(&[
         "cp-01 none down",
         "cp-02 none down",
         "cp-03 new-old down",
@@ -20,8 +20,8 @@ fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
     case.workload = Workload::NotAsked;
     let all = [
         "create cp-01",
-        "prepare cp-02",
-        "prepare cp-03",
+        "stage join of cp-02",
+        "stage join of cp-03",
         "create w-01",
     ];
     assert_eq!(case.moves(), all);
@@ -34,7 +34,7 @@ fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
 
 #[test]
 fn nothing_is_staged_on_an_installer() {
-    let mut case = founded_by_the_first(&["cp-01 new down", "cp-02 none down"]);
+    let mut case = with_init_node(&["cp-01 new down", "cp-02 none down"]);
     case.workload = Workload::NotAsked;
     case.members[1].disk.is_wiped = true;
     assert_eq!(case.moves(), NOTHING);
@@ -45,20 +45,24 @@ fn a_control_plane_node_joins_once_the_previous_one_is_a_voter() {
     let etcd = |second| [("cp-01", Healthy), ("cp-02", second)];
     let table: &[(&[&str], EtcdMember, &[&str])] = &[
         (
-            &["cp-02 held down", "cp-03 held down"],
+            &["cp-02 new-staged down", "cp-03 new-staged down"],
             Healthy,
             &["join cp-02"],
         ),
-        (&["cp-02 new down", "cp-03 held down"], Joining, &[]),
-        (&["cp-02 current ready", "cp-03 held down"], Joining, &[]),
+        (&["cp-02 new down", "cp-03 new-staged down"], Joining, &[]),
         (
-            &["cp-02 current ready", "cp-03 held down"],
+            &["cp-02 current ready", "cp-03 new-staged down"],
+            Joining,
+            &[],
+        ),
+        (
+            &["cp-02 current ready", "cp-03 new-staged down"],
             Healthy,
             &["join cp-03"],
         ),
         // A node whose own activation failed does not block the others.
         (
-            &["cp-02 refused down", "cp-03 held down"],
+            &["cp-02 new-failed down", "cp-03 new-staged down"],
             Healthy,
             &["join cp-03"],
         ),
@@ -76,7 +80,7 @@ fn no_node_joins_etcd_for_five_seconds_after_a_promotion() {
     let lines = [
         "cp-01 current ready",
         "cp-02 current ready",
-        "cp-03 held down",
+        "cp-03 new-staged down",
     ];
     let members = [("cp-01", Healthy), ("cp-02", Healthy)];
     for (seconds, expected) in [
@@ -89,7 +93,7 @@ fn no_node_joins_etcd_for_five_seconds_after_a_promotion() {
         case.view().voted = Some(at(NOW - seconds));
         assert_eq!(case.moves(), expected, "{seconds} s");
     }
-    let mut alone = Case::of(&["cp-01 current ready", "cp-02 held down"]).etcd(&members[..1]);
+    let mut alone = Case::of(&["cp-01 current ready", "cp-02 new-staged down"]).etcd(&members[..1]);
     alone.view().voted = Some(at(NOW));
     assert_eq!(alone.moves(), ["join cp-02"]);
 }
@@ -98,17 +102,24 @@ fn no_node_joins_etcd_for_five_seconds_after_a_promotion() {
 fn a_control_plane_node_that_failed_to_join_during_an_outage_is_staged_again() {
     let lines = [
         "cp-01 current down",
-        "cp-02 refused down",
-        "w-01 refused down",
+        "cp-02 new-failed down",
+        "w-01 new-failed down",
     ];
-    assert_eq!(Case::of(&lines).silent().moves(), ["prepare cp-02"]);
+    assert_eq!(
+        Case::of(&lines).unreachable().moves(),
+        ["stage join of cp-02"]
+    );
 }
 
 #[test]
 fn the_init_node_gets_a_new_join_target_while_the_next_node_joins() {
-    let mut case = Case::of(&["cp-01 current ready", "cp-02 held down", "cp-03 held down"]);
-    case.members[0].disk.has_old_server = true;
-    assert_eq!(case.moves(), ["inform cp-01", "join cp-02"]);
+    let mut case = Case::of(&[
+        "cp-01 current ready",
+        "cp-02 new-staged down",
+        "cp-03 new-staged down",
+    ]);
+    case.members[0].disk.has_old_join_target = true;
+    assert_eq!(case.moves(), ["retarget cp-01", "join cp-02"]);
 }
 
 #[test]
@@ -137,7 +148,7 @@ fn no_control_plane_joins_while_another_one_activates_an_update() {
     let lines = [
         "cp-01 current ready",
         "cp-02 changing ready",
-        "cp-03 held down",
+        "cp-03 new-staged down",
     ];
     let case = Case::of(&lines).etcd(&[("cp-01", Healthy), ("cp-02", Healthy)]);
     assert_eq!(case.moves(), NOTHING);
@@ -146,7 +157,7 @@ fn no_control_plane_joins_while_another_one_activates_an_update() {
 #[test]
 fn a_failed_join_keeps_its_node_while_the_host_cannot_be_inspected() {
     for (error, deletes) in [(None, true), (Some("no route to host"), false)] {
-        let mut case = Case::of(&["cp-01 current ready", "cp-02 refused down"]);
+        let mut case = Case::of(&["cp-01 current ready", "cp-02 new-failed down"]);
         case.members[1].host.error = error.map(str::to_owned);
         let has_deletion = case.moves().contains(&"delete node of cp-02".to_owned());
         assert_eq!(has_deletion, deletes, "{error:?}");
@@ -158,4 +169,31 @@ fn a_join_waits_for_a_running_control_plane_that_has_no_configuration_yet() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 none down"]);
     case.excluded.push(member("cp-02 none ready"));
     assert_eq!(case.reasons(), [BlockerReason::VersionSkew]);
+}
+
+#[test]
+fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
+    let with_versions = |runs: Option<&str>, desired: Option<&str>| {
+        let mut case = Case::of(&["cp-01 staged ready", "cp-02 none down", "w-01 none down"]);
+        case.members[0].configuration = ConfigurationState::Staged(StagedRevision {
+            kubernetes_version: desired.map(ToOwned::to_owned),
+            is_running: false,
+        });
+        let node = case.members[0].seen.as_mut().unwrap();
+        node.kubelet_version = runs.map(ToOwned::to_owned);
+        case.moves()
+    };
+    let all_join = ["create cp-02", "create w-01"];
+    let first = with_versions(Some("v1.31.4+k3s1"), Some("1.32.0"));
+    assert_eq!(
+        first,
+        ["activate cp-01"],
+        "existing nodes are updated first"
+    );
+    let same = with_versions(Some("v1.31.4+k3s1"), Some("1.31.9"));
+    assert_eq!(same[..2], all_join);
+    assert_eq!(with_versions(None, Some("1.32.0")), ["activate cp-01"]);
+    assert_eq!(with_versions(Some("v1.31.4"), None), ["activate cp-01"]);
+    let current = ["cp-01 current ready", "cp-02 none down", "w-01 none down"];
+    assert_eq!(moves(&current), all_join);
 }

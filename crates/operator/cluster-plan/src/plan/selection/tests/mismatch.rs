@@ -36,10 +36,10 @@ fn expect(world: &World, role: Role, claims: &[&str], members: &[&str], leaving:
 
 fn workers(count: i32, machines: &[&str]) -> World {
     let machines = [&["cp-01"], machines].concat();
-    World::new(named(&["cp-01"]), Some(chosen("w", count)), &machines).applied()
+    World::new(named(&["cp-01"]), Some(by_label("w", count)), &machines).applied()
 }
 
-fn want(world: &mut World, plane: Plane) {
+fn set_data_plane(world: &mut World, plane: Plane) {
     world.observed.cluster.spec.data_plane = Some(plane);
 }
 
@@ -47,7 +47,7 @@ fn want(world: &mut World, plane: Plane) {
 fn all_available_replacements_are_claimed_before_workers_leave() {
     let machines = ["w-01", "w-02", "w-03", "fast-01", "fast-02"];
     let mut world = workers(3, &machines);
-    want(&mut world, chosen("fast", 3));
+    set_data_plane(&mut world, by_label("fast", 3));
     let before = ["w-01", "w-02", "w-03"];
     let new = ["fast-01", "fast-02"];
     expect(&world, Role::Worker, &new, &before, &[]);
@@ -85,7 +85,7 @@ fn unavailable_replacements_are_counted_by_reason() {
     let mut world = workers(2, &["w-01", "w-02", "fast-01", "fast-02"]);
     world.claim_for("fast-01", Role::Worker, "other");
     world.change("fast-02", |machine| machine.spec.maintenance = true);
-    want(&mut world, chosen("fast", 2));
+    set_data_plane(&mut world, by_label("fast", 2));
     expect(&world, Role::Worker, &[], &["w-01", "w-02"], &[]);
     let kept = outcome(&world, Role::Worker).kept;
     assert_eq!(
@@ -101,8 +101,8 @@ fn unavailable_replacements_are_counted_by_reason() {
 fn control_plane_nodes_are_replaced_one_at_a_time_except_the_first() {
     let old = ["cp-01", "cp-02", "cp-03"];
     let machines = [&old[..], &["fast-01", "fast-02", "fast-03"]].concat();
-    let mut world = World::new(chosen("cp", 3), None, &machines).applied();
-    world.observed.cluster.spec.control_plane = chosen("fast", 3);
+    let mut world = World::new(by_label("cp", 3), None, &machines).applied();
+    world.observed.cluster.spec.control_plane = by_label("fast", 3);
     let strategy = serde_json::json!({"drain": {"enabled": false}, "minHealthyTime": "0s"});
     world.observed.cluster.spec.rollout = serde_json::from_value(strategy).unwrap();
     expect(&world, Role::ControlPlane, &["fast-01"], &old, &[]);
@@ -171,7 +171,7 @@ fn mismatched_machines_leave_first_in_a_scale_down() {
             .insert("role".to_owned(), "slow".to_owned());
     });
     for (count, leaving) in [(2, &["w-01"][..]), (1, &["w-01", "w-03"])] {
-        want(&mut world, chosen("w", count));
+        set_data_plane(&mut world, by_label("w", count));
         assert_eq!(outcome(&world, Role::Worker).leaving, leaving);
     }
 }
@@ -179,19 +179,19 @@ fn mismatched_machines_leave_first_in_a_scale_down() {
 #[test]
 fn reverting_a_selector_reselects_the_old_machines() {
     let mut world = workers(1, &["w-01", "fast-01"]);
-    want(&mut world, chosen("fast", 1));
+    set_data_plane(&mut world, by_label("fast", 1));
     world.claim("fast-01", Role::Worker);
     expect(&world, Role::Worker, &[], &["fast-01"], &["w-01"]);
     world.step();
-    want(&mut world, chosen("w", 1));
+    set_data_plane(&mut world, by_label("w", 1));
     expect(&world, Role::Worker, &[], &["w-01"], &["fast-01"]);
 }
 
 #[test]
 fn a_mismatched_machine_is_released_immediately_before_the_cluster_starts() {
-    let mut world = World::new(chosen("cp", 1), None, &["cp-01", "fast-01"]);
+    let mut world = World::new(by_label("cp", 1), None, &["cp-01", "fast-01"]);
     world.claim("cp-01", Role::ControlPlane);
-    world.observed.cluster.spec.control_plane = chosen("fast", 1);
+    world.observed.cluster.spec.control_plane = by_label("fast", 1);
     let selection = selected(&world);
     assert_eq!(selection.releases, [crate::fixtures::name("cp-01")]);
     assert_eq!(claims(&selection), ["fast-01"]);
@@ -204,7 +204,7 @@ fn a_plane_without_a_selector_replaces_no_machine() {
         count: Some(1),
         ..Plane::default()
     };
-    want(&mut world, without);
+    set_data_plane(&mut world, without);
     expect(&world, Role::Worker, &[], &["w-01"], &[]);
     assert_eq!(outcome(&world, Role::Worker).kept, [""; 0]);
 }

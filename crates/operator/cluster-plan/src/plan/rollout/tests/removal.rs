@@ -33,19 +33,19 @@ fn a_leaving_machine_is_drained_before_its_configuration_is_deleted() {
         case
     };
     assert_eq!(draining(vec![pod("a")]).moves(), ["evict w-02"]);
-    let held = DrainedPod {
+    let blocked = DrainedPod {
         held_by: Some("budget".to_owned()),
         ..pod("a")
     };
-    let held = draining(vec![held]);
-    assert_eq!(held.moves(), NOTHING, "this drain has no timeout");
-    let step = held.step();
+    let blocked = draining(vec![blocked]);
+    assert_eq!(blocked.moves(), NOTHING, "this drain has no timeout");
+    let step = blocked.step();
     let state = State::Leaving {
         is_drain_blocked: true,
     };
     assert_eq!(step.state, state);
     assert!(
-        held.waits_for().contains("PodDisruptionBudget budget"),
+        blocked.waits_for().contains("PodDisruptionBudget budget"),
         "{step:?}"
     );
     assert_eq!(draining(vec![]).moves(), ["remove w-02"]);
@@ -61,8 +61,10 @@ fn a_machine_that_is_down_or_deleted_leaves_without_waiting() {
         moves(&["gone w-02 current ready"]),
         ["delete node of w-02", "remove w-02"]
     );
-    let silent = Case::of(&changing).leaving(&["w-02 current down"]).silent();
-    assert_eq!(silent.moves(), NOTHING, "its state is unknown");
+    let unreachable = Case::of(&changing)
+        .leaving(&["w-02 current down"])
+        .unreachable();
+    assert_eq!(unreachable.moves(), NOTHING, "its state is unknown");
 }
 
 #[test]
@@ -72,25 +74,35 @@ fn a_control_plane_node_leaves_etcd_first_and_only_if_the_quorum_survives() {
         Case::of(lines).leaving(leaving).etcd(etcd).moves()
     };
     let two = ["cp-01 current ready", "cp-02 current ready"];
-    let goes = ["delete node of cp-03", "remove cp-03"];
+    let removal = ["delete node of cp-03", "remove cp-03"];
     let all = ["cp-01", "cp-02", "cp-03"].map(healthy);
-    assert_eq!(moves(&two, &["cp-03 current ready"], &all), goes);
-    let one_is_ill = [healthy("cp-01"), ("cp-02", Unhealthy), healthy("cp-03")];
-    assert_eq!(moves(&two, &["cp-03 current ready"], &one_is_ill), NOTHING);
+    assert_eq!(moves(&two, &["cp-03 current ready"], &all), removal);
+    let other_is_unhealthy = [healthy("cp-01"), ("cp-02", Unhealthy), healthy("cp-03")];
     assert_eq!(
-        moves(&two, &["cp-03 current down"], &one_is_ill),
+        moves(&two, &["cp-03 current ready"], &other_is_unhealthy),
+        NOTHING
+    );
+    assert_eq!(
+        moves(&two, &["cp-03 current down"], &other_is_unhealthy),
         NOTHING,
         "one of two is no quorum"
     );
-    let it_is_ill = [healthy("cp-01"), healthy("cp-02"), ("cp-03", Unhealthy)];
-    assert_eq!(moves(&two, &["cp-03 current down"], &it_is_ill), goes);
+    let leaver_is_unhealthy = [healthy("cp-01"), healthy("cp-02"), ("cp-03", Unhealthy)];
+    assert_eq!(
+        moves(&two, &["cp-03 current down"], &leaver_is_unhealthy),
+        removal
+    );
     let two_leave = ["cp-03 current ready", "cp-04 current ready"];
-    assert_eq!(moves(&two, &two_leave, &[]), goes, "one at a time");
+    assert_eq!(moves(&two, &two_leave, &[]), removal, "one at a time");
     let one_is_lost = ["gone cp-02 current ready", "gone cp-03 current down"];
     let one = ["cp-01 current ready"];
-    assert_eq!(moves(&one, &one_is_lost, &[]), goes, "the lost one first");
-    let in_hand = ["cp-01 current ready", "cp-02 changing down"];
-    assert_eq!(moves(&in_hand, &["cp-03 current down"], &[]), NOTHING);
+    assert_eq!(
+        moves(&one, &one_is_lost, &[]),
+        removal,
+        "the lost one first"
+    );
+    let updating = ["cp-01 current ready", "cp-02 changing down"];
+    assert_eq!(moves(&updating, &["cp-03 current down"], &[]), NOTHING);
 }
 
 #[test]
@@ -110,7 +122,7 @@ fn only_a_healthy_control_plane_node_waits_for_its_replacement_to_vote() {
         let case = Case::of(&lines).leaving(&[leaving]).etcd(&members);
         case.moves()
     };
-    let goes = ["delete node of cp-03", "remove cp-03"];
+    let removal = ["delete node of cp-03", "remove cp-03"];
     for (leaving, third, fourth, may_go) in [
         ("cp-03 current ready", Healthy, Joining, false),
         ("cp-03 current ready", Healthy, Healthy, true),
@@ -119,7 +131,7 @@ fn only_a_healthy_control_plane_node_waits_for_its_replacement_to_vote() {
         ("gone cp-03 current ready", Healthy, Joining, false),
         ("gone cp-03 current ready", Healthy, Healthy, true),
     ] {
-        let expected = if may_go { &goes[..] } else { &[] };
+        let expected = if may_go { &removal[..] } else { &[] };
         assert_eq!(
             moves(leaving, third, fourth),
             expected,
@@ -133,7 +145,7 @@ fn only_a_healthy_control_plane_node_waits_for_its_replacement_to_vote() {
     ];
     let gone = |line| Case::of(&joining).leaving(&[line]).moves();
     assert_eq!(gone("gone cp-03 current ready"), NOTHING);
-    assert_eq!(gone("gone cp-03 current down"), goes);
+    assert_eq!(gone("gone cp-03 current down"), removal);
 }
 
 #[test]
@@ -168,31 +180,4 @@ fn a_paused_cluster_removes_only_machines_that_it_is_already_draining() {
     };
     assert_eq!(paused("w-02 current ready"), NOTHING);
     assert_eq!(paused("w-02 draining ready"), ["remove w-02"]);
-}
-
-#[test]
-fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
-    let with_versions = |runs: Option<&str>, wanted: Option<&str>| {
-        let mut case = Case::of(&["cp-01 staged ready", "cp-02 none down", "w-01 none down"]);
-        case.members[0].configuration = ConfigurationState::Staged(Prepared {
-            kubernetes_version: wanted.map(ToOwned::to_owned),
-            is_running: false,
-        });
-        let node = case.members[0].seen.as_mut().unwrap();
-        node.kubelet_version = runs.map(ToOwned::to_owned);
-        case.moves()
-    };
-    let all_join = ["create cp-02", "create w-01"];
-    let first = with_versions(Some("v1.31.4+k3s1"), Some("1.32.0"));
-    assert_eq!(
-        first,
-        ["activate cp-01"],
-        "existing nodes are updated first"
-    );
-    let same = with_versions(Some("v1.31.4+k3s1"), Some("1.31.9"));
-    assert_eq!(same[..2], all_join);
-    assert_eq!(with_versions(None, Some("1.32.0")), ["activate cp-01"]);
-    assert_eq!(with_versions(Some("v1.31.4"), None), ["activate cp-01"]);
-    let current = ["cp-01 current ready", "cp-02 none down", "w-01 none down"];
-    assert_eq!(moves(&current), all_join);
 }

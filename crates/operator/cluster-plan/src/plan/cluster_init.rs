@@ -28,13 +28,13 @@ pub const CLUSTER_NIX: &str = "cluster.nix";
 ///
 /// The current join target is kept while it is healthy, to avoid needless changes. A node that is
 /// leaving remains a candidate, because it may be the only one with the cluster's data.
-pub fn server_of(
+pub fn choose_join_target(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
     machine: &MachineName,
 ) -> Option<Server> {
     let has_data = |name: &&MachineName| has_joined(inventory, name);
-    let works = |name: &&MachineName| !inventory.is_down(name);
+    let is_healthy = |name: &&MachineName| !inventory.is_down(name);
     let leaving = leaving(inventory, control_plane);
     let others = || {
         control_plane
@@ -42,14 +42,14 @@ pub fn server_of(
             .chain(&leaving)
             .filter(|it| *it != machine)
     };
-    let told = inventory.get(machine).configuration.and_then(join_target);
-    let kept = others().find(|other| Some(other.as_str()) == told);
-    kept.filter(|server| has_data(server) && works(server))
-        .or_else(|| others().filter(has_data).find(works))
+    let current = inventory.get(machine).configuration.and_then(join_target);
+    let kept = others().find(|other| Some(other.as_str()) == current);
+    kept.filter(|server| has_data(server) && is_healthy(server))
+        .or_else(|| others().filter(has_data).find(is_healthy))
         .or_else(|| others().find(has_data))
         .or_else(|| match has_joined(inventory, machine) {
             // The init node has created the cluster, and the next control plane node is about to join.
-            true if has_ever_answered(inventory) => others().next(),
+            true if has_ever_responded(inventory) => others().next(),
             // A configuration that was applied may still have failed to create a cluster.
             true => control_plane.iter().find(|it| *it == machine),
             false => None,
@@ -58,7 +58,7 @@ pub fn server_of(
         .map(|server| as_server(inventory, server))
 }
 
-fn has_ever_answered(inventory: &Inventory<'_>) -> bool {
+fn has_ever_responded(inventory: &Inventory<'_>) -> bool {
     let status = inventory.observed.cluster.status.as_ref();
     inventory.observed.has_answered() || status.is_some_and(|status| status.revision.is_some())
 }
@@ -95,12 +95,12 @@ pub fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
     let annotation = configuration.annotations().get(labels::JOIN_TARGET);
     annotation
         .map(String::as_str)
-        .or_else(|| told_by(&configuration.spec))
+        .or_else(|| join_target_in_spec(&configuration.spec))
 }
 
 /// The join target in the `cluster.nix` of a spec that has no annotation: a previous spec, or one
 /// that an earlier version of NICO wrote.
-pub fn told_by(spec: &NixosConfigurationSpec) -> Option<&str> {
+pub fn join_target_in_spec(spec: &NixosConfigurationSpec) -> Option<&str> {
     let mut files = spec.additional_files.iter();
     let topology = files.find(|file| file.path == CLUSTER_NIX)?;
     server_name(topology.inline.as_deref()?)
@@ -138,7 +138,7 @@ mod tests {
         let control_plane = THREE.map(name);
         ["cp-01", "cp-02", "cp-03", "w-01"]
             .map(|machine| {
-                let server = server_of(
+                let server = choose_join_target(
                     &Inventory::of(&world.observed),
                     &control_plane,
                     &name(machine),
@@ -195,7 +195,7 @@ mod tests {
     fn a_single_control_plane_node_remains_the_init_node() {
         let world = World::of_one_control_plane().applied();
         let only = [name("cp-01")];
-        let server = server_of(&Inventory::of(&world.observed), &only, &name("cp-01"));
+        let server = choose_join_target(&Inventory::of(&world.observed), &only, &name("cp-01"));
         assert_eq!(server.unwrap().name, "cp-01");
     }
 
@@ -203,8 +203,9 @@ mod tests {
     fn the_replacement_of_a_single_control_plane_node_joins_the_old_one() {
         let mut world = World::of_one_control_plane_and_one_worker().applied();
         let new = [name("cp-02")];
-        let server =
-            |world: &World| server_of(&Inventory::of(&world.observed), &new, &new[0]).unwrap();
+        let server = |world: &World| {
+            choose_join_target(&Inventory::of(&world.observed), &new, &new[0]).unwrap()
+        };
         assert_eq!(server(&world).name, "cp-02", "the API has never responded");
         world = world.with_secrets();
         assert_eq!(server(&world).ip, "10.0.0.1");

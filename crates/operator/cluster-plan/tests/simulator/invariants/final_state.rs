@@ -5,7 +5,7 @@ use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::{Machine, condition, labels};
-use nico_cluster_plan::plan::configuration::asks_for_the_same;
+use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::role::Role;
 
@@ -13,14 +13,14 @@ use crate::cluster::Cluster;
 use crate::world::World;
 
 /// Every cluster matches its spec, or reports why it cannot start.
-pub(crate) fn of_the_end(world: &World) -> Result<(), String> {
+pub(crate) fn of_final_state(world: &World) -> Result<(), String> {
     for number in 0..world.clusters.len() {
-        of_cluster_at_the_end(world, number)?;
+        of_final_cluster_state(world, number)?;
     }
     Ok(())
 }
 
-fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
+fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let name = cluster.object.name_any();
     if cluster.object.metadata.deletion_timestamp.is_some() {
@@ -49,7 +49,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
         let mut selected = status.selected_control_plane_machines.iter();
         selected.any(|name| name == machine.as_str())
     };
-    if cluster.has_answered() && !cluster.etcd.is_majority(stays) && !world.answers(number) {
+    if cluster.has_answered() && !cluster.etcd.is_majority(stays) && !world.is_reachable(number) {
         // A user deleted the Machines of so many members that the etcd data is lost. NICO's actions on
         // the other members are still checked after every step.
         return Ok(());
@@ -68,9 +68,9 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
         // The missing machines belong to another cluster, and no rollout is possible without an API.
         return Ok(());
     }
-    everybody_matches(world, cluster, &status, is_short)?;
+    members_match_selectors(world, cluster, &status, is_short)?;
     members_match_control_planes(world, number, &status)?;
-    operations_have_ended(world, cluster)?;
+    operations_have_finished(world, cluster)?;
     for configuration in cluster.configurations.values() {
         let machine: MachineName = configuration.spec.machine_ref.name.parse().unwrap();
         let mut selected = status
@@ -85,7 +85,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
         let runs = host.system.as_ref().map(|system| &system.spec);
         let head = format!("{:040x}", cluster.head);
         if configuration.spec.reference != head
-            || !runs.is_some_and(|runs| asks_for_the_same(runs, &configuration.spec))
+            || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
             || configuration.spec.hold
             || Marks::of(configuration) != Marks::default()
         {
@@ -100,7 +100,7 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
         let mut members = cluster.configurations.values();
         members.any(|member| member.spec.machine_ref.name == machine.as_str())
     };
-    let is_wanted = |machine: &MachineName| {
+    let is_selected = |machine: &MachineName| {
         let workers = &status.selected_data_plane_machines;
         stays(machine) || workers.iter().any(|name| name == machine.as_str())
     };
@@ -115,11 +115,11 @@ fn of_cluster_at_the_end(world: &World, number: usize) -> Result<(), String> {
                 "{machine} has left {name}, but its Node still exists"
             ));
         }
-        if is_short && !is_wanted(machine) {
+        if is_short && !is_selected(machine) {
             // The removal has started and is waiting for the missing machines.
             continue;
         }
-        if node.drain.is_some() || node.unschedulable != node.is_cordoned_by_a_person {
+        if node.drain.is_some() || node.unschedulable != node.is_cordoned_by_user {
             return Err(format!(
                 "{machine} of {name} was not restored after a drain: {node:?}"
             ));
@@ -148,7 +148,7 @@ fn members_match_control_planes(
 }
 
 /// Every reboot and restart has finished, and the cluster has deleted its own operations.
-fn operations_have_ended(world: &World, cluster: &Cluster) -> Result<(), String> {
+fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
             && !(operation.is_finished() && operation.spec.type_.is_disruptive())
@@ -166,7 +166,7 @@ fn operations_have_ended(world: &World, cluster: &Cluster) -> Result<(), String>
 
 /// A member that does not match its selector is reported in the status, and stays only if it is the
 /// first control plane node, has no replacement, or the cluster is missing machines.
-fn everybody_matches(
+fn members_match_selectors(
     world: &World,
     cluster: &Cluster,
     status: &KubernetesClusterStatus,
@@ -174,7 +174,7 @@ fn everybody_matches(
 ) -> Result<(), String> {
     let spec = &cluster.object.spec;
     let selected = condition::find(&status.conditions, kind::MACHINES_SELECTED);
-    let said = selected.map(|selected| selected.message.as_str());
+    let message = selected.map(|selected| selected.message.as_str());
     let planes = [
         (&spec.control_plane, &status.selected_control_plane_machines),
         (&spec.data_plane(), &status.selected_data_plane_machines),
@@ -205,16 +205,16 @@ fn everybody_matches(
             {
                 continue;
             }
-            if !said.is_some_and(|said| {
-                said.contains("does not match") || said.contains("do not match")
+            if !message.is_some_and(|message| {
+                message.contains("does not match") || message.contains("do not match")
             }) {
                 return Err(format!(
-                    "{name} does not match, but the status does not report it: {said:?}"
+                    "{name} does not match, but the status does not report it: {message:?}"
                 ));
             }
             if let Some(free) = free.filter(|_| !is_first && !is_short) {
                 return Err(format!(
-                    "{name} does not match, and {} is free: {said:?}",
+                    "{name} does not match, and {} is free: {message:?}",
                     free.name_any()
                 ));
             }

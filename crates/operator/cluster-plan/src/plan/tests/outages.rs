@@ -2,12 +2,12 @@
 
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 
-use super::{condition, push, words};
+use super::{action_names, condition, push};
 use crate::fixtures::{World, answers, at};
 use crate::observed::{Node, View, Workload};
 
 /// A Ready Node.
-fn well(name: &str) -> Node {
+fn ready_node(name: &str) -> Node {
     Node {
         name: name.to_owned(),
         ready: true,
@@ -18,14 +18,14 @@ fn well(name: &str) -> Node {
 /// A Ready cluster with one control plane node, and its list of Nodes.
 fn solo() -> (World, Vec<Node>) {
     let mut world = World::of_one_control_plane().applied().with_secrets();
-    let nodes = vec![well("cp-01")];
+    let nodes = vec![ready_node("cp-01")];
     world.observed.workload = answers(nodes.clone());
     world.step();
     (world, nodes)
 }
 
 /// A cluster that has been unreachable since second `since`. The current time is second 1000.
-fn silent(since: i64, last_nodes: Option<Vec<Node>>) -> Workload {
+fn unreachable(since: i64, last_nodes: Option<Vec<Node>>) -> Workload {
     Workload::Unreachable {
         is_refusal: false,
         since: at(since),
@@ -56,16 +56,16 @@ fn a_cluster_unreachable_for_a_minute_is_no_longer_ready_but_keeps_its_phase() {
         (940, Some(nodes), ("Unknown", "ClusterUnreachable")),
         (940, None, ("Unknown", "ClusterUnreachable")),
     ] {
-        world.observed.workload = silent(since, last_nodes);
+        world.observed.workload = unreachable(since, last_nodes);
         assert_all(&world, expected);
         assert_eq!(world.plan().status.phase, Some(Phase::Ready));
     }
     push(&mut world, "b");
-    assert_eq!(words(&world), ["stage cp-01"]);
+    assert_eq!(action_names(&world), ["stage cp-01"]);
     world.step();
     world.apply_all();
     assert_eq!(
-        words(&world),
+        action_names(&world),
         [""; 0],
         "no update starts while the state is unknown"
     );
@@ -74,10 +74,10 @@ fn a_cluster_unreachable_for_a_minute_is_no_longer_ready_but_keeps_its_phase() {
 #[test]
 fn an_operator_that_starts_during_an_outage_does_not_report_the_cluster_ready() {
     let (mut world, _) = solo();
-    world.observed.workload = silent(900, None);
+    world.observed.workload = unreachable(900, None);
     world.step();
     // The new operator has made one request, and has no earlier response.
-    world.observed.workload = silent(1000, None);
+    world.observed.workload = unreachable(1000, None);
     assert_all(&world, ("Unknown", "ClusterUnreachable"));
     assert_eq!(world.plan().status.phase, Some(Phase::Ready));
 }
@@ -92,14 +92,14 @@ fn a_cluster_is_ready_only_once_its_nodes_were_seen() {
     );
     assert_eq!(world.plan().status.revision, None);
     let mut world = world.with_secrets();
-    world.observed.workload = silent(990, None);
+    world.observed.workload = unreachable(990, None);
     for _ in 0..2 {
         assert_eq!(condition(&world, kind::READY).0, "Unknown");
         assert_eq!(condition(&world, kind::NODES_HEALTHY).0, "Unknown");
         assert_eq!(world.plan().status.phase, Some(Phase::ControlPlaneReady));
         world.step();
     }
-    world.observed.workload = answers(vec![well("cp-01")]);
+    world.observed.workload = answers(vec![ready_node("cp-01")]);
     let plan = world.step();
     assert_all(&world, ("True", ""));
     assert_eq!(plan.status.phase, Some(Phase::Ready));
@@ -109,7 +109,7 @@ fn a_cluster_is_ready_only_once_its_nodes_were_seen() {
 #[test]
 fn the_first_responses_after_a_long_outage_are_not_trusted() {
     let (mut world, nodes) = solo();
-    world.observed.workload = silent(900, Some(nodes.clone()));
+    world.observed.workload = unreachable(900, Some(nodes.clone()));
     world.step();
     let back = |since, nodes: &[Node]| {
         Workload::Answers(View {
@@ -138,12 +138,12 @@ fn the_first_responses_after_a_long_outage_are_not_trusted() {
     world.step();
     world.apply_all();
     assert_eq!(
-        words(&world),
+        action_names(&world),
         [""; 0],
         "no update starts while the state may be stale"
     );
     world.observed.workload = back(910, &nodes);
-    assert_eq!(words(&world), ["update cp-01"]);
+    assert_eq!(action_names(&world), ["update cp-01"]);
 }
 
 /// The machine's Node may have registered since the last response, and would then never be deleted.
@@ -155,17 +155,17 @@ fn a_removed_machine_stays_claimed_until_the_nodes_can_be_listed() {
     world.observed.cluster.spec.data_plane = None;
     world.finish_removal("w-01");
     for (workload, expected) in [
-        (silent(990, Some(vec![well("cp-01")])), &[][..]),
-        (silent(990, None), &[]),
+        (unreachable(990, Some(vec![ready_node("cp-01")])), &[][..]),
+        (unreachable(990, None), &[]),
         (
-            answers(vec![well("cp-01"), well("w-01")]),
+            answers(vec![ready_node("cp-01"), ready_node("w-01")]),
             &["delete node w-01", "release w-01"],
         ),
-        (answers(vec![well("cp-01")]), &["release w-01"]),
+        (answers(vec![ready_node("cp-01")]), &["release w-01"]),
     ] {
         world.observed.workload = workload;
-        let mut words = words(&world);
-        words.retain(|word| word.ends_with("w-01"));
-        assert_eq!(words, expected);
+        let mut action_names = action_names(&world);
+        action_names.retain(|word| word.ends_with("w-01"));
+        assert_eq!(action_names, expected);
     }
 }

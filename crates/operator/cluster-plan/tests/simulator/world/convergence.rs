@@ -28,15 +28,15 @@ impl World {
             Event::Pass(seconds),
             Event::Probe,
         ];
-        events.iter().try_for_each(|event| self.happen(event))
+        events.iter().try_for_each(|event| self.apply_event(event))
     }
 
     /// Clears the faults of hosts and servers, and resumes everything that users have paused or blocked.
     pub(super) fn recover(&mut self) {
-        self.git_answers = true;
+        self.is_git_reachable = true;
         for host in self.hosts.values_mut() {
             host.power(true, self.now);
-            host.answers_ssh = true;
+            host.is_ssh_up = true;
             host.has_api_server_fault = false;
         }
         let machines = self.machines.iter();
@@ -49,13 +49,13 @@ impl World {
             cluster.object.spec.paused = false;
             cluster.etcd.alarm = None;
             for node in cluster.nodes.values_mut() {
-                node.is_held_by_budget = false;
+                node.is_blocked_by_budget = false;
             }
         }
     }
 
     /// Clears all faults, pushes a good commit, and runs until every cluster matches its spec.
-    pub(crate) fn settle(&mut self) -> Result<(), String> {
+    pub(crate) fn recover_and_converge(&mut self) -> Result<(), String> {
         self.recover();
         for host in self.hosts.values_mut() {
             host.was_removed = false;
@@ -83,10 +83,10 @@ impl World {
                 .filter_map(|(machine, _)| Some(self.hosts[&machine].system.as_ref()?.token))
                 .max();
             let cluster = &mut self.clusters[number];
-            cluster.token.put_back(known);
+            cluster.token.recreate(known);
             cluster.head = head;
         }
-        self.tell("the faults stop");
+        self.log("the faults stop");
         self.converge()
     }
 
@@ -96,21 +96,21 @@ impl World {
         // Each machine may have to be replaced, and each replacement rolls through the cluster.
         let mut changed_at = self.now;
         for _ in 0..40 + 40 * machines {
-            let told = self.told;
+            let lines_logged = self.lines_logged;
             self.round(30)?;
             self.follow_refusals();
             self.remove_forgotten_members();
             self.reinstall_removed_members();
-            if invariants::of_the_end(self).is_ok() {
+            if invariants::of_final_state(self).is_ok() {
                 return Ok(());
             }
-            if self.told != told {
+            if self.lines_logged != lines_logged {
                 changed_at = self.now;
             } else if self.now - changed_at > STUCK {
                 break;
             }
         }
-        invariants::of_the_end(self)
+        invariants::of_final_state(self)
     }
 
     /// The minor versions that the control plane nodes of a cluster run.
@@ -174,7 +174,7 @@ impl World {
             // The rollout may have failed on that machine already.
             self.commits.push(self.commits[self.clusters[number].head]);
             self.clusters[number].head = self.commits.len() - 1;
-            self.tell("a user reinstalls a control plane node");
+            self.log("a user reinstalls a control plane node");
         }
     }
 

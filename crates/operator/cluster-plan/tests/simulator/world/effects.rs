@@ -14,7 +14,7 @@ use crate::operator::Operator;
 
 impl World {
     /// Applies one event, and checks the invariants.
-    pub(crate) fn happen(&mut self, event: &Event) -> Result<(), String> {
+    pub(crate) fn apply_event(&mut self, event: &Event) -> Result<(), String> {
         match *event {
             Event::Operate(number) => {
                 let cluster = number % self.clusters.len();
@@ -60,13 +60,13 @@ impl World {
             Event::Recover => self.recover(),
             Event::Pass(seconds) => self.pass(seconds),
             Event::Crash(number) => self.cluster(number).operator = Operator::default(),
-            Event::Conflict(number) => self.cluster(number).operator.meets_conflict = true,
+            Event::Conflict(number) => self.cluster(number).operator.fails_next_action = true,
             Event::PowerOff(number) => self.power(number, false),
             Event::PowerOn(number) => self.power(number, true),
             Event::ToggleSsh(number) => {
                 let name = self.host_name(number);
                 let host = self.hosts.get_mut(&name).unwrap();
-                host.answers_ssh = !host.answers_ssh;
+                host.is_ssh_up = !host.is_ssh_up;
             }
             Event::ToggleApiServer(number) => {
                 let name = self.host_name(number);
@@ -87,14 +87,16 @@ impl World {
                 let member = etcd.members.values().cycle().nth(member);
                 etcd.alarm = member.map(|it| it.id).filter(|_| etcd.alarm.is_none());
             }
-            Event::Lie(number) => self.node(number, |node| node.says_ready = !node.says_ready),
+            Event::FlipNodeReady(number) => {
+                self.node(number, |node| node.reports_ready = !node.reports_ready)
+            }
             Event::Push(number, quality) => self.push(number, quality),
             Event::Revert(number) => self.cluster(number).head = 0,
             Event::TogglePause(number) => {
                 let spec = &mut self.cluster(number).object.spec;
                 spec.paused = !spec.paused;
             }
-            Event::ToggleGit => self.git_answers = !self.git_answers,
+            Event::ToggleGit => self.is_git_reachable = !self.is_git_reachable,
             Event::Scale(number, workers) => {
                 let plane = self.cluster(number).object.spec.data_plane.as_mut();
                 plane.unwrap().count = i32::try_from(workers).ok();
@@ -127,7 +129,7 @@ impl World {
                         member.lost_its_machine = true;
                     }
                 }
-                self.made_again.insert(name);
+                self.recreated.insert(name);
             }
             Event::Reinstall(number) => {
                 let name = self.host_name(number);
@@ -136,11 +138,11 @@ impl World {
                 }
             }
             Event::ToggleCordon(number) => self.node(number, |node| {
-                node.is_cordoned_by_a_person = !node.is_cordoned_by_a_person;
-                node.unschedulable = node.is_cordoned_by_a_person;
+                node.is_cordoned_by_user = !node.is_cordoned_by_user;
+                node.unschedulable = node.is_cordoned_by_user;
             }),
             Event::ToggleBudget(number) => self.node(number, |node| {
-                node.is_held_by_budget = !node.is_held_by_budget;
+                node.is_blocked_by_budget = !node.is_blocked_by_budget;
             }),
             Event::ChangeToken(number) => self.cluster(number).token.change(),
             Event::LoseToken(number) => self.cluster(number).token.lose(),
@@ -155,7 +157,7 @@ impl World {
             }
         }
         if !event.is_routine() {
-            self.tell(&format!("{event:?}"));
+            self.log(&format!("{event:?}"));
         }
         self.step()
     }
@@ -185,7 +187,7 @@ impl World {
         }
         for host in self.hosts.values_mut().filter(|_| with_owners) {
             // The record of an update in progress is lost with the configurations.
-            host.is_victim = false;
+            host.was_broken_by_update = false;
             host.cause = Cause::Environment;
         }
         // The machine controllers do not run the restored copy of an operation.

@@ -5,7 +5,7 @@ use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::reason::ConfigurationReason as Reason;
-use nico_cluster_plan::plan::configuration::asks_for_the_same;
+use nico_cluster_plan::plan::configuration::is_same_revision;
 use serde_json::json;
 
 use super::World;
@@ -53,9 +53,9 @@ impl World {
                 return Ok(());
             }
             let decision = self.clusters[number].decisions[&machine].clone();
-            self.disrupt(number, &machine, Disruption::Empty, &decision, |world| {
+            self.disrupt(number, &machine, Disruption::Reset, &decision, |world| {
                 let host = world.hosts.get_mut(&machine).unwrap();
-                host.empty();
+                host.reset();
                 host.cause = Cause::Nico { was_serving: false };
             })?;
         }
@@ -63,7 +63,7 @@ impl World {
         cluster.configurations.remove(&name);
         cluster.worked.remove(&name);
         cluster.orphans.remove(&name);
-        self.note_configuration(&machine, false);
+        self.record_configuration(&machine, false);
         Ok(())
     }
 
@@ -83,12 +83,12 @@ impl World {
         }
         let (cluster, host) = (&self.clusters[number], &self.hosts[&machine]);
         let spec = &configuration.spec;
-        let Some(token) = cluster.token.asked_for(spec) else {
+        let Some(token) = cluster.token.delivered_by(spec) else {
             return Ok(Some((Reason::SecretNotFound, false)));
         };
         let runs_it = host
             .system_of(number)
-            .is_some_and(|it| it.token == token && asks_for_the_same(&it.spec, spec));
+            .is_some_and(|it| it.token == token && is_same_revision(&it.spec, spec));
         if runs_it && has_reason(configuration, Reason::Applied) {
             return Ok(None);
         }
@@ -137,7 +137,7 @@ impl World {
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
         status.staged = None;
-        self.note_configuration(&machine, true);
+        self.record_configuration(&machine, true);
         let worked = &mut self.clusters[number].worked;
         worked.insert(configuration.name_any(), (machine, role_of(configuration)));
         Ok(Some((reason, false)))
@@ -150,7 +150,7 @@ impl World {
         status.is_some_and(|status| status.system_path.is_some())
     }
 
-    fn note_configuration(&mut self, machine: &MachineName, has: bool) {
+    fn record_configuration(&mut self, machine: &MachineName, has: bool) {
         self.change(machine, |machine| {
             machine.status.get_or_insert_default().has_configuration = Some(has);
         });
@@ -168,21 +168,23 @@ impl World {
                 )
             })
             .collect();
-        for (name, answers, installation) in probes {
-            if answers {
-                self.note_installation(&name, installation);
+        for (name, is_reachable, installation) in probes {
+            if is_reachable {
+                self.record_installation(&name, installation);
             }
             let machine = self.machines.get(&name);
             let status = machine.map(|machine| machine.status.as_ref());
-            if status.is_some_and(|status| status.and_then(|it| it.discoverable) != Some(answers)) {
+            if status
+                .is_some_and(|status| status.and_then(|it| it.discoverable) != Some(is_reachable))
+            {
                 self.change(&name, |machine| {
-                    machine.status.get_or_insert_default().discoverable = Some(answers);
+                    machine.status.get_or_insert_default().discoverable = Some(is_reachable);
                 });
             }
         }
     }
 
-    fn note_installation(&mut self, name: &MachineName, installation: usize) {
+    fn record_installation(&mut self, name: &MachineName, installation: usize) {
         let fact = json!(installation.to_string());
         let is_known = self
             .machines

@@ -13,20 +13,20 @@ use super::candidates::{matching, names, unfit};
 
 /// The free machines that older clusters are about to claim. Starting with the oldest, each cluster
 /// reserves all its missing control plane machines, provided that enough are free.
-pub(super) fn left_to_elders(inventory: &Inventory<'_>) -> BTreeSet<MachineName> {
+pub(super) fn reserved_by_older(inventory: &Inventory<'_>) -> BTreeSet<MachineName> {
     let observed = inventory.observed;
-    let mut elders: Vec<&Rival> = observed
+    let mut older: Vec<&Rival> = observed
         .rivals
         .iter()
-        .filter(|rival| !rival.started && !is_younger(rival, observed))
-        .filter(|rival| !control_plane_is_complete(observed, rival))
+        .filter(|other| !other.started && !is_younger(other, observed))
+        .filter(|other| !control_plane_is_complete(observed, other))
         .collect();
-    elders.sort_by_key(|rival| (rival.created, &rival.uid));
+    older.sort_by_key(|other| (other.created, &other.uid));
     let mut left = BTreeSet::new();
-    for elder in elders {
-        let held = control_plane_of(observed, elder);
-        let missing = elder.control_plane.size() - held.len();
-        let claims: Vec<MachineName> = candidates_of(observed, elder)
+    for older_cluster in older {
+        let claimed = control_plane_of(observed, older_cluster);
+        let missing = older_cluster.control_plane.size() - claimed.len();
+        let claims: Vec<MachineName> = candidates_of(observed, older_cluster)
             .into_iter()
             .filter(|name| !left.contains(name) && is_free(inventory, name))
             .take(missing)
@@ -39,12 +39,12 @@ pub(super) fn left_to_elders(inventory: &Inventory<'_>) -> BTreeSet<MachineName>
 }
 
 /// Another cluster's candidates for its control plane, in its order of preference.
-fn candidates_of(observed: &Observed, rival: &Rival) -> Vec<MachineName> {
-    if let Some(list) = rival.control_plane.named_machines() {
+fn candidates_of(observed: &Observed, other: &Rival) -> Vec<MachineName> {
+    if let Some(list) = other.control_plane.named_machines() {
         return list.iter().filter_map(|name| name.parse().ok()).collect();
     }
-    let workers = names(rival.data_plane.named_machines());
-    matching(observed, &rival.control_plane)
+    let workers = names(other.data_plane.named_machines());
+    matching(observed, &other.control_plane)
         .unwrap_or_default()
         .into_iter()
         .filter(|name| !workers.contains(name))
@@ -60,37 +60,37 @@ fn is_free(inventory: &Inventory<'_>, name: &MachineName) -> bool {
 
 /// Whether the cluster that has claimed `machine` will release it: that cluster is younger than this
 /// one, has not started, and has an incomplete control plane.
-pub(super) fn claimant_gives_way(observed: &Observed, machine: &Machine) -> bool {
+pub(super) fn claimant_yields(observed: &Observed, machine: &Machine) -> bool {
     let Some(uid) = claimant_uid(machine) else {
         return false;
     };
-    let Some(rival) = observed.rivals.iter().find(|rival| rival.uid == uid) else {
+    let Some(other) = observed.rivals.iter().find(|other| other.uid == uid) else {
         return false;
     };
-    !rival.started && is_younger(rival, observed) && !control_plane_is_complete(observed, rival)
+    !other.started && is_younger(other, observed) && !control_plane_is_complete(observed, other)
 }
 
-fn is_younger(rival: &Rival, observed: &Observed) -> bool {
+fn is_younger(other: &Rival, observed: &Observed) -> bool {
     let own_age = observed
         .cluster
         .metadata
         .creation_timestamp
         .as_ref()
         .map(|time| time.0);
-    (Some(rival.created), rival.uid.as_str()) > (own_age, observed.uid())
+    (Some(other.created), other.uid.as_str()) > (own_age, observed.uid())
 }
 
-fn control_plane_is_complete(observed: &Observed, rival: &Rival) -> bool {
-    control_plane_of(observed, rival).len() >= rival.control_plane.size()
+fn control_plane_is_complete(observed: &Observed, other: &Rival) -> bool {
+    control_plane_of(observed, other).len() >= other.control_plane.size()
 }
 
 /// The control plane machines that another cluster has claimed.
-fn control_plane_of<'a>(observed: &'a Observed, rival: &Rival) -> Vec<&'a Machine> {
+fn control_plane_of<'a>(observed: &'a Observed, other: &Rival) -> Vec<&'a Machine> {
     observed
         .machines
         .values()
         .map(AsRef::as_ref)
-        .filter(|machine| claimant_uid(machine) == Some(&rival.uid))
+        .filter(|machine| claimant_uid(machine) == Some(&other.uid))
         .filter(|machine| {
             machine.label(labels::ROLE).and_then(Role::from_label) == Some(Role::ControlPlane)
         })
