@@ -70,11 +70,11 @@ pub enum Action {
     /// Stages the desired revision on a machine without activating it.
     StageConfiguration(Box<NixosConfiguration>),
     /// Updates a machine's join target: the control plane node that it joins after a reinstall.
-    InformMachine(Box<NixosConfiguration>),
+    UpdateJoinTarget(Box<NixosConfiguration>),
     /// Stores the progress of a machine's health check on its NixosConfiguration.
     RecordHealth(Box<NixosConfiguration>),
     /// Removes the rollout annotations once the machine is healthy again.
-    SettleConfiguration(Box<NixosConfiguration>),
+    CompleteUpdate(Box<NixosConfiguration>),
     /// Rolls a machine back to its previous configuration after a failed update.
     RollBackConfiguration {
         /// The previous configuration, with the rollout annotations.
@@ -83,7 +83,7 @@ pub enum Action {
         failure: Failure,
     },
     /// Records a rollout failure on a machine without rolling it back.
-    NoteFailure {
+    RecordFailure {
         /// The machine's configuration, with the rollout annotations.
         configuration: Box<NixosConfiguration>,
         /// The failure to record.
@@ -456,14 +456,16 @@ impl Action {
                     )
                 })
             }
-            Self::InformMachine(configuration) => Description::of(configuration, |machine, _| {
-                (
-                    format!("update the join target of {machine}"),
-                    "the control plane node that it would join after a reinstall has changed"
-                        .to_owned(),
-                )
-            }),
-            Self::SettleConfiguration(configuration) => {
+            Self::UpdateJoinTarget(configuration) => {
+                Description::of(configuration, |machine, _| {
+                    (
+                        format!("update the join target of {machine}"),
+                        "the control plane node that it would join after a reinstall has changed"
+                            .to_owned(),
+                    )
+                })
+            }
+            Self::CompleteUpdate(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (
                         format!("mark the update of {machine} as complete"),
@@ -480,7 +482,7 @@ impl Action {
                     failed(failure),
                 )
             }),
-            Self::NoteFailure {
+            Self::RecordFailure {
                 configuration,
                 failure,
             } => Description::of(configuration, |machine, _| {

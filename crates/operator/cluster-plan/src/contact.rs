@@ -7,27 +7,27 @@
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 
 /// The time for which a cluster may be unreachable before its state counts as unknown.
-pub const SILENCE: SignedDuration = SignedDuration::from_secs(60);
+pub const UNREACHABLE_TIMEOUT: SignedDuration = SignedDuration::from_secs(60);
 
 /// The time for which a cluster must be reachable again before the status of its Nodes is trusted.
 /// Kubernetes' node monitor grace period is 50 s, and starts only after the controller manager has
 /// elected a leader, which takes 17 s.
-pub const NOTICING: SignedDuration = SignedDuration::from_secs(90);
+pub const RECOVERY_GRACE_PERIOD: SignedDuration = SignedDuration::from_secs(90);
 
 /// The history of successful and failed requests to a workload cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Contact {
-    was_in_doubt: bool,
+    was_uncertain: bool,
     unreachable_since: Option<Timestamp>,
-    back_since: Option<Timestamp>,
+    recovered_at: Option<Timestamp>,
 }
 
 impl Contact {
     /// The history before this process has made a request. If the last status reported the cluster's
     /// state as unknown, the first response counts as a recovery from a long outage.
-    pub fn new(was_in_doubt: bool) -> Self {
+    pub fn new(was_uncertain: bool) -> Self {
         Self {
-            was_in_doubt,
+            was_uncertain,
             ..Self::default()
         }
     }
@@ -35,18 +35,18 @@ impl Contact {
     /// Records a successful request, and returns the time of the last recovery from a long outage.
     /// A short outage soon after a recovery counts as a new recovery, because it restarts the node
     /// monitor grace period.
-    pub fn answered(&mut self, now: Timestamp) -> Option<Timestamp> {
-        if std::mem::take(&mut self.was_in_doubt) {
-            self.back_since = Some(now);
+    pub fn responded(&mut self, now: Timestamp) -> Option<Timestamp> {
+        if std::mem::take(&mut self.was_uncertain) {
+            self.recovered_at = Some(now);
         }
         if let Some(since) = self.unreachable_since.take() {
-            let is_long = now.duration_since(since) >= SILENCE;
-            let is_soon = |back| since.duration_since(back) < NOTICING;
-            if is_long || self.back_since.is_some_and(is_soon) {
-                self.back_since = Some(now);
+            let is_long = now.duration_since(since) >= UNREACHABLE_TIMEOUT;
+            let is_soon = |back| since.duration_since(back) < RECOVERY_GRACE_PERIOD;
+            if is_long || self.recovered_at.is_some_and(is_soon) {
+                self.recovered_at = Some(now);
             }
         }
-        self.back_since
+        self.recovered_at
     }
 
     /// Records a failed request, and returns the start time of the outage.
@@ -63,36 +63,40 @@ mod tests {
     #[test]
     fn only_the_end_of_a_long_outage_is_a_recovery() {
         let mut contact = Contact::default();
-        assert_eq!(contact.answered(at(0)), None);
+        assert_eq!(contact.responded(at(0)), None);
         assert_eq!(contact.failed(at(10)), at(10));
         assert_eq!(contact.failed(at(69)), at(10));
-        assert_eq!(contact.answered(at(69)), None, "the outage was short");
+        assert_eq!(contact.responded(at(69)), None, "the outage was short");
         assert_eq!(contact.failed(at(100)), at(100));
-        assert_eq!(contact.answered(at(160)), Some(at(160)));
-        assert_eq!(contact.answered(at(200)), Some(at(160)));
+        assert_eq!(contact.responded(at(160)), Some(at(160)));
+        assert_eq!(contact.responded(at(200)), Some(at(160)));
     }
 
     #[test]
     fn the_first_response_after_a_restart_is_a_recovery_if_the_state_was_unknown() {
         let mut contact = Contact::new(true);
-        assert_eq!(contact.answered(at(10)), Some(at(10)));
-        assert_eq!(contact.answered(at(20)), Some(at(10)));
-        let mut unreachable = Contact::new(true);
-        unreachable.failed(at(10));
-        assert_eq!(unreachable.answered(at(20)), Some(at(20)), "however short");
-        assert_eq!(Contact::new(false).answered(at(10)), None);
+        assert_eq!(contact.responded(at(10)), Some(at(10)));
+        assert_eq!(contact.responded(at(20)), Some(at(10)));
+        let mut after_outage = Contact::new(true);
+        after_outage.failed(at(10));
+        assert_eq!(
+            after_outage.responded(at(20)),
+            Some(at(20)),
+            "however short"
+        );
+        assert_eq!(Contact::new(false).responded(at(10)), None);
     }
 
     #[test]
     fn a_short_outage_soon_after_a_recovery_restarts_the_grace_period() {
         let mut contact = Contact::default();
         contact.failed(at(0));
-        assert_eq!(contact.answered(at(100)), Some(at(100)));
+        assert_eq!(contact.responded(at(100)), Some(at(100)));
         contact.failed(at(189));
-        assert_eq!(contact.answered(at(190)), Some(at(190)));
+        assert_eq!(contact.responded(at(190)), Some(at(190)));
         contact.failed(at(280));
         assert_eq!(
-            contact.answered(at(281)),
+            contact.responded(at(281)),
             Some(at(190)),
             "the recovery was long ago"
         );

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::READY;
@@ -72,9 +72,9 @@ pub fn cluster(name: &str) -> KubernetesCluster {
 }
 
 /// A kubeconfig with a CA, a credential, and a validity period in seconds since the epoch.
-pub fn contents(authority: &str, key: &str, life: Option<(i64, i64)>) -> Contents {
-    let contents = Contents::read(&kubeconfig_text(authority, key)).unwrap();
-    contents.good_during(life.map(|(from, until)| Validity {
+pub fn contents(ca: &str, key: &str, lifetime: Option<(i64, i64)>) -> Contents {
+    let contents = Contents::read(&kubeconfig_text(ca, key)).unwrap();
+    contents.with_validity(lifetime.map(|(from, until)| Validity {
         from: at(from),
         until: at(until),
     }))
@@ -88,9 +88,9 @@ pub fn kubeconfig(machine: &str, contents: Contents) -> Kubeconfig {
     found.rewrite("home", &address, None).with(contents)
 }
 
-fn kubeconfig_text(authority: &str, key: &str) -> String {
+fn kubeconfig_text(ca: &str, key: &str) -> String {
     format!(
-        "clusters: [{{name: home, cluster: {{server: 'https://10.0.0.1:6443', certificate-authority-data: {authority}}}}}]\n\
+        "clusters: [{{name: home, cluster: {{server: 'https://10.0.0.1:6443', certificate-authority-data: {ca}}}}}]\n\
          users: [{{name: home, user: {{token: {key}}}}}]\n\
          contexts: [{{name: home, context: {{cluster: home, user: home}}}}]\n"
     )
@@ -117,8 +117,8 @@ pub fn by_label(role: &str, count: i32) -> Plane {
 }
 
 /// A reachable workload cluster with these Nodes.
-pub fn answers(nodes: Vec<Node>) -> Workload {
-    Workload::Answers(View {
+pub fn reachable(nodes: Vec<Node>) -> Workload {
+    Workload::Reachable(View {
         nodes,
         ..View::default()
     })
@@ -147,8 +147,8 @@ impl World {
                 cluster,
                 machines: numbered.collect(),
                 unreadable_machines: BTreeMap::new(),
-                rivals: vec![],
-                gone_clusters: std::collections::BTreeSet::new(),
+                other_clusters: vec![],
+                deleted_clusters: std::collections::BTreeSet::new(),
                 configurations: BTreeMap::new(),
                 orphans: vec![],
                 misowned_secrets: vec![],
@@ -161,7 +161,7 @@ impl World {
                 has_bootstrap_token: false,
                 secrets: Secrets::default(),
                 kubeconfig: KubeconfigState::Missing(None),
-                workload: Workload::NotAsked,
+                workload: Workload::NotQueried,
                 inspections: BTreeMap::new(),
                 just_failed: std::collections::BTreeSet::new(),
                 operations: vec![],
@@ -206,11 +206,11 @@ impl World {
                 break;
             }
             assert!(round < 100, "stuck: {:?}", self.plan().status.blockers);
-            self.observed.workload = answers(self.nodes());
+            self.observed.workload = reachable(self.nodes());
             self.step();
             self.apply_all();
         }
-        self.observed.workload = Workload::NotAsked;
+        self.observed.workload = Workload::NotQueried;
     }
 
     /// A Node that is Ready for each machine that ever applied a configuration.
@@ -284,12 +284,12 @@ impl World {
                     secrets.current.insert(secret, copy.clone());
                 }
                 Action::CopySecret { secret, copy } => {
-                    let made = SecretCopy {
+                    let created = SecretCopy {
                         of: secret.clone(),
                         uid: format!("{copy}-uid"),
-                        made: Some(at(1000)),
+                        created: Some(at(1000)),
                     };
-                    self.observed.secrets.copies.insert(copy.clone(), made);
+                    self.observed.secrets.copies.insert(copy.clone(), created);
                 }
                 Action::DeleteSecret { name, .. } => {
                     self.observed.secrets.copies.remove(name);
@@ -297,11 +297,11 @@ impl World {
                 Action::CreateConfiguration(configuration)
                 | Action::UpdateConfiguration(configuration)
                 | Action::StageConfiguration(configuration)
-                | Action::InformMachine(configuration)
+                | Action::UpdateJoinTarget(configuration)
                 | Action::RecordHealth(configuration)
-                | Action::SettleConfiguration(configuration)
+                | Action::CompleteUpdate(configuration)
                 | Action::RollBackConfiguration { configuration, .. }
-                | Action::NoteFailure { configuration, .. } => self.store(configuration),
+                | Action::RecordFailure { configuration, .. } => self.store(configuration),
                 Action::DeleteNode { node, .. } => self.delete_node(node),
                 Action::DeleteConfiguration { machine, .. } => self.start_removal(machine.as_str()),
                 other => panic!("not expected here: {other:?}"),
@@ -312,7 +312,7 @@ impl World {
     }
 
     fn delete_node(&mut self, node: &str) {
-        if let Workload::Answers(view) = &mut self.observed.workload {
+        if let Workload::Reachable(view) = &mut self.observed.workload {
             view.nodes.retain(|known| known.name != node);
         }
     }
@@ -351,9 +351,14 @@ impl World {
             return;
         }
         if self.configuration(machine).spec.hold {
-            return self.say(machine, "Staged", "staged, waiting for activation");
+            return self.report_not_ready(machine, "Staged", "staged, waiting for activation");
         }
-        self.report(machine, Truth::True, "Applied", "runs the desired system");
+        self.report(
+            machine,
+            ConditionStatus::True,
+            "Applied",
+            "runs the desired system",
+        );
         let configuration = self.configuration(machine);
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
@@ -363,11 +368,11 @@ impl World {
     }
 
     /// Sets the `Ready` condition of a machine's configuration to false, with this reason.
-    pub fn say(&mut self, machine: &str, reason: &str, message: &str) {
-        self.report(machine, Truth::False, reason, message);
+    pub fn report_not_ready(&mut self, machine: &str, reason: &str, message: &str) {
+        self.report(machine, ConditionStatus::False, reason, message);
     }
 
-    fn report(&mut self, machine: &str, truth: Truth, reason: &str, message: &str) {
+    fn report(&mut self, machine: &str, truth: ConditionStatus, reason: &str, message: &str) {
         let configuration = self.configuration(machine);
         let generation = configuration.metadata.generation;
         let status = configuration.status.get_or_insert_default();

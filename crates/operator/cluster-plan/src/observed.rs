@@ -13,7 +13,7 @@ use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
 use nico_distribution::Inspection;
 
-use crate::contact::{NOTICING, SILENCE};
+use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
 use crate::kubeconfig::{Contents, Kubeconfig};
 use crate::naming;
 use crate::role::Role;
@@ -32,9 +32,9 @@ pub struct Observed {
     /// The Machines that exist but cannot be deserialized, each with its error.
     pub unreadable_machines: BTreeMap<String, String>,
     /// The other clusters of the namespace.
-    pub rivals: Vec<Rival>,
+    pub other_clusters: Vec<OtherCluster>,
     /// The uids of deleted clusters whose claims are still on Machines.
-    pub gone_clusters: BTreeSet<String>,
+    pub deleted_clusters: BTreeSet<String>,
     /// The NixosConfigurations of the cluster, by name.
     pub configurations: BTreeMap<String, NixosConfiguration>,
     /// The NixosConfigurations whose owner uid no longer exists, because the cluster was restored
@@ -57,7 +57,7 @@ pub struct Observed {
     pub kubeconfig: KubeconfigState,
     /// The state of the workload cluster, as its API server reports it.
     pub workload: Workload,
-    /// The state of Kubernetes on each [inspected host](crate::plan::questions::hosts_to_inspect),
+    /// The state of Kubernetes on each [inspected host](crate::plan::queries::hosts_to_inspect),
     /// or the SSH error.
     pub inspections: BTreeMap<MachineName, Result<Inspection, String>>,
     /// The inspected hosts whose API server began to fail so recently that it may only be slow or
@@ -78,7 +78,7 @@ pub struct ObjectVersion {
 
 /// Another cluster of the namespace, which may compete for the same machines.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Rival {
+pub struct OtherCluster {
     /// The cluster's uid.
     pub uid: String,
     /// The cluster's creation time.
@@ -138,7 +138,7 @@ pub enum KubeconfigState {
     /// The kubeconfig is stored in its Secret.
     Published(Published),
     /// The kubeconfig was read from a machine and verified with a request, but is not stored yet.
-    Proven(Kubeconfig),
+    Verified(Kubeconfig),
     /// No working kubeconfig has been found.
     Missing(Option<Problem>),
 }
@@ -164,9 +164,9 @@ pub struct Published {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Workload {
     /// The API server was not queried, because there is no kubeconfig.
-    NotAsked,
+    NotQueried,
     /// The API server responded.
-    Answers(View),
+    Reachable(View),
     /// The request to the API server failed.
     Unreachable {
         /// The time of the first failed request since the last successful one.
@@ -174,7 +174,7 @@ pub enum Workload {
         /// The Nodes in the last response, if this process has ever received one.
         last_nodes: Option<Vec<Node>>,
         /// Whether a server responded, but the credentials or its certificate were rejected.
-        is_refusal: bool,
+        is_rejected: bool,
         /// The error message.
         message: String,
     },
@@ -183,17 +183,17 @@ pub enum Workload {
 impl Workload {
     /// The reason why the state of the workload cluster is unknown or may be stale. `None` if the
     /// state is reliable, and also while there is no kubeconfig.
-    pub fn doubt(&self, now: Timestamp) -> Option<String> {
+    pub fn uncertainty(&self, now: Timestamp) -> Option<String> {
         match self {
-            Self::NotAsked => None,
+            Self::NotQueried => None,
             Self::Unreachable { message, .. } => Some(message.clone()),
-            Self::Answers(view) => {
-                let since = view.back_since?;
+            Self::Reachable(view) => {
+                let since = view.recovered_at?;
                 let begun = match since == now {
                     true => "just now".to_owned(),
                     false => format!("at {since:.0}"),
                 };
-                (now.duration_since(since) < NOTICING).then(|| {
+                (now.duration_since(since) < RECOVERY_GRACE_PERIOD).then(|| {
                     format!(
                         "the workload cluster became reachable again {begun}, so the status of its Nodes may be stale"
                     )
@@ -203,10 +203,10 @@ impl Workload {
     }
 
     /// Whether the cluster has been unreachable for so long that its state is unknown.
-    pub fn is_long_silent(&self, now: Timestamp) -> bool {
+    pub fn is_long_unreachable(&self, now: Timestamp) -> bool {
         match self {
-            Self::NotAsked | Self::Answers(_) => false,
-            Self::Unreachable { since, .. } => now.duration_since(*since) >= SILENCE,
+            Self::NotQueried | Self::Reachable(_) => false,
+            Self::Unreachable { since, .. } => now.duration_since(*since) >= UNREACHABLE_TIMEOUT,
         }
     }
 }
@@ -221,13 +221,13 @@ pub struct View {
     /// The etcd members inferred from Nodes and Pods, for hosts that cannot be inspected.
     pub etcd: Etcd,
     /// The last time an etcd member became a voter, if the cluster reports it.
-    pub voted: Option<Timestamp>,
+    pub promoted_at: Option<Timestamp>,
     /// The Pods left to evict from each Node that is being drained, by Node name.
     pub draining: BTreeMap<String, Vec<DrainedPod>>,
     /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
     pub node_passwords: BTreeMap<String, String>,
     /// The time at which the cluster became reachable again after its state had been unknown.
-    pub back_since: Option<Timestamp>,
+    pub recovered_at: Option<Timestamp>,
 }
 
 /// The etcd members that are visible through the workload cluster's API.
@@ -235,7 +235,7 @@ pub struct View {
 pub enum Etcd {
     /// No members are visible: the distribution does not expose them, or uses another datastore.
     #[default]
-    Unseen,
+    NotVisible,
     /// The state of each member, by Node name.
     Members(BTreeMap<String, EtcdMember>),
 }
@@ -274,7 +274,7 @@ pub struct Node {
     /// Whether the Node is cordoned.
     pub unschedulable: bool,
     /// Whether a taint keeps ordinary Pods away.
-    pub repels_pods: bool,
+    pub is_tainted: bool,
     /// The kubelet's version, such as `v1.31.4+k3s1`.
     pub kubelet_version: Option<String>,
     /// The content of `/etc/machine-id`, which changes with each installation.
@@ -336,7 +336,7 @@ impl Observed {
                 .label(labels::ROLE)
                 .and_then(Role::from_label)
                 .map_or(Claim::None, Claim::Ours),
-            Some(uid) if self.gone_clusters.contains(uid) => Claim::None,
+            Some(uid) if self.deleted_clusters.contains(uid) => Claim::None,
             None if cluster == naming::label_value(&self.name()) => Claim::None,
             _ => Claim::Other { cluster, uid },
         }
@@ -354,7 +354,7 @@ impl Observed {
     /// this cluster's name, but a uid that no longer exists.
     pub fn had_role(&self, machine: &Machine, role: Role) -> bool {
         let cluster = naming::label_value(&self.name());
-        let is_gone = claimant_uid(machine).is_some_and(|uid| self.gone_clusters.contains(uid));
+        let is_gone = claimant_uid(machine).is_some_and(|uid| self.deleted_clusters.contains(uid));
         is_gone
             && machine.label(labels::CLUSTER) == Some(&cluster)
             && machine.label(labels::ROLE) == Some(role.as_str())
@@ -368,7 +368,7 @@ impl Observed {
     }
 
     /// Whether the last status reported the state of the workload cluster as unknown.
-    pub fn was_in_doubt(&self) -> bool {
+    pub fn was_uncertain(&self) -> bool {
         let status = self.cluster.status.as_ref();
         let mut conditions = status.into_iter().flat_map(|status| &status.conditions);
         conditions.any(|condition| {
@@ -378,13 +378,13 @@ impl Observed {
     }
 
     /// Whether the workload cluster has ever been reachable, which a published kubeconfig proves.
-    pub fn has_answered(&self) -> bool {
+    pub fn has_responded(&self) -> bool {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
     }
 
     /// Whether machines already have a join token, in which case no new one may be generated.
     pub fn has_token_on_machines(&self) -> bool {
-        !self.configurations.is_empty() || self.has_answered()
+        !self.configurations.is_empty() || self.has_responded()
     }
 
     /// Whether this cluster has ever created a configuration for a machine.

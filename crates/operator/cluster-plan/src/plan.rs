@@ -1,6 +1,6 @@
 //! Plans the next actions of a cluster and its status: pure functions over one snapshot.
 //!
-//! - [`questions`]: the queries to send to the workload cluster and the hosts
+//! - [`queries`]: the queries to send to the workload cluster and the hosts
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
@@ -10,7 +10,7 @@
 //! - [`readiness`]: the state of each machine; [`identity`]: finds its Node; [`host`]: its host's state
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: its version
 //! - [`renewal`]: replaces the published kubeconfig
-//! - [`rollout`]: the next steps of a rollout; [`marks`]: the annotations that store its progress;
+//! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store its progress;
 //!   [`attempt`]: the hash that identifies it
 //! - [`deletion`]: the deletion of a cluster
 //! - [`actions`]: the ordered actions
@@ -19,6 +19,7 @@
 //! The planner uses no async code, client, clock or randomness.
 
 mod actions;
+pub mod annotations;
 mod attempt;
 pub mod cluster_init;
 pub mod configuration;
@@ -30,8 +31,7 @@ pub mod host;
 mod identity;
 pub mod installation;
 pub mod inventory;
-pub mod marks;
-pub mod questions;
+pub mod queries;
 pub mod readiness;
 pub mod renewal;
 pub mod rollout;
@@ -56,7 +56,7 @@ use crate::observed::{Observed, Source, Workload};
 use crate::role::Role;
 use crate::secrets::{DeliveredCopies, key_of};
 
-use configuration::Wanted;
+use configuration::DesiredState;
 use installation::Installation;
 use inventory::Inventory;
 use readiness::MachineState;
@@ -72,7 +72,7 @@ pub struct Plan {
     /// The current status, before the actions are executed.
     pub status: KubernetesClusterStatus,
     /// The delay until the next reconcile, unless a watch event triggers one earlier.
-    pub look_again: Duration,
+    pub requeue_after: Duration,
 }
 
 impl Plan {
@@ -124,7 +124,7 @@ pub struct Assessment {
     /// The selected machines.
     pub selection: Selection,
     /// The desired state of the machines; `None` while the source is not resolved.
-    pub wanted: Option<Wanted>,
+    pub desired_state: Option<DesiredState>,
     /// The claimed machines that stay in the cluster, control plane nodes first.
     pub members: Vec<MachineState>,
     /// The desired configuration of each member.
@@ -148,14 +148,14 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
                 true => deletion.actions,
                 false => vec![],
             },
-            look_again: intervals.unready,
+            requeue_after: intervals.unready,
         };
     }
     let assessment = assess(&inventory, now);
     let status = status::of(&inventory, &assessment, now);
     Plan {
         actions: actions::of(&inventory, &assessment, now),
-        look_again: look_again(observed, &assessment, &status, intervals, now),
+        requeue_after: requeue_after(observed, &assessment, &status, intervals, now),
         status,
     }
 }
@@ -164,8 +164,8 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
 pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let observed = inventory.observed;
     let selection = selection::select(inventory);
-    let wanted = match &observed.source {
-        Source::Resolved { repository, commit } => Some(Wanted::new(
+    let desired_state = match &observed.source {
+        Source::Resolved { repository, commit } => Some(DesiredState::new(
             &observed.cluster,
             repository,
             commit,
@@ -193,7 +193,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
             installation::decide(observed.cluster.spec.install_mode, machine, existing);
         if let Some(why) = installation::advice(machine, installation) {
             blocked.insert(name.clone(), (installation, why));
-        } else if let Some(wanted) = &wanted {
+        } else if let Some(desired_state) = &desired_state {
             let full_install = installation == Installation::Full;
             let control_plane = &selection.control_plane.members;
             let server = cluster_init::choose_join_target(inventory, control_plane, name);
@@ -205,21 +205,21 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
                 full_install,
                 existing,
             };
-            let configuration = wanted.configuration(&observed.cluster, &member);
+            let configuration = desired_state.configuration(&observed.cluster, &member);
             desired.insert(name.clone(), configuration);
         }
     }
     let members: Vec<MachineState> = roles
         .iter()
-        .map(|(name, role)| readiness::judge(inventory, name, *role, desired.get(name)))
+        .map(|(name, role)| readiness::machine_state(inventory, name, *role, desired.get(name)))
         .collect();
     let (excluded, touchable): (Vec<_>, Vec<_>) = members
         .iter()
         .cloned()
         .partition(|member| blocked.contains_key(&member.machine));
     let strategy = observed.cluster.spec.rollout();
-    let target = match &wanted {
-        Some(wanted) => Some(wanted.revision()),
+    let target = match &desired_state {
+        Some(desired_state) => Some(desired_state.revision()),
         None => history::last_target(observed),
     };
     let so_far = target
@@ -243,7 +243,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
         strategy: &strategy,
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
-        is_resolved: wanted.is_some(),
+        is_resolved: desired_state.is_some(),
         order_so_far: so_far.and_then(|rollout| rollout.order),
         paused: observed.cluster.spec.paused,
         now,
@@ -251,7 +251,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     Assessment {
         rollout,
         selection,
-        wanted,
+        desired_state,
         members,
         desired,
         blocked,
@@ -263,7 +263,7 @@ fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
     let members = |plane: &[MachineName]| {
         plane
             .iter()
-            .map(|name| topology::Member::new(name, &observed.machines[name]))
+            .map(|name| topology::MachineEntry::new(name, &observed.machines[name]))
             .collect()
     };
     Topology {
@@ -282,7 +282,7 @@ fn delivered_copies(observed: &Observed, selection: &Selection) -> DeliveredCopi
     let tokens = naming::join_token(&observed.name());
     keys.chain([&*tokens])
         .filter_map(|secret| {
-            let copy = observed.secrets.given_for(secret)?;
+            let copy = observed.secrets.copy_to_deliver(secret)?;
             Some((secret.to_owned(), copy.to_owned()))
         })
         .collect()
@@ -312,7 +312,7 @@ fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
             (!is_member && (is_deselected || !is_named)).then(|| Leaving {
                 has_machine: inventory.get(&machine).machine.is_some(),
                 is_claimed: is_deselected,
-                machine: readiness::judge(
+                machine: readiness::machine_state(
                     inventory,
                     &machine,
                     deletion::role_of(configuration),
@@ -333,7 +333,7 @@ fn has_finalizer(observed: &Observed) -> bool {
 
 /// The requeue interval. The workload cluster is not watched, so new Nodes and the kubeconfig are found
 /// only by polling. Polling is fast for the first three minutes in which the cluster is not ready.
-fn look_again(
+fn requeue_after(
     observed: &Observed,
     assessment: &Assessment,
     status: &KubernetesClusterStatus,
@@ -355,22 +355,22 @@ fn look_again(
     if ready.is_some_and(|ready| ready.status == "True") {
         return match observed.workload {
             Workload::Unreachable { .. } => intervals.unready,
-            Workload::NotAsked | Workload::Answers(_) => intervals.ready,
+            Workload::NotQueried | Workload::Reachable(_) => intervals.ready,
         };
     }
     let applied = |member: &MachineState| {
         member.role == Role::ControlPlane
             && member.configuration == readiness::ConfigurationState::Applied
     };
-    let is_polled =
-        assessment.members.iter().any(applied) || matches!(observed.workload, Workload::Answers(_));
+    let is_polled = assessment.members.iter().any(applied)
+        || matches!(observed.workload, Workload::Reachable(_));
     if !assessment.rollout.in_progress.is_empty() {
         return intervals.starting;
     }
     let since = ready.map_or(0, |ready| {
         now.as_second() - ready.last_transition_time.0.as_second()
     });
-    let is_unreachable = observed.workload.is_long_silent(now);
+    let is_unreachable = observed.workload.is_long_unreachable(now);
     if is_polled && !is_unreachable && since < STARTING {
         intervals.starting
     } else {

@@ -42,13 +42,13 @@ pub struct SecretCopy {
     /// The copy's uid, so that a new Secret with the same name is not deleted.
     pub uid: String,
     /// The copy's creation time.
-    pub made: Option<Timestamp>,
+    pub created: Option<Timestamp>,
 }
 
 impl Secrets {
     /// The copy of a Secret to deliver to machines: the one with the current content, or the newest
     /// one if the Secret was deleted.
-    pub fn given_for(&self, secret: &str) -> Option<&str> {
+    pub fn copy_to_deliver(&self, secret: &str) -> Option<&str> {
         let current = self.current.get(secret).map(String::as_str);
         current.or_else(|| self.last_copy(secret))
     }
@@ -56,7 +56,7 @@ impl Secrets {
     /// The newest copy of a Secret.
     pub fn last_copy(&self, secret: &str) -> Option<&str> {
         let copies = self.copies.iter().filter(|(_, copy)| copy.of == secret);
-        let last = copies.max_by_key(|(_, copy)| copy.made)?;
+        let last = copies.max_by_key(|(_, copy)| copy.created)?;
         Some(last.0)
     }
 }

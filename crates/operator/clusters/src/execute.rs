@@ -123,11 +123,11 @@ impl<'a> Executor<'a> {
             Action::CreateConfiguration(configuration) => self.create(configuration).await,
             Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
-            | Action::InformMachine(configuration)
+            | Action::UpdateJoinTarget(configuration)
             | Action::RecordHealth(configuration)
-            | Action::SettleConfiguration(configuration)
+            | Action::CompleteUpdate(configuration)
             | Action::RollBackConfiguration { configuration, .. }
-            | Action::NoteFailure { configuration, .. } => self.apply(configuration).await,
+            | Action::RecordFailure { configuration, .. } => self.apply(configuration).await,
             Action::RetryConfiguration { name, request, .. } => self.retry(name, request).await,
             Action::DrainNode {
                 node,

@@ -12,7 +12,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
-use crate::plan::{questions, readiness};
+use crate::plan::{queries, readiness};
 
 /// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
 const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
@@ -82,9 +82,9 @@ impl Inspections {
             .any(|(name, entry)| !entry.was_applied && is_applied(name));
         let max_age = match has_activated {
             true => Duration::ZERO,
-            false => questions::inspection_interval(observed),
+            false => queries::inspection_interval(observed),
         };
-        let names = questions::hosts_to_inspect(observed);
+        let names = queries::hosts_to_inspect(observed);
         let entries = names.into_iter().map(|name| async move {
             let was_applied = is_applied(&name);
             let entry = match cached.get(&name) {

@@ -27,12 +27,12 @@ use crate::inspections::Inspections;
 use crate::kubeconfig::{self, Contents, Hosts};
 use crate::naming;
 use crate::observed::{
-    KubeconfigState, Observed, OwnedSecret, Problem, Published, Rival, Source, Workload,
+    KubeconfigState, Observed, OtherCluster, OwnedSecret, Problem, Published, Source, Workload,
     claimant_uid,
 };
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, uses_bootstrap_token};
-use crate::plan::questions;
+use crate::plan::queries;
 use crate::secrets;
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
@@ -132,8 +132,8 @@ impl Observer {
         let owners = owners.chain(labeled.iter().map(Resource::meta));
         let claimants = machines.values().filter_map(|it| claimant_uid(it));
         let uids = claimants.chain(owners.flat_map(ownership::owners));
-        let gone_clusters = self.gone_clusters(namespace, &cluster, uids).await?;
-        let ownership = Ownership::new(&cluster, &gone_clusters);
+        let deleted_clusters = self.deleted_clusters(namespace, &cluster, uids).await?;
+        let ownership = Ownership::new(&cluster, &deleted_clusters);
         let cluster_secrets = labeled.iter().map(Resource::meta);
         let cluster_secrets = cluster_secrets.filter(|metadata| ownership.has_secret(metadata));
         let misowned_secrets = ownership.misowned(cluster_secrets);
@@ -146,7 +146,7 @@ impl Observer {
         let mut observed = Observed {
             orphans,
             misowned_secrets,
-            rivals: self.rivals(namespace, &cluster),
+            other_clusters: self.other_clusters(namespace, &cluster),
             configured_by_others: self.configured_by_others(namespace, &ownership),
             source: Source::Unresolved(Problem {
                 reason: ClusterReason::Deleting,
@@ -166,11 +166,11 @@ impl Observer {
             configurations,
             join_token: join_token_state(&ownership, join_token.as_ref()),
             kubeconfig: kubeconfig_state(&ownership, kubeconfig.as_ref()),
-            workload: Workload::NotAsked,
+            workload: Workload::NotQueried,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
             operations: self.operations(namespace).await?,
-            gone_clusters,
+            deleted_clusters,
             cluster,
             machines,
             unreadable_machines,
@@ -188,7 +188,7 @@ impl Observer {
                 KubeconfigState::Missing(None) => {
                     observed.kubeconfig = self.retrieve_kubeconfig(&observed).await;
                 }
-                KubeconfigState::Missing(Some(_)) | KubeconfigState::Proven(_) => {}
+                KubeconfigState::Missing(Some(_)) | KubeconfigState::Verified(_) => {}
             }
         }
         Ok(Some(observed))
@@ -244,7 +244,7 @@ impl Observer {
     }
 
     /// Returns the `uids` that do not belong to an existing cluster.
-    async fn gone_clusters(
+    async fn deleted_clusters(
         &self,
         namespace: &str,
         cluster: &KubernetesCluster,
@@ -282,7 +282,7 @@ impl Observer {
         Ok(unknown)
     }
 
-    fn rivals(&self, namespace: &str, cluster: &KubernetesCluster) -> Vec<Rival> {
+    fn other_clusters(&self, namespace: &str, cluster: &KubernetesCluster) -> Vec<OtherCluster> {
         self.clusters
             .state()
             .iter()
@@ -291,7 +291,7 @@ impl Observer {
             .filter(|other| other.metadata.uid != cluster.metadata.uid)
             .filter(|other| other.metadata.deletion_timestamp.is_none())
             .filter_map(|other| {
-                Some(Rival {
+                Some(OtherCluster {
                     uid: other.metadata.uid.clone()?,
                     created: other.metadata.creation_timestamp.as_ref()?.0,
                     control_plane: other.spec.control_plane.clone(),
@@ -366,10 +366,10 @@ impl Observer {
         let Some((secret, text)) =
             secret.and_then(|secret| Some((secret, text(secret, "kubeconfig")?)))
         else {
-            return Workload::NotAsked;
+            return Workload::NotQueried;
         };
         let version = secret.resource_version().unwrap_or_default();
-        let detail = match questions::is_rollout_under_way(observed) {
+        let detail = match queries::is_rollout_in_progress(observed) {
             true => Detail::Rollout,
             false => Detail::Nodes,
         };
@@ -383,7 +383,7 @@ impl Observer {
                 .status
                 .as_ref()
                 .and_then(|status| Distribution::parse(status.distribution.as_deref()?)),
-            was_state_unknown: observed.was_in_doubt(),
+            was_state_unknown: observed.was_uncertain(),
         };
         self.workloads.query(&query, now).await
     }
@@ -401,18 +401,18 @@ impl Observer {
         let mut published = published.clone();
         let last = self.workloads.kubeconfig_check(uid).await;
         let last_checked = last.as_ref().map(|last| last.at);
-        let question = questions::another_kubeconfig(
+        let query = queries::replacement_kubeconfig(
             observed,
             &published,
             last_checked,
             self.kubeconfig_interval,
             now,
         );
-        if let Some(question) = question {
-            let machines = with_objects(observed, &question.machines);
+        if let Some(query) = query {
+            let machines = with_objects(observed, &query.machines);
             let endpoint = observed.cluster.spec.control_plane_endpoint.as_ref();
             let is_best = |found: &kubeconfig::Kubeconfig| {
-                question.is_answered_by(&published, found.contents())
+                query.is_satisfied_by(&published, found.contents())
             };
             let name = observed.name();
             let hosts = hosts.as_ref();
@@ -438,12 +438,12 @@ impl Observer {
         let Some(hosts) = &self.hosts else {
             return KubeconfigState::Missing(None);
         };
-        let machines = with_objects(observed, &questions::first_kubeconfig(observed));
+        let machines = with_objects(observed, &queries::first_kubeconfig(observed));
         let endpoint = observed.cluster.spec.control_plane_endpoint.as_ref();
         let retrieved =
             kubeconfig::retrieve(hosts.as_ref(), &observed.name(), endpoint, &machines).await;
         match retrieved {
-            Ok(kubeconfig) => KubeconfigState::Proven(kubeconfig),
+            Ok(kubeconfig) => KubeconfigState::Verified(kubeconfig),
             Err(error) => KubeconfigState::Missing(error.as_ref().map(problem_of)),
         }
     }

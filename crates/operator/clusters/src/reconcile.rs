@@ -81,7 +81,7 @@ impl Reconciler {
         executed?;
         self.record_metrics(&observed, &plan, now);
         self.metrics.succeeded(namespace, name, started.elapsed());
-        Ok(Some(plan.look_again))
+        Ok(Some(plan.requeue_after))
     }
 
     /// Observes and plans. Cached inspections from before `started` are sufficient for a decision
@@ -111,8 +111,8 @@ impl Reconciler {
         let namespace = observed.cluster.namespace().unwrap_or_default();
         let name = observed.name();
         let workload_cluster = match observed.workload {
-            Workload::Answers(_) => self.observer.workloads.client(observed.uid()).await,
-            Workload::NotAsked | Workload::Unreachable { .. } => None,
+            Workload::Reachable(_) => self.observer.workloads.client(observed.uid()).await,
+            Workload::NotQueried | Workload::Unreachable { .. } => None,
         };
         let executor = Executor::new(&self.context.client, &observed.cluster, workload_cluster);
         for action in &plan.actions {
@@ -170,7 +170,7 @@ impl Reconciler {
             .record_selection(&namespace, &name, &plan.status, now);
         let (has_failed, contents) = match &observed.kubeconfig {
             KubeconfigState::Missing(problem) => (problem.is_some(), None),
-            KubeconfigState::Proven(kubeconfig) => (false, Some(kubeconfig.contents())),
+            KubeconfigState::Verified(kubeconfig) => (false, Some(kubeconfig.contents())),
             KubeconfigState::Published(published) => (
                 published.problem.is_some(),
                 published.contents.as_ref().ok(),

@@ -64,9 +64,9 @@ pub(crate) fn copies(
         .filter(|it| ownership.has_secret(&it.metadata));
     let copies = labeled.filter_map(|it| {
         let of = it.annotations().get(labels::COPY_OF)?.clone();
-        let made = it.creation_timestamp().map(|time| time.0);
+        let created = it.creation_timestamp().map(|time| time.0);
         let uid = it.uid()?;
-        Some((it.name_any(), SecretCopy { of, uid, made }))
+        Some((it.name_any(), SecretCopy { of, uid, created }))
     });
     copies.collect()
 }

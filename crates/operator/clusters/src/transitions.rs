@@ -11,7 +11,7 @@ use nico_api::reason::{BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
 use crate::action::Action;
-use crate::plan::marks::Marks;
+use crate::plan::annotations::RolloutAnnotations;
 
 /// Returns the Event for a performed action, or `None` if the action is not worth reporting.
 pub fn of_action(action: &Action) -> Option<Event> {
@@ -55,12 +55,12 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 configuration.spec.machine_ref.name, configuration.spec.reference
             ),
         ),
-        Action::SettleConfiguration(configuration) => {
+        Action::CompleteUpdate(configuration) => {
             let (machine, commit) = (
                 &configuration.spec.machine_ref.name,
                 &configuration.spec.reference,
             );
-            match Marks::of(configuration).failure {
+            match RolloutAnnotations::of(configuration).failure {
                 None => normal(
                     "NodeUpdated",
                     "Reconcile",
@@ -439,10 +439,10 @@ mod tests {
     fn a_rolled_back_machine_is_not_reported_as_updated() {
         let reason = |failure| {
             let mut configuration = Box::<nico_api::NixosConfiguration>::default();
-            let mut marks = Marks::default();
-            marks.failure = failure;
-            marks.write_on(&mut configuration);
-            of_action(&Action::SettleConfiguration(configuration))
+            let mut annotations = RolloutAnnotations::default();
+            annotations.failure = failure;
+            annotations.write_to(&mut configuration);
+            of_action(&Action::CompleteUpdate(configuration))
                 .unwrap()
                 .reason
         };

@@ -78,7 +78,7 @@ pub struct KubeconfigCheck {
 
 /// A failed query of a workload cluster.
 struct QueryError {
-    is_refusal: bool,
+    is_rejected: bool,
     message: String,
 }
 
@@ -94,21 +94,21 @@ impl Workloads {
             .get_or_insert_with(|| Contact::new(was_state_unknown));
         match result {
             Ok(mut view) => {
-                view.back_since = contact.answered(now);
+                view.recovered_at = contact.responded(now);
                 cached.last_nodes = Some(view.nodes.clone());
-                Workload::Answers(view)
+                Workload::Reachable(view)
             }
             Err(QueryError {
-                is_refusal,
+                is_rejected,
                 message,
             }) => Workload::Unreachable {
                 since: contact.failed(now),
                 last_nodes: cached.last_nodes.clone(),
-                message: match is_refusal {
+                message: match is_rejected {
                     true => format!("the workload cluster rejects the kubeconfig: {message}"),
                     false => format!("the workload cluster is unreachable: {message}"),
                 },
-                is_refusal,
+                is_rejected,
             },
         }
     }
@@ -152,11 +152,11 @@ impl CachedCluster {
         tokio::time::timeout(QUERY_TIMEOUT, view::read(&client, query))
             .await
             .map_err(|_| QueryError {
-                is_refusal: false,
+                is_rejected: false,
                 message: format!("no response within {} s", QUERY_TIMEOUT.as_secs()),
             })?
             .map_err(|error| QueryError {
-                is_refusal: is_refusal(&error),
+                is_rejected: is_rejected(&error),
                 message: chain(&error),
             })
     }
@@ -170,7 +170,7 @@ impl CachedCluster {
         let client = kubeconfig::connect(text)
             .await
             .map_err(|error| QueryError {
-                is_refusal: false,
+                is_rejected: false,
                 message: chain(&error),
             })?;
         self.client = Some((version.to_owned(), client.clone()));
@@ -180,7 +180,7 @@ impl CachedCluster {
 
 /// Whether the server was reachable, but rejected the credentials or presented an untrusted
 /// certificate.
-fn is_refusal(error: &kube::Error) -> bool {
+fn is_rejected(error: &kube::Error) -> bool {
     match error {
         kube::Error::Api(status) => status.code == 401,
         other => tls_error(other).is_some_and(|error| {
@@ -237,7 +237,7 @@ mod tests {
                 false,
             ),
         ] {
-            assert_eq!(is_refusal(&error), expected, "{error:?}");
+            assert_eq!(is_rejected(&error), expected, "{error:?}");
         }
     }
 }

@@ -19,7 +19,7 @@ pub struct Failure {
 
 impl Failure {
     /// Describes the failure for a status message.
-    pub fn sentence(&self, machine: &MachineName) -> String {
+    pub fn describe(&self, machine: &MachineName) -> String {
         format!("{machine} failed at {}: {}", self.step, self.message)
     }
 }
@@ -32,9 +32,9 @@ pub enum Need {
     /// The workload cluster rejects the kubeconfig.
     Refused,
     /// The kubeconfig's server has been unreachable for a minute or more.
-    Silent,
+    Unreachable,
     /// The client certificate has less than a quarter of its lifetime left.
-    Ending,
+    Expiring,
 }
 
 /// The reason for replacing the published kubeconfig.
@@ -53,8 +53,10 @@ impl fmt::Display for Cause {
         formatter.write_str(match self {
             Self::Need(Need::Unusable) => "the published kubeconfig is invalid",
             Self::Need(Need::Refused) => "the workload cluster rejects the published kubeconfig",
-            Self::Need(Need::Silent) => "the server in the published kubeconfig is unreachable",
-            Self::Need(Need::Ending) => "the published client certificate expires soon",
+            Self::Need(Need::Unreachable) => {
+                "the server in the published kubeconfig is unreachable"
+            }
+            Self::Need(Need::Expiring) => "the published client certificate expires soon",
             Self::Changed => "the kubeconfig file on the machine has changed",
             Self::MachineLeft => {
                 "the published kubeconfig is not from a current control plane node"

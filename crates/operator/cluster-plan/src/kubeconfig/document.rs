@@ -24,7 +24,7 @@ pub struct Kubeconfig {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Contents {
     text: String,
-    authority: String,
+    ca: String,
     validity: Option<Validity>,
 }
 
@@ -116,7 +116,7 @@ impl Contents {
 
     /// Replaces the validity period, for tests.
     #[doc(hidden)]
-    pub fn good_during(self, validity: Option<Validity>) -> Self {
+    pub fn with_validity(self, validity: Option<Validity>) -> Self {
         Self { validity, ..self }
     }
 
@@ -124,7 +124,7 @@ impl Contents {
         let certificate = user.client_certificate_data.as_deref();
         Self {
             text,
-            authority: cluster
+            ca: cluster
                 .certificate_authority_data
                 .clone()
                 .unwrap_or_default(),
@@ -133,8 +133,8 @@ impl Contents {
     }
 
     /// The CA certificate, as base64-encoded PEM.
-    pub fn authority(&self) -> &str {
-        &self.authority
+    pub fn ca(&self) -> &str {
+        &self.ca
     }
 
     /// The validity period of the client certificate; `None` without one, as with a token.

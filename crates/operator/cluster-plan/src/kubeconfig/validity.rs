@@ -27,14 +27,14 @@ impl Validity {
     }
 
     /// Whether less than a quarter of the certificate's lifetime is left.
-    pub fn is_ending(&self, now: Timestamp) -> bool {
-        let life = self.until.as_second().saturating_sub(self.from.as_second());
+    pub fn is_expiring(&self, now: Timestamp) -> bool {
+        let lifetime = self.until.as_second().saturating_sub(self.from.as_second());
         let rest = self.until.as_second().saturating_sub(now.as_second());
-        rest.saturating_mul(4) < life
+        rest.saturating_mul(4) < lifetime
     }
 
     /// Whether the certificate has expired.
-    pub fn is_over(&self, now: Timestamp) -> bool {
+    pub fn has_expired(&self, now: Timestamp) -> bool {
         now > self.until
     }
 }
@@ -50,7 +50,7 @@ mod tests {
             from: at(1000),
             until: at(1400),
         };
-        for (second, is_ending, is_over) in [
+        for (second, is_expiring, has_expired) in [
             (900, false, false),
             (1000, false, false),
             (1300, false, false),
@@ -58,8 +58,8 @@ mod tests {
             (1400, true, false),
             (1401, true, true),
         ] {
-            assert_eq!(validity.is_ending(at(second)), is_ending, "{second}");
-            assert_eq!(validity.is_over(at(second)), is_over, "{second}");
+            assert_eq!(validity.is_expiring(at(second)), is_expiring, "{second}");
+            assert_eq!(validity.has_expired(at(second)), has_expired, "{second}");
         }
     }
 

@@ -14,10 +14,10 @@ use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
 
-use super::configuration::{Wanted, owner, without_user_fields};
+use super::annotations::RolloutAnnotations;
+use super::configuration::{DesiredState, owner, without_user_fields};
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
-use super::marks::Marks;
 use super::readiness::has_run;
 use super::rollout::Move;
 use super::secret_actions;
@@ -75,9 +75,9 @@ fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
     };
     let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
     match (&observed.workload, machine) {
-        (Workload::Answers(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
+        (Workload::Reachable(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
         // Before the API server was first reachable, a staged configuration was waiting to join.
-        (Workload::NotAsked, _) => !configuration.spec.hold,
+        (Workload::NotQueried, _) => !configuration.spec.hold,
         _ => true,
     }
 }
@@ -116,7 +116,9 @@ fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
 /// Publishes or renews the kubeconfig.
 fn kubeconfig(observed: &Observed, assessment: &Assessment, now: Timestamp) -> Option<Action> {
     match &observed.kubeconfig {
-        KubeconfigState::Proven(kubeconfig) => Some(Action::PublishKubeconfig(kubeconfig.clone())),
+        KubeconfigState::Verified(kubeconfig) => {
+            Some(Action::PublishKubeconfig(kubeconfig.clone()))
+        }
         KubeconfigState::Published(published) => {
             let control_plane = &assessment.selection.control_plane.members;
             renewal::replacement(published, &observed.workload, control_plane, now).map(
@@ -156,7 +158,7 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
         .filter_map(|(name, step)| change(inventory, assessment, name, step, now));
     let (secrets, delivered) = (
         &observed.secrets,
-        assessment.wanted.as_ref().map(Wanted::secrets),
+        assessment.desired_state.as_ref().map(DesiredState::secrets),
     );
     let copies = delivered
         .into_iter()
@@ -181,95 +183,97 @@ fn change(
     now: Timestamp,
 ) -> Option<Action> {
     let existing = inventory.get(machine).configuration;
-    let marks = existing.map(Marks::of).unwrap_or_default();
-    let desired = |hold: bool, marks: &Marks| {
+    let annotations = existing.map(RolloutAnnotations::of).unwrap_or_default();
+    let desired = |hold: bool, annotations: &RolloutAnnotations| {
         let mut configuration = assessment.desired.get(machine)?.clone();
         configuration.spec.hold = hold;
-        marks.write_on(&mut configuration);
+        annotations.write_to(&mut configuration);
         if existing.is_some_and(|it| it.annotations().contains_key(labels::RESTORED)) {
             mark_as_restored(&mut configuration);
         }
         Some(Box::new(configuration))
     };
     // A spec other than the desired one has its own join target.
-    let with_spec = |spec: NixosConfigurationSpec, marks: &Marks| {
-        let mut configuration = desired(false, marks)?;
-        let annotations = configuration.annotations_mut();
-        annotations.remove(labels::JOIN_TARGET);
+    let with_spec = |spec: NixosConfigurationSpec, annotations: &RolloutAnnotations| {
+        let mut configuration = desired(false, annotations)?;
+        let stored = configuration.annotations_mut();
+        stored.remove(labels::JOIN_TARGET);
         let target = cluster_init::join_target_in_spec(&spec).map(str::to_owned);
-        annotations.extend(target.map(|target| (labels::JOIN_TARGET.to_owned(), target)));
+        stored.extend(target.map(|target| (labels::JOIN_TARGET.to_owned(), target)));
         configuration.spec = spec;
         Some(configuration)
     };
     let current_spec = || existing.map(|existing| without_user_fields(&existing.spec));
     match step {
-        Move::Create => desired(false, &Marks::default()).map(Action::CreateConfiguration),
-        Move::Readopt => desired(true, &Marks::default()).map(|mut configuration| {
+        Move::Create => {
+            desired(false, &RolloutAnnotations::default()).map(Action::CreateConfiguration)
+        }
+        Move::Readopt => desired(true, &RolloutAnnotations::default()).map(|mut configuration| {
             configuration.spec.full_install = false;
             mark_as_restored(&mut configuration);
             Action::CreateConfiguration(configuration)
         }),
         Move::StageJoin => match existing {
-            None => desired(true, &Marks::default()).map(Action::CreateConfiguration),
+            None => desired(true, &RolloutAnnotations::default()).map(Action::CreateConfiguration),
             Some(_) => {
                 // The machine may already have tried to join.
-                let marks = Marks {
+                let annotations = RolloutAnnotations {
                     changing_since: Some(now),
-                    ..Marks::default()
+                    ..RolloutAnnotations::default()
                 };
-                desired(true, &marks).map(Action::StageConfiguration)
+                desired(true, &annotations).map(Action::StageConfiguration)
             }
         },
         Move::Join | Move::Unstage => {
-            desired(false, &Marks::default()).map(Action::UpdateConfiguration)
+            desired(false, &RolloutAnnotations::default()).map(Action::UpdateConfiguration)
         }
-        Move::UpdateJoinTarget => desired(false, &marks).map(Action::InformMachine),
+        Move::UpdateJoinTarget => desired(false, &annotations).map(Action::UpdateJoinTarget),
         // The machine may have applied the earlier spec since the snapshot was taken.
-        Move::Correct => {
-            let marks = Marks {
+        Move::ReplaceFirstRevision => {
+            let annotations = RolloutAnnotations {
                 changing_since: Some(now),
-                ..Marks::default()
+                ..RolloutAnnotations::default()
             };
-            desired(false, &marks).map(Action::UpdateConfiguration)
+            desired(false, &annotations).map(Action::UpdateConfiguration)
         }
         Move::Stage => {
-            let marks = Marks {
+            let annotations = RolloutAnnotations {
                 failure: None,
-                ..annotations_before_change(existing, marks)
+                ..annotations_before_change(existing, annotations)
             };
-            desired(true, &marks).map(Action::StageConfiguration)
+            desired(true, &annotations).map(Action::StageConfiguration)
         }
         Move::Activate(health_check) => {
-            let marks = Marks {
+            let annotations = RolloutAnnotations {
                 changing_since: Some(now),
                 health_check: health_check.clone(),
-                ..marks
+                ..annotations
             };
-            desired(false, &marks).map(Action::UpdateConfiguration)
+            desired(false, &annotations).map(Action::UpdateConfiguration)
         }
         Move::RecordHealth(health_check) => {
-            let marks = Marks {
+            let annotations = RolloutAnnotations {
                 health_check: health_check.clone(),
-                ..marks
+                ..annotations
             };
-            with_spec(current_spec()?, &marks).map(Action::RecordHealth)
+            with_spec(current_spec()?, &annotations).map(Action::RecordHealth)
         }
         Move::Complete => {
-            let marks = Marks {
-                failure: marks.failure,
-                ..Marks::default()
+            let annotations = RolloutAnnotations {
+                failure: annotations.failure,
+                ..RolloutAnnotations::default()
             };
-            with_spec(current_spec()?, &marks).map(Action::SettleConfiguration)
+            with_spec(current_spec()?, &annotations).map(Action::CompleteUpdate)
         }
         Move::RollBack(failure) => {
-            let previous = marks.previous()?;
-            let marks = Marks {
+            let previous = annotations.previous()?;
+            let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
                 health_check: HealthCheck::default(),
-                ..marks
+                ..annotations
             };
             Some(Action::RollBackConfiguration {
-                configuration: with_spec(previous, &marks)?,
+                configuration: with_spec(previous, &annotations)?,
                 failure: failure.clone(),
             })
         }
@@ -277,13 +281,13 @@ fn change(
             operation: Box::new(member_removal(inventory.observed, machine, *id)),
             member: name.clone(),
         }),
-        Move::NoteFailure(failure) => existing.and_then(|existing| {
-            let marks = Marks {
+        Move::RecordFailure(failure) => existing.and_then(|existing| {
+            let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
-                ..marks
+                ..annotations
             };
-            Some(Action::NoteFailure {
-                configuration: desired(existing.spec.hold, &marks)?,
+            Some(Action::RecordFailure {
+                configuration: desired(existing.spec.hold, &annotations)?,
                 failure: failure.clone(),
             })
         }),
@@ -317,15 +321,20 @@ fn mark_as_restored(configuration: &mut NixosConfiguration) {
 
 /// The annotations for a configuration whose spec is about to change: the spec that the machine
 /// last ran and, if a change is in progress, the start time of that change.
-fn annotations_before_change(existing: Option<&NixosConfiguration>, marks: Marks) -> Marks {
+fn annotations_before_change(
+    existing: Option<&NixosConfiguration>,
+    annotations: RolloutAnnotations,
+) -> RolloutAnnotations {
     let Some(existing) = existing else {
-        return Marks::default();
+        return RolloutAnnotations::default();
     };
     // A spec with `hold` was never activated, so the machine does not run it.
-    if existing.spec.hold || (marks.changing_since.is_some() && marks.previous().is_some()) {
-        return marks;
+    if existing.spec.hold
+        || (annotations.changing_since.is_some() && annotations.previous().is_some())
+    {
+        return annotations;
     }
-    marks.with_previous(&without_user_fields(&existing.spec))
+    annotations.with_previous(&without_user_fields(&existing.spec))
 }
 
 /// Annotates the Machines whose full installation has succeeded.
@@ -356,13 +365,13 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
 /// first, because nothing links those to the cluster after the release.
 fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let observed = inventory.observed;
-    if has_unseen_nodes(observed) {
+    if may_have_unlisted_nodes(observed) {
         return vec![];
     }
     let is_of_a_member = |node: &&Node| {
         let members = assessment.members.iter();
-        let mut seen = members.filter_map(|member| member.seen.as_ref());
-        seen.any(|seen| seen.name == node.name)
+        let mut observed_node = members.filter_map(|member| member.observed_node.as_ref());
+        observed_node.any(|observed_node| observed_node.name == node.name)
     };
     let release = |machine: &MachineName| {
         let deletion = inventory
@@ -395,15 +404,15 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
 
 /// Whether Nodes may exist that cannot be listed right now. No claim is released in that case. No
 /// Nodes exist before the first control plane node runs.
-pub(super) fn has_unseen_nodes(observed: &Observed) -> bool {
+pub(super) fn may_have_unlisted_nodes(observed: &Observed) -> bool {
     let runs_a_control_plane = |configuration: &NixosConfiguration| {
         let status = configuration.status.as_ref();
         deletion::role_of(configuration) == Role::ControlPlane
             && status.is_some_and(|status| status.applied_commit.is_some())
     };
     match &observed.workload {
-        Workload::Answers(_) => false,
-        Workload::NotAsked => observed.configurations.values().any(runs_a_control_plane),
+        Workload::Reachable(_) => false,
+        Workload::NotQueried => observed.configurations.values().any(runs_a_control_plane),
         Workload::Unreachable { .. } => true,
     }
 }
@@ -417,8 +426,13 @@ mod tests {
         for (hold, is_previous) in [(false, true), (true, false)] {
             let mut existing = NixosConfiguration::default();
             existing.spec.hold = hold;
-            let marks = annotations_before_change(Some(&existing), Marks::default());
-            assert_eq!(marks.previous().is_some(), is_previous, "hold: {hold}");
+            let annotations =
+                annotations_before_change(Some(&existing), RolloutAnnotations::default());
+            assert_eq!(
+                annotations.previous().is_some(),
+                is_previous,
+                "hold: {hold}"
+            );
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::role::Role;
 use super::deletion::role_of;
 use super::inventory::Inventory;
 use super::readiness;
-use super::topology::{Member as Server, server_name};
+use super::topology::{MachineEntry as Server, server_name};
 
 /// The path of the topology file, relative to the flake.
 pub const CLUSTER_NIX: &str = "cluster.nix";
@@ -60,7 +60,7 @@ pub fn choose_join_target(
 
 fn has_ever_responded(inventory: &Inventory<'_>) -> bool {
     let status = inventory.observed.cluster.status.as_ref();
-    inventory.observed.has_answered() || status.is_some_and(|status| status.revision.is_some())
+    inventory.observed.has_responded() || status.is_some_and(|status| status.revision.is_some())
 }
 
 /// The control plane nodes that are leaving the cluster but still have its configuration. Empty
@@ -68,7 +68,7 @@ fn has_ever_responded(inventory: &Inventory<'_>) -> bool {
 fn leaving(inventory: &Inventory<'_>, control_plane: &[MachineName]) -> Vec<MachineName> {
     let all = inventory
         .iter()
-        .filter(|_| inventory.observed.has_answered());
+        .filter(|_| inventory.observed.has_responded());
     all.filter(|(_, view)| view.configuration.map(role_of) == Some(Role::ControlPlane))
         .filter(|(name, _)| !control_plane.contains(name) && has_joined(inventory, name))
         .map(|(name, _)| name.clone())
@@ -115,7 +115,7 @@ fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
         }
         // A running machine may have lost its NixosConfiguration, for example in a restore.
         None => {
-            matches!(inventory.observed.workload, Workload::Answers(_))
+            matches!(inventory.observed.workload, Workload::Reachable(_))
                 && view.node.is_some_and(|node| node.ready)
         }
     }
@@ -124,7 +124,7 @@ fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{World, answers, name, named};
+    use crate::fixtures::{World, name, named, reachable};
     use crate::observed::Node;
 
     const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
@@ -183,7 +183,7 @@ mod tests {
         assert_eq!(servers(&world), ["cp-02", "cp-01", "cp-01", "cp-01"]);
         let nodes = |first| {
             let all = THREE.map(|it| node(it, it != "cp-01" || first));
-            answers([all.to_vec(), vec![node("w-01", true)]].concat())
+            reachable([all.to_vec(), vec![node("w-01", true)]].concat())
         };
         world.observed.workload = nodes(false);
         assert_eq!(servers(&world), ["cp-02", "cp-03", "cp-02", "cp-02"]);
@@ -211,7 +211,7 @@ mod tests {
         assert_eq!(server(&world).ip, "10.0.0.1");
         // The Machine was deleted, but its host keeps running.
         world.observed.machines.remove(&name("cp-01"));
-        world.observed.workload = answers(vec![Node {
+        world.observed.workload = reachable(vec![Node {
             addresses: vec!["cp-01".to_owned(), "10.0.0.1".to_owned()],
             ..node("cp-01", true)
         }]);

@@ -35,7 +35,7 @@ const ON_REMOVE_FLAKE: &str = "#minimal";
 
 /// The desired state that all machines of a cluster share, and that a rollout delivers to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct DesiredState {
     repository: GitUrl,
     commit: CommitId,
     subdirectory: Option<String>,
@@ -61,14 +61,14 @@ pub struct ConfigurationInput<'a> {
     /// The machine's role in the cluster.
     pub role: Role,
     /// The join target: the node to join from an empty disk, or the machine itself if it is the init node.
-    pub server: Option<&'a topology::Member>,
+    pub server: Option<&'a topology::MachineEntry>,
     /// Whether the machine's disk is wiped.
     pub full_install: bool,
     /// The machine's existing configuration.
     pub existing: Option<&'a NixosConfiguration>,
 }
 
-impl Wanted {
+impl DesiredState {
     /// The desired state of `cluster` at the resolved commit.
     pub fn new(
         cluster: &KubernetesCluster,
@@ -317,7 +317,7 @@ fn with_existing_secret_names(
 }
 
 /// Whether `existing` references a Secret directly where `desired` references a copy.
-pub fn follows_a_secret(
+pub fn references_secret_directly(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
 ) -> bool {
@@ -349,8 +349,8 @@ mod tests {
     use crate::fixtures::{cluster, machine};
     use nico_api::references::SecretReference;
 
-    fn desired_state(cluster: &KubernetesCluster) -> Wanted {
-        Wanted::new(
+    fn desired_state(cluster: &KubernetesCluster) -> DesiredState {
+        DesiredState::new(
             cluster,
             &"https://git.example/clusters.git".parse().unwrap(),
             &"a".repeat(40).parse().unwrap(),
@@ -385,9 +385,9 @@ mod tests {
             name: "w-01-key".to_owned(),
             namespace: None,
         });
-        let made = serde_json::to_value(configuration(&cluster, &machine)).unwrap();
+        let created = serde_json::to_value(configuration(&cluster, &machine)).unwrap();
         assert_eq!(
-            made,
+            created,
             json!({
                 "apiVersion": "nio.homystack.com/v1alpha1",
                 "kind": "NixosConfiguration",
@@ -447,7 +447,7 @@ mod tests {
         let mut cluster = cluster("home");
         let desired = configuration(&cluster, &machine("w-01")).spec;
         let mut existing = desired.clone();
-        let server = topology::Member::default();
+        let server = topology::MachineEntry::default();
         let text = with_join(&desired_state(&cluster).topology, &server);
         existing.additional_files[0].inline = Some(text);
         assert_ne!(existing, desired);

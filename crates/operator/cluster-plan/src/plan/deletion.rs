@@ -184,7 +184,7 @@ mod tests {
     fn the_message_reports_the_blocker_of_a_deletion() {
         let mut world = World::of_one_control_plane_and_one_worker().applied();
         world.start_removal("w-01");
-        world.say("w-01", "MachineNotReachable", "no route to 10.0.0.2");
+        world.report_not_ready("w-01", "MachineNotReachable", "no route to 10.0.0.2");
         assert_eq!(
             next(&Inventory::of(&world.observed)).message,
             "resetting w-01 (MachineNotReachable: no route to 10.0.0.2); then the control plane"

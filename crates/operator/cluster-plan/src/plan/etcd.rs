@@ -276,7 +276,7 @@ fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
     let is_inspected = !inventory.observed.inspections.is_empty();
     let states = || inventory.iter().filter_map(|(_, view)| local_etcd(view));
     let is_down = |etcd: &LocalEtcd| matches!(etcd, LocalEtcd::Down(_));
-    let has_no_visible_etcd = matches!(inventory.observed.workload, Workload::Answers(_))
+    let has_no_visible_etcd = matches!(inventory.observed.workload, Workload::Reachable(_))
         && states().next().is_some()
         && !states().any(is_down)
         && inventory.observed.inspections.values().all(Result::is_ok);
@@ -307,7 +307,7 @@ fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
 }
 
 fn inferred(inventory: &Inventory<'_>) -> Option<Membership> {
-    let Workload::Answers(view) = &inventory.observed.workload else {
+    let Workload::Reachable(view) = &inventory.observed.workload else {
         return None;
     };
     let Etcd::Members(members) = &view.etcd else {

@@ -56,8 +56,8 @@ impl<'a> Inventory<'a> {
     /// Indexes a snapshot by machine.
     pub fn of(observed: &'a Observed) -> Self {
         let nodes = match &observed.workload {
-            Workload::NotAsked => None,
-            Workload::Answers(view) => Some(view.nodes.as_slice()),
+            Workload::NotQueried => None,
+            Workload::Reachable(view) => Some(view.nodes.as_slice()),
             Workload::Unreachable { last_nodes, .. } => last_nodes.as_deref(),
         };
         let mut views: BTreeMap<MachineName, MachineView<'a>> = BTreeMap::new();
@@ -132,7 +132,7 @@ impl<'a> Inventory<'a> {
     pub fn has_lost_kubeconfig(&self) -> bool {
         let status = self.observed.cluster.status.as_ref();
         self.distribution.is_some()
-            && !self.observed.has_answered()
+            && !self.observed.has_responded()
             && status.is_some_and(|status| status.revision.is_some())
     }
 }

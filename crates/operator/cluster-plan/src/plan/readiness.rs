@@ -15,12 +15,12 @@ use crate::observed::{Node, Observed, Workload};
 use crate::role::Role;
 use crate::secrets::runs_with;
 
+use super::annotations::RolloutAnnotations;
 use super::cluster_init;
-use super::configuration::{follows_a_secret, is_same_revision};
+use super::configuration::{is_same_revision, references_secret_directly};
 use super::host::{Host, Operation};
 use super::identity::describe_search;
 use super::inventory::{Inventory, MachineView};
-use super::marks::Marks;
 
 /// The state of one machine of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,14 +44,14 @@ pub struct MachineState {
     /// Whether `node` is current: false if the workload cluster is unreachable or its kubeconfig is lost.
     pub is_fresh: bool,
     /// The machine's Node, as last observed.
-    pub seen: Option<Node>,
+    pub observed_node: Option<Node>,
     /// Whether the configuration has `spec.hold` set: it is staged but not activated.
     pub is_on_hold: bool,
     /// The facts that matter if the machine starts with an empty disk.
     pub disk: EmptyDisk,
     /// Whether the configuration references a Secret directly, as earlier versions of NICO did,
     /// instead of a copy.
-    pub follows_a_secret: bool,
+    pub references_secret_directly: bool,
     /// Whether the machine runs with an outdated join token.
     pub has_old_token: bool,
     /// Whether the applied system only runs after the next reboot.
@@ -61,7 +61,7 @@ pub struct MachineState {
     /// The reboots and restarts that were requested for the machine, oldest first.
     pub operations: Vec<Operation>,
     /// The rollout annotations on the machine's configuration.
-    pub marks: Marks,
+    pub annotations: RolloutAnnotations,
 }
 
 /// The facts that matter when a machine starts with an empty disk.
@@ -142,7 +142,7 @@ impl ApplyError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeState {
     /// The workload cluster cannot be queried yet.
-    NotAsked,
+    NotQueried,
     /// The Node is Ready.
     Ready,
     /// The machine has no Node. The text lists the names that were searched and the unmatched Nodes.
@@ -176,7 +176,7 @@ impl MachineState {
     /// Whether the machine serves the cluster, whatever the state of its configuration.
     pub fn is_alive(&self) -> bool {
         match self.node {
-            NodeState::NotAsked => self.is_ready(),
+            NodeState::NotQueried => self.is_ready(),
             _ => self.runs_pods() && self.host.api_problem().is_none(),
         }
     }
@@ -190,17 +190,17 @@ impl MachineState {
     pub fn node_is_ready(&self) -> bool {
         matches!(
             self.node,
-            NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { was_ready: true }
+            NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { was_ready: true }
         )
     }
 
     /// Whether the machine has passed the health check of its last change. Until the workload cluster
     /// is first reachable, an applied configuration is the only evidence.
     fn is_verified(&self) -> bool {
-        self.marks.changing_since.is_none()
+        self.annotations.changing_since.is_none()
             || match self.node {
-                NodeState::NotAsked => self.configuration == ConfigurationState::Applied,
-                _ => self.is_fresh && self.marks.health_check.has_passed(),
+                NodeState::NotQueried => self.configuration == ConfigurationState::Applied,
+                _ => self.is_fresh && self.annotations.health_check.has_passed(),
             }
     }
 
@@ -224,15 +224,13 @@ impl MachineState {
             ConfigurationState::Staging(_)
             | ConfigurationState::Staged(_)
             | ConfigurationState::Applied => match &self.node {
-                NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-                    match self.host.api_problem() {
-                        Some(cause) => {
-                            Some(format!("has an API server that is not ready: {cause}"))
-                        }
-                        None => (!self.is_verified())
-                            .then(|| "has not passed the health check after its change".to_owned()),
-                    }
-                }
+                NodeState::NotQueried
+                | NodeState::Ready
+                | NodeState::Unknown { was_ready: true } => match self.host.api_problem() {
+                    Some(cause) => Some(format!("has an API server that is not ready: {cause}")),
+                    None => (!self.is_verified())
+                        .then(|| "has not passed the health check after its change".to_owned()),
+                },
                 NodeState::Unknown { was_ready: false } => {
                     Some("has a Node whose state is unknown".to_owned())
                 }
@@ -267,7 +265,7 @@ impl MachineState {
 }
 
 /// Determines the state of a machine. `desired` is its desired configuration, if that is known.
-pub fn judge(
+pub fn machine_state(
     inventory: &Inventory<'_>,
     machine: &MachineName,
     role: Role,
@@ -279,12 +277,12 @@ pub fn judge(
         (Some(existing), Some(desired)) => is_same_revision(&existing.spec, &desired.spec),
         (existing, _) => existing.is_some(),
     };
-    let marks = existing.map(Marks::of).unwrap_or_default();
+    let annotations = existing.map(RolloutAnnotations::of).unwrap_or_default();
     let is_untouched =
-        |existing: &&NixosConfiguration| existing.spec.hold && marks.changing_since.is_none();
+        |existing: &&NixosConfiguration| existing.spec.hold && annotations.changing_since.is_none();
     let runs_desired = existing
         .filter(is_untouched)
-        .and_then(|_| Some((marks.previous()?, desired?)))
+        .and_then(|_| Some((annotations.previous()?, desired?)))
         .is_some_and(|(runs, desired)| is_same_revision(&runs, &desired.spec));
     let status = existing.and_then(|existing| existing.status.as_ref());
     let applied = status.and_then(|status| status.applied_commit.as_ref());
@@ -300,10 +298,10 @@ pub fn judge(
         // A control plane node whose first activation failed after it had joined etcd keeps running,
         // and its member counts toward the quorum. Its next revision is an update, not a join.
         let has_joined = matches!(&state, ConfigurationState::New(progress)
-            if marks.previous.is_some()
+            if annotations.previous.is_some()
                 || has_data && progress.error.is_failure()
                 || has_data && is_member && (!updated || existing.spec.hold));
-        match has_joined && role == Role::ControlPlane && observed.has_answered() {
+        match has_joined && role == Role::ControlPlane && observed.has_responded() {
             true => state_of(existing, true),
             false => state,
         }
@@ -314,9 +312,9 @@ pub fn judge(
         role,
         configuration,
         updated,
-        follows_a_secret: existing
-            .zip(desired)
-            .is_some_and(|(existing, desired)| follows_a_secret(&existing.spec, &desired.spec)),
+        references_secret_directly: existing.zip(desired).is_some_and(|(existing, desired)| {
+            references_secret_directly(&existing.spec, &desired.spec)
+        }),
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing)),
         runs_desired,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
@@ -324,7 +322,7 @@ pub fn judge(
         is_fresh: !matches!(observed.workload, Workload::Unreachable { .. })
             && !inventory.has_lost_kubeconfig(),
         is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
-        seen: view.node.cloned(),
+        observed_node: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
         host,
         operations: view
@@ -333,13 +331,13 @@ pub fn judge(
             .copied()
             .filter_map(Operation::of)
             .collect(),
-        marks,
+        annotations,
     }
 }
 
 fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     let secret = naming::join_token(&observed.name());
-    let desired = observed.secrets.given_for(&secret);
+    let desired = observed.secrets.copy_to_deliver(&secret);
     // Configurations from earlier versions of NICO reference the Secret itself.
     desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
 }
@@ -471,7 +469,7 @@ fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
     let observed = inventory.observed;
     let Some(nodes) = inventory.nodes else {
         return match observed.workload {
-            Workload::NotAsked if !inventory.has_lost_kubeconfig() => NodeState::NotAsked,
+            Workload::NotQueried if !inventory.has_lost_kubeconfig() => NodeState::NotQueried,
             _ => NodeState::Unknown {
                 was_ready: was_ready(observed, name),
             },
@@ -501,7 +499,7 @@ fn was_ready(observed: &Observed, name: &MachineName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{self, World, answers, at};
+    use crate::fixtures::{self, World, at, reachable};
 
     fn node(name: &str, addresses: &[&str], ready: bool) -> Node {
         Node {
@@ -516,7 +514,7 @@ mod tests {
     fn member(workload: Workload) -> MachineState {
         let mut observed = World::of_one_control_plane().applied().observed;
         observed.workload = workload;
-        judge(
+        machine_state(
             &Inventory::of(&observed),
             &fixtures::name("cp-01"),
             Role::ControlPlane,
@@ -526,12 +524,12 @@ mod tests {
 
     #[test]
     fn until_a_kubeconfig_exists_the_configuration_alone_counts() {
-        assert!(member(Workload::NotAsked).is_ready());
+        assert!(member(Workload::NotQueried).is_ready());
     }
 
     #[test]
     fn the_message_for_a_missing_node_lists_the_searched_names_and_unmatched_nodes() {
-        let member = member(answers(vec![node("cp", &["10.0.0.2"], true)]));
+        let member = member(reachable(vec![node("cp", &["10.0.0.2"], true)]));
         assert!(!member.is_ready());
         assert_eq!(
             member.waits_for().unwrap(),
@@ -542,7 +540,7 @@ mod tests {
 
     #[test]
     fn a_node_that_is_not_ready_makes_its_machine_not_ready() {
-        let member = member(answers(vec![node("cp-01", &[], false)]));
+        let member = member(reachable(vec![node("cp-01", &[], false)]));
         assert!(!member.is_ready());
         assert!(member.waits_for().unwrap().contains("kubelet stopped"));
     }
@@ -550,7 +548,7 @@ mod tests {
     #[test]
     fn the_last_known_nodes_count_while_the_cluster_is_unreachable() {
         let unreachable = |last_nodes| Workload::Unreachable {
-            is_refusal: false,
+            is_rejected: false,
             since: at(1000),
             last_nodes,
             message: "refused".to_owned(),
@@ -569,7 +567,7 @@ mod tests {
         for configuration in world.observed.configurations.values_mut() {
             configuration.metadata.generation = Some(2);
         }
-        let member = judge(
+        let member = machine_state(
             &Inventory::of(&world.observed),
             &fixtures::name("cp-01"),
             Role::ControlPlane,

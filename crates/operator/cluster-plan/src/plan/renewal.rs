@@ -21,17 +21,17 @@ pub fn need(published: &Published, workload: &Workload, now: Timestamp) -> Optio
     let Ok(contents) = &published.contents else {
         return Some(Need::Unusable);
     };
-    if let Workload::Unreachable { is_refusal, .. } = workload {
-        match (is_refusal, workload.is_long_silent(now)) {
+    if let Workload::Unreachable { is_rejected, .. } = workload {
+        match (is_rejected, workload.is_long_unreachable(now)) {
             (true, _) => return Some(Need::Refused),
-            (false, true) => return Some(Need::Silent),
+            (false, true) => return Some(Need::Unreachable),
             (false, false) => {}
         }
     }
-    let is_ending = contents
+    let is_expiring = contents
         .validity()
-        .is_some_and(|validity| validity.is_ending(now));
-    is_ending.then_some(Need::Ending)
+        .is_some_and(|validity| validity.is_expiring(now));
+    is_expiring.then_some(Need::Expiring)
 }
 
 /// Selects and orders the `machines` from which to read a kubeconfig. The source of the published
@@ -58,8 +58,8 @@ pub fn is_best(published: &Published, need: Option<Need>, candidate: &Contents) 
     let Ok(known) = &published.contents else {
         return true;
     };
-    let lasts = need != Some(Need::Ending) || expires_later(candidate, known);
-    candidate.authority() == known.authority() && lasts
+    let lasts = need != Some(Need::Expiring) || expires_later(candidate, known);
+    candidate.ca() == known.ca() && lasts
 }
 
 /// The replacement for the published kubeconfig and the reason for it; `None` to keep the current one.
@@ -76,13 +76,13 @@ pub fn replacement<'a>(
         (Err(_), _) => Cause::Need(Need::Unusable),
         (Ok(known), _) if known == found.contents() => {
             // The kubeconfig is the same, so at most the recorded source machine needs an update.
-            let is_noted = published.machine.as_ref() == Some(found.machine());
-            return (!is_noted && is_orphaned(published, control_plane))
+            let is_recorded = published.machine.as_ref() == Some(found.machine());
+            return (!is_recorded && is_orphaned(published, control_plane))
                 .then_some((found, Cause::MachineLeft));
         }
-        (Ok(_), Some(need @ (Need::Refused | Need::Silent))) => Cause::Need(need),
-        (Ok(known), Some(Need::Ending)) if expires_later(found.contents(), known) => {
-            Cause::Need(Need::Ending)
+        (Ok(_), Some(need @ (Need::Refused | Need::Unreachable))) => Cause::Need(need),
+        (Ok(known), Some(Need::Expiring)) if expires_later(found.contents(), known) => {
+            Cause::Need(Need::Expiring)
         }
         _ if published.machine.as_ref() == Some(found.machine()) => Cause::Changed,
         _ if is_orphaned(published, control_plane) => Cause::MachineLeft,
@@ -120,28 +120,28 @@ mod tests {
     const LONG: (i64, i64) = (9_000, 90_000);
     const SHORT: (i64, i64) = (1_000, 11_000);
 
-    fn published(life: (i64, i64)) -> Published {
+    fn published(lifetime: (i64, i64)) -> Published {
         Published {
             uid: "uid".to_owned(),
             version: "1".to_owned(),
             machine: Some(name("cp-01")),
-            contents: Ok(contents("ca", "key", Some(life))),
+            contents: Ok(contents("ca", "key", Some(lifetime))),
             found: None,
             problem: None,
         }
     }
 
-    fn unreachable(since: i64, is_refusal: bool) -> Workload {
+    fn unreachable(since: i64, is_rejected: bool) -> Workload {
         Workload::Unreachable {
             since: at(since),
             last_nodes: None,
-            is_refusal,
+            is_rejected,
             message: "connection timed out".to_owned(),
         }
     }
 
-    fn answers() -> Workload {
-        Workload::Answers(View::default())
+    fn reachable() -> Workload {
+        Workload::Reachable(View::default())
     }
 
     #[test]
@@ -151,13 +151,13 @@ mod tests {
             ..published(LONG)
         };
         for (published, workload, expected) in [
-            (published(LONG), answers(), None),
-            (published(SHORT), answers(), Some(Need::Ending)),
+            (published(LONG), reachable(), None),
+            (published(SHORT), reachable(), Some(Need::Expiring)),
             (published(LONG), unreachable(NOW - 59, false), None),
             (
                 published(LONG),
                 unreachable(NOW - 60, false),
-                Some(Need::Silent),
+                Some(Need::Unreachable),
             ),
             (published(LONG), unreachable(NOW, true), Some(Need::Refused)),
             (
@@ -165,7 +165,7 @@ mod tests {
                 unreachable(NOW - 60, true),
                 Some(Need::Refused),
             ),
-            (unusable, answers(), Some(Need::Unusable)),
+            (unusable, reachable(), Some(Need::Unusable)),
         ] {
             assert_eq!(
                 need(&published, &workload, at(NOW)),
@@ -182,15 +182,16 @@ mod tests {
         let mut row = |what, published, workload, found, expected| {
             table.push((what, published, workload, found, expected));
         };
-        let found = |machine, key, life| kubeconfig(machine, contents("ca", key, Some(life)));
+        let found =
+            |machine, key, lifetime| kubeconfig(machine, contents("ca", key, Some(lifetime)));
         let same = || found("cp-01", "key", LONG);
         let of_another = || found("cp-02", "key2", OTHER);
         let need = |need| Some(Cause::Need(need));
-        row("the same", published(LONG), answers(), same(), None);
+        row("the same", published(LONG), reachable(), same(), None);
         row(
             "another machine's",
             published(LONG),
-            answers(),
+            reachable(),
             of_another(),
             None,
         );
@@ -198,7 +199,7 @@ mod tests {
         row(
             "the file changed",
             published(LONG),
-            answers(),
+            reachable(),
             changed,
             Some(Cause::Changed),
         );
@@ -206,22 +207,22 @@ mod tests {
         row(
             "a new CA",
             published(LONG),
-            answers(),
+            reachable(),
             new_ca,
             Some(Cause::Changed),
         );
         row(
             "expiring",
             published(SHORT),
-            answers(),
+            reachable(),
             of_another(),
-            need(Need::Ending),
+            need(Need::Expiring),
         );
         let no_better = found("cp-02", "key2", SHORT);
         row(
             "expiring, and no other expires later",
             published(SHORT),
-            answers(),
+            reachable(),
             no_better,
             None,
         );
@@ -229,9 +230,9 @@ mod tests {
         row(
             "expiring, and a token never expires",
             published(SHORT),
-            answers(),
+            reachable(),
             endless,
-            need(Need::Ending),
+            need(Need::Expiring),
         );
         let refused = unreachable(NOW, true);
         row(
@@ -254,7 +255,7 @@ mod tests {
             published(LONG),
             long_outage,
             of_another(),
-            need(Need::Silent),
+            need(Need::Unreachable),
         );
         let short_outage = unreachable(NOW - 5, false);
         row(
@@ -271,7 +272,7 @@ mod tests {
         row(
             "unusable",
             unusable,
-            answers(),
+            reachable(),
             of_another(),
             need(Need::Unusable),
         );
@@ -283,11 +284,17 @@ mod tests {
         row(
             "the source machine has left",
             left(Some("cp-09")),
-            answers(),
+            reachable(),
             of_another(),
             orphaned(),
         );
-        row("unknown source", left(None), answers(), same(), orphaned());
+        row(
+            "unknown source",
+            left(None),
+            reachable(),
+            same(),
+            orphaned(),
+        );
 
         let control_plane = ["cp-01", "cp-02"].map(name);
         for (what, mut published, workload, found, expected) in table {
@@ -317,7 +324,7 @@ mod tests {
         let asked = |need| sources(&published(LONG), need, machines());
         assert_eq!(asked(None), ["cp-01"].map(name));
         assert_eq!(
-            asked(Some(Need::Ending)),
+            asked(Some(Need::Expiring)),
             ["cp-01", "cp-02", "cp-03"].map(name)
         );
         let orphan = Published {
@@ -329,12 +336,12 @@ mod tests {
 
     #[test]
     fn a_kubeconfig_with_the_known_ca_is_preferred() {
-        let candidate = |authority, life| contents(authority, "new", Some(life));
+        let candidate = |ca, lifetime| contents(ca, "new", Some(lifetime));
         for (need, candidate, expected) in [
             (Some(Need::Refused), candidate("ca", SHORT), true),
             (Some(Need::Refused), candidate("ca2", LONG), false),
-            (Some(Need::Ending), candidate("ca", SHORT), false),
-            (Some(Need::Ending), candidate("ca", LONG), true),
+            (Some(Need::Expiring), candidate("ca", SHORT), false),
+            (Some(Need::Expiring), candidate("ca", LONG), true),
         ] {
             let best = is_best(&published(SHORT), need, &candidate);
             assert_eq!(best, expected, "{need:?} {candidate:?}");

@@ -2,8 +2,8 @@
 //!
 //! A new machine activates its first configuration as soon as it may [join](joining). A running
 //! machine goes through [`Stage`]s: the desired revision is staged on every machine, then workers
-//! are updated within their budget, and control plane nodes one at a time. A machine that fails is rolled
-//! back, and stops the rollout.
+//! are updated within their budget, and control plane nodes one at a time. A machine that fails is
+//! rolled back, and stops the rollout.
 //!
 //! The stage of a machine follows from its configuration, the annotations on it, and its Node. The
 //! planner keeps no state in memory.
@@ -37,8 +37,8 @@ use nico_etcd::MemberId;
 
 use crate::action::Action;
 
+use super::annotations::Failure;
 use super::health_check::HealthCheck;
-use super::marks::Failure;
 use super::readiness::MachineState;
 
 pub use blocker::{Blocked, Blocker};
@@ -50,7 +50,7 @@ pub use state::State;
 use cluster::ClusterState;
 
 /// The changes that retry a failed rollout, worded to follow "waiting for".
-pub const WAY_ON: &str = "a new commit, a change to the spec, or a new value of the annotation nio.homystack.com/reconcile-at on the KubernetesCluster";
+pub const RETRY_HINT: &str = "a new commit, a change to the spec, or a new value of the annotation nio.homystack.com/reconcile-at on the KubernetesCluster";
 
 /// The next steps of a rollout, and its state.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,7 +82,7 @@ pub enum Move {
     /// Activates the staged first configuration.
     Join,
     /// Replaces a first configuration that has never worked with the desired revision.
-    Correct,
+    ReplaceFirstRevision,
     /// Updates the join target or the copies of Secrets, which leaves the running system unchanged.
     UpdateJoinTarget,
     /// Discards a staged revision, because the machine already runs the desired one.
@@ -98,7 +98,7 @@ pub enum Move {
     /// Records a failure, and rolls back to the previous revision.
     RollBack(Failure),
     /// Records a failure, and leaves the machine as it is.
-    NoteFailure(Failure),
+    RecordFailure(Failure),
     /// Deletes the configuration of a leaving machine.
     Remove,
     /// Removes another machine's etcd member through this machine.

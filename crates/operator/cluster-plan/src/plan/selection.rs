@@ -51,7 +51,7 @@ pub struct Selection {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlaneSelection {
     /// The number of machines that the spec requests.
-    pub wanted: usize,
+    pub desired_count: usize,
     /// The claimed machines that stay, in the order in which they were selected.
     pub members: Vec<MachineName>,
     /// The claimed machines that are no longer selected but still have a configuration.
@@ -65,7 +65,7 @@ pub struct PlaneSelection {
 impl PlaneSelection {
     /// Whether all requested machines are claimed.
     pub fn is_complete(&self) -> bool {
-        self.members.len() == self.wanted
+        self.members.len() == self.desired_count
     }
 }
 
@@ -93,12 +93,12 @@ pub fn select(inventory: &Inventory<'_>) -> Selection {
 
     let mut selection = Selection::default();
     let available = control.members.len() + control.free.len();
-    if observed.has_started() || available >= control.wanted {
+    if observed.has_started() || available >= control.desired_count {
         selection.claim(Role::ControlPlane, &control);
-    } else if available + control.yielding.len() < control.wanted {
+    } else if available + control.yielding.len() < control.desired_count {
         selection.releases.append(&mut control.members);
     }
-    if control.members.len() == control.wanted || observed.has_started() {
+    if control.members.len() == control.desired_count || observed.has_started() {
         selection.claim(Role::Worker, &workers);
     } else {
         selection.releases.append(&mut workers.members);
@@ -134,7 +134,7 @@ impl Selection {
             .partition(|name| inventory.get(name).configuration.is_some());
         self.releases.extend(unconfigured);
         PlaneSelection {
-            wanted: plane.wanted,
+            desired_count: plane.desired_count,
             members: plane.members,
             leaving,
             shortage,
@@ -145,7 +145,7 @@ impl Selection {
 
 /// The intermediate selection of one plane.
 struct PlaneCandidates {
-    wanted: usize,
+    desired_count: usize,
     members: Vec<MachineName>,
     leaving: Vec<MachineName>,
     /// The claimed machines that no longer match the selector.
@@ -174,7 +174,7 @@ impl PlaneCandidates {
                 .into_iter()
                 .partition(|name| self.mismatched.contains(name));
         }
-        let surplus = self.members.len().saturating_sub(self.wanted);
+        let surplus = self.members.len().saturating_sub(self.desired_count);
         if surplus == 0 {
             return;
         }
@@ -182,7 +182,7 @@ impl PlaneCandidates {
         let is_first = |place: usize| role == Role::ControlPlane && place == 0;
         let priority = |(place, name): &(usize, MachineName)| {
             let was_selected = selected.iter().any(|selected| selected == name.as_str());
-            let works = readiness::judge(inventory, name, role, None).is_alive();
+            let works = readiness::machine_state(inventory, name, role, None).is_alive();
             (
                 is_first(*place),
                 !self.mismatched.contains(name),
@@ -214,9 +214,9 @@ fn examine(
         .claimed(role)
         .map(|(name, _)| name.clone())
         .collect();
-    let wanted = plane.size();
+    let desired_count = plane.size();
     let mut examined = PlaneCandidates {
-        wanted,
+        desired_count,
         members: vec![],
         leaving: vec![],
         mismatched: BTreeSet::new(),
@@ -261,7 +261,7 @@ fn examine(
         }
     };
 
-    let missing = wanted.saturating_sub(examined.members.len());
+    let missing = desired_count.saturating_sub(examined.members.len());
     let claimable = missing + examined.replacements(inventory, role);
     // A machine that has lost its claim may still have a configuration for the other role.
     let is_named = examined.is_named;
@@ -275,7 +275,7 @@ fn examine(
             .machines
             .get(&name)
             .is_some_and(|machine| observed.had_role(machine, role))
-            && (inventory.get(&name).configuration.is_some() || observed.has_answered());
+            && (inventory.get(&name).configuration.is_some() || observed.has_responded());
         let availability = match other_role(&name) {
             _ if is_former_member => Availability::Free,
             Some(other) => Availability::Skipped(Skipped::OtherRole(other)),

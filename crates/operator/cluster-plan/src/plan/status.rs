@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::{
     KubernetesClusterStatus, Phase, PlaneStatus, Revision, conditions as kind,
 };
@@ -37,22 +37,22 @@ use super::{Assessment, actions};
 /// The status, reason and message of one condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct ConditionState {
-    truth: Truth,
+    status: ConditionStatus,
     reason: Reason,
     message: String,
 }
 
 impl ConditionState {
-    fn new(truth: impl Into<Truth>, reason: Reason, message: impl Into<String>) -> Self {
+    fn new(status: impl Into<ConditionStatus>, reason: Reason, message: impl Into<String>) -> Self {
         Self {
-            truth: truth.into(),
+            status: status.into(),
             reason,
             message: message.into(),
         }
     }
 
     fn is_true(&self) -> bool {
-        self.truth == Truth::True
+        self.status == ConditionStatus::True
     }
 }
 
@@ -130,7 +130,7 @@ fn with_conditions<const N: usize>(
         condition::set(
             &mut conditions,
             kind,
-            state.truth,
+            state.status,
             state.reason,
             state.message,
             observed.cluster.metadata.generation,
@@ -182,8 +182,8 @@ impl Report<'_> {
             .into_iter()
             .filter_map(|plane| plane.shortage.as_ref())
             .collect();
-        let count = selection.control_plane.wanted + selection.workers.wanted;
-        let (truth, reason, mut messages) = match shortages.first() {
+        let count = selection.control_plane.desired_count + selection.workers.desired_count;
+        let (status, reason, mut messages) = match shortages.first() {
             None => {
                 let claimed = format!("{count} machines are claimed");
                 (true, Reason::Selected, vec![claimed])
@@ -193,15 +193,15 @@ impl Report<'_> {
                 (false, first.reason, messages.collect())
             }
         };
-        messages.extend(selection.kept().map(Kept::sentence));
-        if !selection.releases.is_empty() && actions::has_unseen_nodes(self.observed) {
+        messages.extend(selection.kept().map(Kept::describe));
+        if !selection.releases.is_empty() && actions::may_have_unlisted_nodes(self.observed) {
             let names: Vec<&str> = selection.releases.iter().map(MachineName::as_str).collect();
             messages.push(format!(
                 "cannot release {} until the workload cluster is reachable, because a Node may have to be deleted first",
                 names.join(", ")
             ));
         }
-        ConditionState::new(truth, reason, messages.join(". "))
+        ConditionState::new(status, reason, messages.join(". "))
     }
 
     fn source_resolved(&self) -> ConditionState {
@@ -224,7 +224,7 @@ impl Report<'_> {
     }
 
     fn plane_ready(&self, role: Role, plane: &PlaneSelection) -> ConditionState {
-        if plane.wanted == 0 {
+        if plane.desired_count == 0 {
             return ConditionState::new(true, Reason::NoWorkers, "the spec requests no machines");
         }
         if let Some(lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
@@ -232,8 +232,8 @@ impl Report<'_> {
         }
         let members: Vec<&MachineState> = self.members(role).collect();
         let ready = members.iter().filter(|member| member.is_ready()).count();
-        let count = format!("{ready} of {} machines are ready", plane.wanted);
-        if ready == plane.wanted {
+        let count = format!("{ready} of {} machines are ready", plane.desired_count);
+        if ready == plane.desired_count {
             let kind = match role {
                 Role::ControlPlane => kind::CONTROL_PLANE_READY,
                 Role::Worker => kind::DATA_PLANE_READY,
@@ -285,7 +285,7 @@ impl Report<'_> {
         let secret = naming::kubeconfig(&self.observed.name());
         match &self.observed.kubeconfig {
             KubeconfigState::Published(published) => self.published(published, &secret),
-            KubeconfigState::Proven(kubeconfig) => ConditionState::new(
+            KubeconfigState::Verified(kubeconfig) => ConditionState::new(
                 false,
                 Reason::WaitingForControlPlane,
                 format!(
@@ -320,7 +320,7 @@ impl Report<'_> {
                 let message = format!("the kubeconfig in Secret {secret} is invalid: {why}{tried}");
                 ConditionState::new(false, Reason::KubeconfigInvalid, message)
             }
-            Some(Need::Refused) if self.observed.workload.is_long_silent(self.now) => {
+            Some(Need::Refused) if self.observed.workload.is_long_unreachable(self.now) => {
                 ConditionState::new(
                     false,
                     Reason::KubeconfigRefused,
@@ -329,7 +329,7 @@ impl Report<'_> {
                     ),
                 )
             }
-            Some(Need::Ending) => {
+            Some(Need::Expiring) => {
                 let contents = published.contents.as_ref().ok();
                 let until = contents.and_then(Contents::validity);
                 let until = until.map(|validity| validity.until.to_string());
@@ -339,7 +339,7 @@ impl Report<'_> {
                 );
                 ConditionState::new(true, Reason::KubeconfigEnding, message)
             }
-            Some(Need::Refused | Need::Silent) | None => ConditionState::new(
+            Some(Need::Refused | Need::Unreachable) | None => ConditionState::new(
                 true,
                 Reason::Published,
                 format!("the kubeconfig is in Secret {secret}"),
@@ -352,9 +352,11 @@ impl Report<'_> {
     fn unless_uncertain(&self, kind: &str, state: ConditionState) -> ConditionState {
         let workload = &self.observed.workload;
         let was_true = condition::is_true(&last_status(self.observed).conditions, kind);
-        match workload.doubt(self.now) {
-            Some(why) if state.is_true() && (!was_true || workload.is_long_silent(self.now)) => {
-                ConditionState::new(Truth::Unknown, Reason::ClusterUnreachable, why)
+        match workload.uncertainty(self.now) {
+            Some(why)
+                if state.is_true() && (!was_true || workload.is_long_unreachable(self.now)) =>
+            {
+                ConditionState::new(ConditionStatus::Unknown, Reason::ClusterUnreachable, why)
             }
             _ => state,
         }
@@ -362,17 +364,21 @@ impl Report<'_> {
 
     fn nodes_healthy(&self) -> ConditionState {
         match &self.observed.workload {
-            Workload::NotAsked => ConditionState::new(
-                Truth::Unknown,
+            Workload::NotQueried => ConditionState::new(
+                ConditionStatus::Unknown,
                 Reason::WaitingForControlPlane,
                 "waiting for a kubeconfig to query the workload cluster",
             ),
             Workload::Unreachable { message, .. }
-                if self.observed.workload.is_long_silent(self.now) =>
+                if self.observed.workload.is_long_unreachable(self.now) =>
             {
-                ConditionState::new(Truth::Unknown, Reason::ClusterUnreachable, message)
+                ConditionState::new(
+                    ConditionStatus::Unknown,
+                    Reason::ClusterUnreachable,
+                    message,
+                )
             }
-            Workload::Unreachable { .. } | Workload::Answers(_) => {
+            Workload::Unreachable { .. } | Workload::Reachable(_) => {
                 self.unless_uncertain(kind::NODES_HEALTHY, self.nodes_by_last_response())
             }
         }
@@ -386,7 +392,7 @@ impl Report<'_> {
             .filter_map(|member| match &member.node {
                 NodeState::Missing(_) => Some(format!("{} has no Node", member.machine)),
                 NodeState::NotReady(why) => Some(format!("{}: {why}", member.machine)),
-                NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { .. } => None,
+                NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { .. } => None,
             })
             .collect();
         if unhealthy.is_empty() {
@@ -437,9 +443,9 @@ impl Report<'_> {
             .filter(|state| !state.is_true())
             .collect();
         // A False condition is more informative than an Unknown one.
-        failing.sort_by_key(|state| state.truth == Truth::Unknown);
+        failing.sort_by_key(|state| state.status == ConditionStatus::Unknown);
         match failing.first() {
-            Some(state) => ConditionState::new(state.truth, state.reason, &*state.message),
+            Some(state) => ConditionState::new(state.status, state.reason, &*state.message),
             None => {
                 let count = self.assessment.members.len();
                 let message = format!("{count} machines are ready");
@@ -489,7 +495,7 @@ impl Report<'_> {
         ]
         .map(|(role, plane)| self.serves(role, plane, has_served));
         // The phase does not advance while the state of the workload cluster is unknown or stale.
-        let is_uncertain = self.observed.workload.doubt(self.now).is_some();
+        let is_uncertain = self.observed.workload.uncertainty(self.now).is_some();
         let may_be_ready = !is_uncertain || was(&[Phase::Ready]);
         let may_serve = !is_uncertain || was(&[Phase::Ready, Phase::ControlPlaneReady]);
         if ready.is_true() {
@@ -523,9 +529,9 @@ impl Report<'_> {
         let before = last_status(self.observed).revision;
         let members = &self.assessment.members;
         let all_are_current = !members.is_empty() && members.iter().all(MachineState::is_current);
-        match &self.assessment.wanted {
-            Some(wanted) if all_are_current && (before.is_some() || ready.is_true()) => {
-                Some(wanted.revision())
+        match &self.assessment.desired_state {
+            Some(desired_state) if all_are_current && (before.is_some() || ready.is_true()) => {
+                Some(desired_state.revision())
             }
             _ => before,
         }
@@ -572,7 +578,7 @@ impl Report<'_> {
             .collect();
         PlaneStatus {
             ready: count(ready.iter()),
-            total: i32::try_from(plane.wanted).unwrap_or(i32::MAX),
+            total: i32::try_from(plane.desired_count).unwrap_or(i32::MAX),
             updated: count(self.members(role).filter(|member| {
                 member.updated && member.configuration == ConfigurationState::Applied
             })),

@@ -10,7 +10,7 @@ use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use super::Intervals;
 use super::topology::without_join;
 use crate::action::Action;
-use crate::fixtures::{World, answers, at, by_label, name, named};
+use crate::fixtures::{World, at, by_label, name, named, reachable};
 use crate::observed::{KubeconfigState, Node, OwnedSecret, Problem, Source};
 use kube::ResourceExt;
 use nico_api::labels;
@@ -45,14 +45,16 @@ fn action_names(world: &World) -> Vec<String> {
             Action::StageConfiguration(written) => {
                 format!("stage {}", written.spec.machine_ref.name)
             }
-            Action::InformMachine(written) => format!("retarget {}", written.spec.machine_ref.name),
-            Action::SettleConfiguration(written) => {
+            Action::UpdateJoinTarget(written) => {
+                format!("retarget {}", written.spec.machine_ref.name)
+            }
+            Action::CompleteUpdate(written) => {
                 format!("complete {}", written.spec.machine_ref.name)
             }
             Action::RollBackConfiguration { configuration, .. } => {
                 format!("roll back {}", configuration.spec.machine_ref.name)
             }
-            Action::NoteFailure { configuration, .. } => {
+            Action::RecordFailure { configuration, .. } => {
                 format!("record failure {}", configuration.spec.machine_ref.name)
             }
             Action::DrainNode { node, .. } => format!("drain {node}"),
@@ -189,7 +191,7 @@ fn no_update_starts_while_the_source_is_not_resolved() {
 
     world.observed.source = pushed;
     world.step();
-    world.say("w-01", "RolledBack", "status 4");
+    world.report_not_ready("w-01", "RolledBack", "status 4");
     world.step();
     world.apply("w-01");
     world.step();
@@ -265,7 +267,7 @@ fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
     world.apply_all();
     assert_eq!(action_names(&world), ["update w-01"]);
     world.step();
-    world.say("w-01", "ActivationFailed", "exit status 4");
+    world.report_not_ready("w-01", "ActivationFailed", "exit status 4");
     assert_eq!(action_names(&world), ["roll back w-01"]);
     world.step();
     let spec = &world.configuration("w-01").spec;
@@ -313,7 +315,7 @@ fn reverting_to_the_old_commit_finishes_a_failed_rollout() {
     world.step();
     world.apply_all();
     world.step();
-    world.say("w-01", "RolledBack", "not confirmed in time");
+    world.report_not_ready("w-01", "RolledBack", "not confirmed in time");
     world.step();
     push(&mut world, "a");
     run(&mut world);
@@ -378,7 +380,7 @@ fn a_failed_configuration_fails_the_cluster_until_it_is_fixed() {
     for _ in 0..3 {
         world.step();
     }
-    world.say("cp-01", "EvaluationFailed", "attribute 'cp-01' missing");
+    world.report_not_ready("cp-01", "EvaluationFailed", "attribute 'cp-01' missing");
     let generation = world.configuration("cp-01").metadata.generation;
     let conditions = &mut world
         .configuration("cp-01")
@@ -389,7 +391,7 @@ fn a_failed_configuration_fails_the_cluster_until_it_is_fixed() {
     condition::set(
         conditions,
         "Stalled",
-        condition::Truth::True,
+        condition::ConditionStatus::True,
         "WaitingForChange",
         "",
         generation,
@@ -429,9 +431,9 @@ fn a_cluster_is_ready_once_its_nodes_are_ready_and_its_kubeconfig_is_published()
         ready,
         ..Node::default()
     };
-    world.observed.workload = answers(vec![node("cp-01", true)]);
+    world.observed.workload = reachable(vec![node("cp-01", true)]);
     assert_eq!(condition(&world, kind::READY).1, "WaitingForNodes");
-    world.observed.workload = answers(vec![node("cp-01", true), node("w-01", true)]);
+    world.observed.workload = reachable(vec![node("cp-01", true), node("w-01", true)]);
     let plan = world.step();
     assert_eq!(plan.status.phase, Some(Phase::Ready));
     assert_eq!(plan.status.data_plane_ready.as_deref(), Some("1/1"));
@@ -439,8 +441,8 @@ fn a_cluster_is_ready_once_its_nodes_are_ready_and_its_kubeconfig_is_published()
         plan.status.kubeconfig_secret.as_deref(),
         Some("home-kubeconfig")
     );
-    assert_eq!(plan.look_again, Intervals::default().ready);
-    world.observed.workload = answers(vec![node("cp-01", true), node("w-01", false)]);
+    assert_eq!(plan.requeue_after, Intervals::default().ready);
+    world.observed.workload = reachable(vec![node("cp-01", true), node("w-01", false)]);
     assert_eq!(world.plan().status.phase, Some(Phase::ControlPlaneReady));
     assert_eq!(condition(&world, kind::NODES_HEALTHY).0, "False");
 }
@@ -475,7 +477,7 @@ fn a_removed_worker_leaves_once_all_other_machines_are_healthy() {
         selected.2.contains("cannot release w-02 until"),
         "{selected:?}"
     );
-    world.observed.workload = answers(vec![Node {
+    world.observed.workload = reachable(vec![Node {
         name: "w-02".to_owned(),
         ..Node::default()
     }]);
@@ -493,7 +495,7 @@ fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged(
     world.observed.machines.remove(&name("w-02"));
     // The machine may have a Node until the workload cluster shows otherwise.
     assert_eq!(action_names(&world), ["stage cp-01", "stage w-01"]);
-    world.observed.workload = answers(vec![]);
+    world.observed.workload = reachable(vec![]);
     assert!(
         action_names(&world).contains(&"remove w-02".to_owned()),
         "{:?}",
@@ -566,11 +568,11 @@ fn a_kubeconfig_problem_is_reported() {
         condition(&world, kind::KUBECONFIG_AVAILABLE).1,
         "KubeconfigNotFound"
     );
-    let look_again =
-        |second| super::plan(&world.observed, &Intervals::default(), at(second)).look_again;
-    assert_eq!(look_again(1010), Intervals::default().starting);
+    let requeue_after =
+        |second| super::plan(&world.observed, &Intervals::default(), at(second)).requeue_after;
+    assert_eq!(requeue_after(1010), Intervals::default().starting);
     assert_eq!(
-        look_again(5000),
+        requeue_after(5000),
         Intervals::default().unready,
         "the cluster has been unready for a long time"
     );

@@ -25,14 +25,14 @@ pub struct Topology {
     /// The control plane endpoint, if the cluster has one.
     pub endpoint: Option<Endpoint>,
     /// The control plane nodes, in the order in which they were selected.
-    pub control_plane: Vec<Member>,
+    pub control_plane: Vec<MachineEntry>,
     /// The workers, in the order in which they were selected.
-    pub workers: Vec<Member>,
+    pub workers: Vec<MachineEntry>,
 }
 
 /// A machine's entry in `cluster.nix`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Member {
+pub struct MachineEntry {
     /// Name of the Machine.
     pub name: String,
     /// The machine's address, or its host name if the Machine has no address.
@@ -41,7 +41,7 @@ pub struct Member {
     pub hostname: String,
 }
 
-impl Member {
+impl MachineEntry {
     /// The entry for `machine`.
     pub fn new(name: &MachineName, machine: &Machine) -> Self {
         let hostname = machine
@@ -74,7 +74,7 @@ impl Topology {
 
 /// Adds the join target to a `cluster.nix`. A machine that starts with an empty disk joins `server`,
 /// or initializes the cluster if `server` is the machine itself.
-pub fn with_join(text: &str, server: &Member) -> String {
+pub fn with_join(text: &str, server: &MachineEntry) -> String {
     let shared = text.strip_suffix(END).unwrap_or(text);
     format!("{shared}{JOIN}{};\n{END}", entry(server))
 }
@@ -110,7 +110,7 @@ fn endpoint(endpoint: &Endpoint) -> String {
     }
 }
 
-fn list(members: &[Member]) -> String {
+fn list(members: &[MachineEntry]) -> String {
     if members.is_empty() {
         return "[ ]".to_owned();
     }
@@ -121,7 +121,7 @@ fn list(members: &[Member]) -> String {
     format!("[\n{entries}  ]")
 }
 
-fn entry(member: &Member) -> String {
+fn entry(member: &MachineEntry) -> String {
     format!(
         "{{ name = {}; ip = {}; hostname = {}; }}",
         quote(&member.name),
@@ -157,8 +157,8 @@ mod tests {
     use std::io::{ErrorKind, Write};
     use std::process::{Command, Stdio};
 
-    fn member(name: &str, ip: &str) -> Member {
-        Member {
+    fn member(name: &str, ip: &str) -> MachineEntry {
+        MachineEntry {
             name: name.to_owned(),
             ip: ip.to_owned(),
             hostname: format!("{name}.lan"),
@@ -231,12 +231,12 @@ mod tests {
         let name: MachineName = "cp-01".parse().unwrap();
         let mut machine = Machine::default();
         machine.spec.hostname = Some("cp-01.lan".to_owned());
-        assert_eq!(Member::new(&name, &machine).ip, "cp-01.lan");
+        assert_eq!(MachineEntry::new(&name, &machine).ip, "cp-01.lan");
         machine.spec.hostname = None;
         machine.spec.ip_address = Some("10.0.0.11".to_owned());
         assert_eq!(
-            Member::new(&name, &machine),
-            Member {
+            MachineEntry::new(&name, &machine),
+            MachineEntry {
                 name: "cp-01".to_owned(),
                 ip: "10.0.0.11".to_owned(),
                 hostname: "cp-01".to_owned()

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{KubernetesCluster, NixosConfiguration};
-use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, Rival};
+use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, OtherCluster};
 use nico_cluster_plan::role::Role;
 use serde_json::json;
 
@@ -108,7 +108,7 @@ impl Cluster {
     }
 
     /// Whether an operator has ever reached the cluster's API.
-    pub(crate) fn has_answered(&self) -> bool {
+    pub(crate) fn has_responded(&self) -> bool {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
     }
 
@@ -167,15 +167,15 @@ impl Cluster {
     }
 
     /// Whether the status reports the state of the workload cluster as unknown.
-    pub(crate) fn was_in_doubt(&self) -> bool {
+    pub(crate) fn was_uncertain(&self) -> bool {
         let status = self.object.status.iter();
         status
             .flat_map(|status| &status.conditions)
             .any(|condition| condition.reason == "ClusterUnreachable")
     }
 
-    pub(crate) fn as_other_cluster(&self) -> Rival {
-        Rival {
+    pub(crate) fn as_other_cluster(&self) -> OtherCluster {
+        OtherCluster {
             uid: self.object.uid().unwrap(),
             created: self.object.metadata.creation_timestamp.as_ref().unwrap().0,
             control_plane: self.object.spec.control_plane.clone(),
@@ -198,7 +198,7 @@ impl NodeObject {
             ready: self.reports_ready,
             message: "kubelet stopped posting status".to_owned(),
             unschedulable: self.unschedulable,
-            repels_pods: self.is_tainted,
+            is_tainted: self.is_tainted,
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
             machine_id: Some(self.installation.to_string()),
             lease: with_lease.then(|| at(self.renewed_at)),

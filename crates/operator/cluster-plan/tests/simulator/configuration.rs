@@ -1,7 +1,7 @@
 //! Reads a NixosConfiguration, and writes its status as the machine controllers do.
 
 use kube::ResourceExt;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::reason::ConfigurationReason as Reason;
@@ -46,7 +46,7 @@ pub(crate) fn report(
     let status = configuration.status.get_or_insert_default();
     status.observed_generation = generation;
     let mut set = |kind: &str, truth: bool, reason: &str| {
-        let truth = Truth::from(truth);
+        let truth = ConditionStatus::from(truth);
         condition::set(
             &mut status.conditions,
             kind,

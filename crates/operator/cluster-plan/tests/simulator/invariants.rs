@@ -22,8 +22,8 @@ use nico_api::{Machine, NixosConfiguration, condition, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Node, Observed, Source, Workload};
 use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::is_same_revision;
-use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
 
@@ -36,7 +36,7 @@ pub(crate) use safety::{
 };
 
 /// Seconds for which a cluster may be unreachable before its state counts as unknown.
-const SILENCE: i64 = 60;
+const UNREACHABLE_TIMEOUT: i64 = 60;
 
 /// No machine is in two clusters, and none has a configuration without a claim.
 pub(crate) fn of_world(world: &World) -> Result<(), String> {
@@ -101,7 +101,7 @@ fn health(
             continue;
         }
         if let Workload::Unreachable { since, .. } = observed.workload
-            && world.now - since.as_second() >= SILENCE
+            && world.now - since.as_second() >= UNREACHABLE_TIMEOUT
         {
             return Err(format!(
                 "{kind} is true for a cluster that has been unreachable since {}",
@@ -208,14 +208,16 @@ pub(crate) fn of_plan(
         return Err("a node is updated before the revision is staged on every machine".to_owned());
     }
     let nodes = match &observed.workload {
-        Workload::Answers(view) => view.nodes.clone(),
-        Workload::NotAsked | Workload::Unreachable { .. } => vec![],
+        Workload::Reachable(view) => view.nodes.clone(),
+        Workload::NotQueried | Workload::Unreachable { .. } => vec![],
     };
     let activations: Vec<Activation<'_>> = activated
         .iter()
         .map(|configuration| Activation {
             role: role(configuration),
-            is_in_progress: Marks::of(configuration).changing_since.is_some(),
+            is_in_progress: RolloutAnnotations::of(configuration)
+                .changing_since
+                .is_some(),
             node: nodes
                 .iter()
                 .find(|node| node.name == configuration.spec.machine_ref.name),
@@ -309,7 +311,7 @@ fn one_control_plane(
         .filter(|it| it.role == Role::ControlPlane)
         .collect();
     let in_progress = changing(world, number, &members(observed, plan), Role::ControlPlane);
-    let is_reachable = matches!(observed.workload, Workload::Answers(_));
+    let is_reachable = matches!(observed.workload, Workload::Reachable(_));
     if is_reachable && activations.len() + in_progress > 1 && !activations.is_empty() {
         return Err(format!(
             "{} control plane updates start while {in_progress} are in progress",
@@ -342,7 +344,7 @@ fn workers(
             && role(configuration) == Role::Worker
             // Without a Node or a record of having run, the machine is indistinguishable from a new one.
             && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
-            && Marks::of(configuration).changing_since.is_none()
+            && RolloutAnnotations::of(configuration).changing_since.is_none()
             && !nodes.iter().any(|node| node.name == *machine && node.ready)
     };
     let members = members(observed, plan);
@@ -374,9 +376,9 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
 
 /// Whether the machine already runs the desired spec, because its staged one was never activated.
 fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> bool {
-    let marks = Marks::of(existing);
-    let runs = marks.previous();
-    marks.changing_since.is_none()
+    let annotations = RolloutAnnotations::of(existing);
+    let runs = annotations.previous();
+    annotations.changing_since.is_none()
         && runs.is_some_and(|runs| is_same_revision(&runs, &desired.spec))
 }
 
@@ -394,8 +396,12 @@ fn changing(world: &World, number: usize, members: &[&NixosConfiguration], desir
         .iter()
         .filter(|configuration| role(configuration) == desired && !configuration.spec.hold)
         .filter(|configuration| has_joined(world, number, configuration))
-        .filter(|configuration| Marks::of(configuration).changing_since.is_some())
-        .filter(|configuration| Marks::of(configuration).failure.is_none())
+        .filter(|configuration| {
+            RolloutAnnotations::of(configuration)
+                .changing_since
+                .is_some()
+        })
+        .filter(|configuration| RolloutAnnotations::of(configuration).failure.is_none())
         .count()
 }
 

@@ -10,7 +10,7 @@ use nico_api::{MachineOperation, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
-use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{self, Intervals};
 
 use crate::configuration::machine_of;
@@ -181,11 +181,11 @@ impl World {
             Action::CreateConfiguration(configuration)
             | Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
-            | Action::InformMachine(configuration)
+            | Action::UpdateJoinTarget(configuration)
             | Action::RecordHealth(configuration)
-            | Action::SettleConfiguration(configuration)
+            | Action::CompleteUpdate(configuration)
             | Action::RollBackConfiguration { configuration, .. }
-            | Action::NoteFailure { configuration, .. } => self.store(number, configuration),
+            | Action::RecordFailure { configuration, .. } => self.store(number, configuration),
             Action::DeleteConfiguration { name, .. } => {
                 let now = at(self.now);
                 if let Some(found) = self.clusters[number].configurations.get_mut(name) {
@@ -353,7 +353,7 @@ fn short(action: &Action) -> String {
             format!(
                 "health of {}: {:?}",
                 it.name_any(),
-                Marks::of(it).health_check.phase
+                RolloutAnnotations::of(it).health_check.phase
             )
         }
         Action::RemoveEtcdMember { operation, member } => {
@@ -362,13 +362,13 @@ fn short(action: &Action) -> String {
                 operation.spec.machine_ref.name
             )
         }
-        Action::InformMachine(it) => format!("update join target of {}", it.name_any()),
-        Action::SettleConfiguration(it) => format!("complete update of {}", it.name_any()),
+        Action::UpdateJoinTarget(it) => format!("update join target of {}", it.name_any()),
+        Action::CompleteUpdate(it) => format!("complete update of {}", it.name_any()),
         Action::RollBackConfiguration {
             configuration,
             failure,
         } => format!("roll back {}: {failure:?}", configuration.name_any()),
-        Action::NoteFailure {
+        Action::RecordFailure {
             configuration,
             failure,
         } => format!(

@@ -83,6 +83,6 @@ impl Script {
 
 /// The beginning of a violation without its numbers, which is the same for every machine.
 pub(crate) fn kind(violation: &str) -> String {
-    let sentence = violation.split(['\n', ':', '(', '[']).next().unwrap();
-    sentence.replace(|it: char| it.is_ascii_digit(), "")
+    let describe = violation.split(['\n', ':', '(', '[']).next().unwrap();
+    describe.replace(|it: char| it.is_ascii_digit(), "")
 }

@@ -108,11 +108,11 @@ impl Token {
 
     /// The Secret and its copies, as the operator observes them.
     pub(crate) fn secrets(&self) -> Secrets {
-        let copies = self.copies.iter().map(|(name, (_, made))| {
+        let copies = self.copies.iter().map(|(name, (_, created))| {
             let copy = SecretCopy {
                 of: self.secret(),
                 uid: name.clone(),
-                made: Some(at(*made)),
+                created: Some(at(*created)),
             };
             (name.clone(), copy)
         });

@@ -11,7 +11,7 @@ use nico_cluster_plan::observed::{
     Etcd, EtcdMember, KubeconfigState, Node, ObjectVersion, Observed, Problem, Published, Source,
     View, Workload,
 };
-use nico_cluster_plan::plan::questions;
+use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
 
 use crate::events::Distribution;
@@ -31,14 +31,14 @@ impl World {
     /// Builds the snapshot of a cluster. Like the real operator, this runs only the planner's queries.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
-        let hosts = questions::hosts_to_inspect(&observed).into_iter();
+        let hosts = queries::hosts_to_inspect(&observed).into_iter();
         observed.inspections = hosts.map(|it| (it.clone(), self.inspect(&it))).collect();
         observed.just_failed = self.just_failed(number, &observed);
         let has_kubeconfig = |machine: &MachineName| {
             self.hosts[machine].can_be_reached(self.now) && self.api_server_works(number, machine)
         };
-        if !observed.has_answered()
-            && questions::first_kubeconfig(&observed)
+        if !observed.has_responded()
+            && queries::first_kubeconfig(&observed)
                 .iter()
                 .any(has_kubeconfig)
         {
@@ -52,8 +52,8 @@ impl World {
             });
             self.clusters[number].kubeconfig = observed.kubeconfig.clone();
         }
-        if observed.has_answered() {
-            observed.workload = self.workload(number, questions::is_rollout_under_way(&observed));
+        if observed.has_responded() {
+            observed.workload = self.workload(number, queries::is_rollout_in_progress(&observed));
         }
         observed
     }
@@ -77,7 +77,7 @@ impl World {
     fn objects(&self, number: usize) -> Observed {
         let cluster = &self.clusters[number];
         let others = self.clusters.iter().enumerate();
-        let rivals = others
+        let other_clusters = others
             .filter(|(other, cluster)| *other != number && !cluster.is_gone)
             .filter(|(_, cluster)| cluster.object.metadata.deletion_timestamp.is_none())
             .map(|(_, cluster)| cluster.as_other_cluster());
@@ -85,8 +85,8 @@ impl World {
             cluster: cluster.object.clone(),
             machines: self.machines.clone(),
             unreadable_machines: BTreeMap::new(),
-            rivals: rivals.collect(),
-            gone_clusters: self
+            other_clusters: other_clusters.collect(),
+            deleted_clusters: self
                 .clusters
                 .iter()
                 .flat_map(|cluster| {
@@ -130,7 +130,7 @@ impl World {
             secrets: cluster.token.secrets(),
             has_bootstrap_token: true,
             kubeconfig: cluster.kubeconfig.clone(),
-            workload: Workload::NotAsked,
+            workload: Workload::NotQueried,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
             operations: self.operations.clone(),
@@ -141,25 +141,25 @@ impl World {
         let now = at(self.now);
         let is_reachable = self.is_reachable(number);
         let cluster = &mut self.clusters[number];
-        let was_in_doubt = cluster.was_in_doubt();
+        let was_uncertain = cluster.was_uncertain();
         let contact = &mut cluster.operator.contact;
-        let contact = contact.get_or_insert_with(|| Contact::new(was_in_doubt));
+        let contact = contact.get_or_insert_with(|| Contact::new(was_uncertain));
         if !is_reachable {
             return Workload::Unreachable {
-                is_refusal: false,
+                is_rejected: false,
                 since: contact.failed(now),
                 last_nodes: cluster.operator.last_nodes.clone(),
                 message: "connection timed out".to_owned(),
             };
         }
-        let back_since = contact.answered(now);
+        let recovered_at = contact.responded(now);
         let nodes: Vec<Node> = cluster
             .nodes
             .iter()
             .map(|(name, node)| node.observed(name, with_leases))
             .collect();
         cluster.operator.last_nodes = Some(nodes.clone());
-        if back_since == Some(now) {
+        if recovered_at == Some(now) {
             cluster.operator.unnoticed = cluster.unnoticed.clone();
         }
         let draining = cluster
@@ -185,21 +185,21 @@ impl World {
             (machine.to_string(), state)
         });
         let members = members.collect();
-        Workload::Answers(View {
+        Workload::Reachable(View {
             nodes,
             not_ready: None,
             etcd: match shows_etcd {
                 true => Etcd::Members(members),
-                false => Etcd::Unseen,
+                false => Etcd::NotVisible,
             },
-            voted: cluster
+            promoted_at: cluster
                 .etcd
                 .promoted_at
                 .filter(|_| cluster.shape.distribution == Distribution::K3s)
                 .map(at),
             draining,
             node_passwords: BTreeMap::new(),
-            back_since,
+            recovered_at,
         })
     }
 }

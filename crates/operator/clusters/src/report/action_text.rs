@@ -8,8 +8,8 @@ use nico_api::{NixosConfiguration, NixosConfigurationSpec};
 use crate::action::{Action, Description};
 use crate::observed::Observed;
 use crate::plan::Assessment;
-use crate::plan::configuration::follows_a_secret;
-use crate::plan::marks::Marks;
+use crate::plan::annotations::RolloutAnnotations;
+use crate::plan::configuration::references_secret_directly;
 use crate::plan::rollout::{Move, State};
 use crate::role::Role;
 
@@ -45,7 +45,7 @@ pub(super) fn of(
         Action::UpdateConfiguration(desired) => explainer
             .describe_update(desired)
             .unwrap_or_else(|| (what, explainer.describe_difference(desired))),
-        Action::InformMachine(desired) if explainer.follows_a_secret(desired) => (
+        Action::UpdateJoinTarget(desired) if explainer.references_secret_directly(desired) => (
             format!(
                 "switch {} to immutable copies of the Secrets that it uses",
                 desired.spec.machine_ref.name
@@ -68,7 +68,8 @@ impl Explainer<'_> {
             Role::ControlPlane => &assessment.selection.control_plane,
             Role::Worker => &assessment.selection.workers,
         });
-        let (claimed, desired) = plane.map_or((0, 0), |plane| (plane.members.len(), plane.wanted));
+        let (claimed, desired) =
+            plane.map_or((0, 0), |plane| (plane.members.len(), plane.desired_count));
         match claimed < desired {
             true => format!("the {} has {claimed} of {desired} machines", role.plane()),
             false => format!(
@@ -101,9 +102,9 @@ impl Explainer<'_> {
         }
     }
 
-    fn follows_a_secret(&self, desired: &NixosConfiguration) -> bool {
+    fn references_secret_directly(&self, desired: &NixosConfiguration) -> bool {
         let existing = self.observed.configurations.get(&desired.name_any());
-        existing.is_some_and(|existing| follows_a_secret(&existing.spec, &desired.spec))
+        existing.is_some_and(|existing| references_secret_directly(&existing.spec, &desired.spec))
     }
 
     /// Describes an `UpdateConfiguration` action, whose meaning depends on the planned move.
@@ -121,7 +122,7 @@ impl Explainer<'_> {
                 format!("activate the staged {revision} on {machine} to join the cluster"),
                 "the machines before it have joined".to_owned(),
             ),
-            Move::Correct => (
+            Move::ReplaceFirstRevision => (
                 format!(
                     "update NixosConfiguration {} to {revision}",
                     desired.name_any()
@@ -146,7 +147,7 @@ impl Explainer<'_> {
         let Some(existing) = existing else {
             return format!("{machine} has no configuration");
         };
-        let previous = Marks::of(existing).previous();
+        let previous = RolloutAnnotations::of(existing).previous();
         let current = previous
             .as_ref()
             .filter(|_| existing.spec.hold)

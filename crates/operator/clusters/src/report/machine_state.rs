@@ -13,7 +13,7 @@ use nico_terminal::tree::Tone;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::marks::Marks;
+use crate::plan::annotations::RolloutAnnotations;
 use crate::plan::readiness::{ConfigurationState, configuration_state};
 
 /// The state of a machine in its cluster.
@@ -149,7 +149,7 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
         };
         return (state, None);
     };
-    let marks = Marks::of(configuration);
+    let annotations = RolloutAnnotations::of(configuration);
     let transitioned_at =
         ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
     if let Some(deleted) = &configuration.metadata.deletion_timestamp {
@@ -161,10 +161,10 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
     if !inputs.is_desired {
         return (MachineState::Leaving, None);
     }
-    if marks.failure.is_some() {
-        return (MachineState::Failed, marks.changing_since.map(Time));
+    if annotations.failure.is_some() {
+        return (MachineState::Failed, annotations.changing_since.map(Time));
     }
-    if let Some(since) = marks.changing_since {
+    if let Some(since) = annotations.changing_since {
         return (MachineState::Changing, Some(Time(since)));
     }
     let state = match configuration_state(configuration) {
@@ -204,7 +204,7 @@ fn is_ready(inputs: &MachineInputs<'_>) -> bool {
 }
 
 fn failure_of(inputs: &MachineInputs<'_>) -> Option<String> {
-    let failure = Marks::of(inputs.configuration?).failure?;
+    let failure = RolloutAnnotations::of(inputs.configuration?).failure?;
     Some(format!("{}: {}", failure.step, failure.message))
 }
 

@@ -184,7 +184,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         blockers: plan.status.blockers.clone(),
         later: vec![],
         remarks: vec![],
-        look_again_seconds: plan.look_again.as_secs(),
+        look_again_seconds: plan.requeue_after.as_secs(),
     };
     let message = |kind: &str| {
         let conditions = &plan.status.conditions;
@@ -199,9 +199,9 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
     };
     report.state = state_of(&assessment);
     report.target = assessment
-        .wanted
+        .desired_state
         .as_ref()
-        .map(plan::configuration::Wanted::revision);
+        .map(plan::configuration::DesiredState::revision);
     report.order = assessment.rollout.order.as_ref().map(OrderReport::of);
     if plan.actions.contains(&Action::AddFinalizer) {
         let first = "further steps are planned once the finalizer has been added";
@@ -217,13 +217,13 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .remarks
         .extend(assessment.rollout.remarks.iter().cloned());
     let kept = assessment.selection.kept();
-    report.remarks.extend(kept.map(Kept::sentence));
+    report.remarks.extend(kept.map(Kept::describe));
     if observed.cluster.spec.paused && report.state != PlanState::Paused {
         let paused = "spec.paused is set: no further update is started";
         report.remarks.push(paused.to_owned());
     }
     if let State::Failed { machine, failure } = &assessment.rollout.state {
-        report.remarks.push(failure.sentence(machine));
+        report.remarks.push(failure.describe(machine));
     }
     report.remarks.extend(caveats(observed));
     report.steps = steps;
@@ -269,7 +269,7 @@ fn kubeconfig_step(
             let sources = renewal::sources(published, Some(need), sources);
             (sources, renewal::Cause::Need(need).to_string())
         }
-        KubeconfigState::Missing(Some(_)) | KubeconfigState::Proven(_) => return None,
+        KubeconfigState::Missing(Some(_)) | KubeconfigState::Verified(_) => return None,
     };
     let first = sources.first()?;
     let others: Vec<String> = sources[1..]
@@ -331,7 +331,7 @@ fn waits(observed: &Observed, assessment: &Assessment) -> Vec<String> {
         waits.push(format!("the Git source: {}", problem.message));
     }
     match &assessment.rollout.state {
-        State::Failed { .. } => waits.push(rollout::WAY_ON.to_owned()),
+        State::Failed { .. } => waits.push(rollout::RETRY_HINT.to_owned()),
         State::Refused(why) => waits.push(why.clone()),
         _ => {}
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use nico_api::names::MachineName;
 use nico_terminal::tree::Line;
 
-use crate::fixtures::{World, answers, at, name, named};
+use crate::fixtures::{World, at, name, named, reachable};
 use crate::observed::{Drain, DrainedPod, KubeconfigState, Node, Problem, Source, View, Workload};
 use crate::plan::Intervals;
 use crate::report::machine_state::MachineState;
@@ -46,7 +46,7 @@ fn five() -> World {
     )
     .applied()
     .with_secrets();
-    world.observed.workload = answers(machines.map(node).to_vec());
+    world.observed.workload = reachable(machines.map(node).to_vec());
     world.step();
     world
 }
@@ -55,7 +55,7 @@ fn node(name: &str) -> Node {
     Node {
         name: name.to_owned(),
         ready: true,
-        repels_pods: name.starts_with("cp"),
+        is_tainted: name.starts_with("cp"),
         kubelet_version: Some("v1.32.4+k3s1".to_owned()),
         ..Node::default()
     }
@@ -64,7 +64,7 @@ fn node(name: &str) -> Node {
 /// Returns the observed state of the workload cluster.
 fn view(world: &mut World) -> &mut View {
     match &mut world.observed.workload {
-        Workload::Answers(view) => view,
+        Workload::Reachable(view) => view,
         other => panic!("expected a reachable cluster, found {other:?}"),
     }
 }
@@ -197,12 +197,12 @@ fn status_after_a_bad_commit() {
 /// The worker w-01 failed to activate the new commit and was rolled back.
 fn failed() -> World {
     let mut world = five();
-    world.observed.workload = Workload::NotAsked;
+    world.observed.workload = Workload::NotQueried;
     push(&mut world);
     world.step();
     world.apply_all();
     world.step();
-    world.say(
+    world.report_not_ready(
         "w-01",
         "RolledBack",
         "switch-to-configuration exited with code 4: k3s.service did not start",
@@ -368,7 +368,7 @@ fn plan_with_an_unreachable_cluster_or_source() {
     let mut world = five();
     push(&mut world);
     world.observed.workload = Workload::Unreachable {
-        is_refusal: false,
+        is_rejected: false,
         since: at(1000),
         last_nodes: None,
         message: "the workload cluster is unreachable: no route to host".to_owned(),
@@ -383,7 +383,7 @@ fn plan_with_an_unreachable_cluster_or_source() {
         needs_change: false,
     });
     world.observed.kubeconfig = KubeconfigState::Missing(None);
-    world.observed.workload = Workload::NotAsked;
+    world.observed.workload = Workload::NotQueried;
     compare(
         "plan-no-source.txt",
         &text::of_plan(&preview(&world), WIDTH),

@@ -59,7 +59,7 @@ fn members_on_nodes(nodes: &[Node]) -> BTreeMap<String, EtcdMember> {
 }
 
 /// Returns the most recent time at which a k3s or RKE2 member became a voter.
-pub(super) fn voted(nodes: &[Node]) -> Option<Timestamp> {
+pub(super) fn promoted_at(nodes: &[Node]) -> Option<Timestamp> {
     let voters = nodes
         .iter()
         .filter_map(|node| condition(node, ETCD_IS_VOTER));
@@ -99,11 +99,11 @@ async fn k0s_etcd(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> 
     let resource = ApiResource::from_gvk_with_plural(&kind, "etcdmembers");
     let members: Api<DynamicObject> = Api::all_with(client.clone(), &resource);
     let list = match members.list(&ListParams::default()).await {
-        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(Etcd::Unseen),
+        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(Etcd::NotVisible),
         other => other?,
     };
     if list.items.is_empty() {
-        return Ok(Etcd::Unseen);
+        return Ok(Etcd::NotVisible);
     }
     let members = list.items.iter().map(|member| {
         let name = member.name_any();

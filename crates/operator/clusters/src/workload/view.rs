@@ -26,7 +26,7 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
     if query.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;
-        view.voted = etcd::voted(&list);
+        view.promoted_at = etcd::promoted_at(&list);
         let leases = leases(client).await?;
         for node in &mut view.nodes {
             node.lease = leases.get(&node.name).copied();
@@ -88,7 +88,7 @@ fn summary(node: &KubernetesNode) -> Node {
             .and_then(|ready| ready.message.clone().or_else(|| ready.reason.clone()))
             .unwrap_or_else(|| "the Node has no Ready condition".to_owned()),
         unschedulable: spec.and_then(|spec| spec.unschedulable) == Some(true),
-        repels_pods: spec
+        is_tainted: spec
             .and_then(|spec| spec.taints.as_ref())
             .into_iter()
             .flatten()
@@ -174,7 +174,7 @@ mod tests {
         let with = |key: &str, effect: &str| {
             node(json!({"metadata": {"name": "cp-01"},
                 "spec": {"taints": [{"key": key, "effect": effect}]}}))
-            .repels_pods
+            .is_tainted
         };
         assert!(with("node-role.kubernetes.io/control-plane", "NoSchedule"));
         assert!(with("CriticalAddonsOnly", "NoExecute"));

@@ -24,11 +24,11 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
         was_state_unknown: false,
     };
     let query = async |second| workloads.query(&request, at(second)).await;
-    let back_since = |workload| match workload {
-        Workload::Answers(view) => view.back_since,
+    let recovered_at = |workload| match workload {
+        Workload::Reachable(view) => view.recovered_at,
         other => panic!("{other:?}"),
     };
-    assert_eq!(back_since(query(0).await), None);
+    assert_eq!(recovered_at(query(0).await), None);
 
     let refused = Rule::refuse(Refusal::ServiceUnavailable).resource("Node");
     let refused = server.faults().add(refused);
@@ -36,18 +36,18 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
         let Workload::Unreachable {
             since,
             last_nodes,
-            is_refusal,
+            is_rejected,
             ..
         } = query(second).await
         else {
             panic!("the cluster is reachable");
         };
         assert_eq!((since, last_nodes), (at(10), Some(vec![])));
-        assert!(!is_refusal);
+        assert!(!is_rejected);
     }
     refused.remove();
-    assert_eq!(back_since(query(80).await), Some(at(80)));
-    assert_eq!(back_since(query(90).await), Some(at(80)));
+    assert_eq!(recovered_at(query(80).await), Some(at(80)));
+    assert_eq!(recovered_at(query(90).await), Some(at(80)));
     // A restarted operator knows of the outage only from the status.
     for (was_state_unknown, expected) in [(true, Some(at(90))), (false, None)] {
         let request = Query {
@@ -55,6 +55,6 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
             ..request
         };
         let workload = Workloads::default().query(&request, at(90)).await;
-        assert_eq!(back_since(workload), expected);
+        assert_eq!(recovered_at(workload), expected);
     }
 }

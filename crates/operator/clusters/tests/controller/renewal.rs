@@ -130,7 +130,10 @@ async fn a_kubeconfig_that_changes_on_the_machine_is_replaced_in_place() {
         certificate_in(&other)
     );
     let note = event(&lab, "KubeconfigRenewed").await;
-    assert!(note.contains("the file on the machine changed"), "{note}");
+    assert!(
+        note.contains("the kubeconfig file on the machine has changed"),
+        "{note}"
+    );
     eventually("the renewal is counted", async || {
         let counted =
             "nico_kubeconfig_generation_success_total{namespace=\"default\",cluster=\"home\"} 2";
@@ -170,7 +173,7 @@ async fn a_certificate_in_the_last_quarter_of_its_lifetime_is_reported_and_repla
         .reason("home", kind::KUBECONFIG_AVAILABLE, "KubeconfigEnding")
         .await;
     assert!(
-        message.contains("no control-plane machine has one that lasts longer"),
+        message.contains("no control plane node has one that expires later"),
         "{message}"
     );
     lab.condition("home", kind::KUBECONFIG_AVAILABLE, "True")
@@ -183,7 +186,7 @@ async fn a_certificate_in_the_last_quarter_of_its_lifetime_is_reported_and_repla
     lab.reason("home", kind::KUBECONFIG_AVAILABLE, "Published")
         .await;
     let note = event(&lab, "KubeconfigRenewed").await;
-    assert!(note.contains("ends before long"), "{note}");
+    assert!(note.contains("expires soon"), "{note}");
     let today = Timestamp::now().as_second();
     eventually("the metric has the new expiry", async || {
         let metrics = operator.metrics();

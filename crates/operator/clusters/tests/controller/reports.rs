@@ -53,7 +53,7 @@ async fn a_plan_predicts_the_next_actions_and_writes_nothing() {
     let (client, writes) = lab.counted().await;
     lab.create("home", home()).await;
     let first = plan(&client).await;
-    assert_eq!(what(&first), ["put the finalizer on the cluster"]);
+    assert_eq!(what(&first), ["add the finalizer to the cluster"]);
 
     let operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
@@ -68,7 +68,7 @@ async fn a_plan_predicts_the_next_actions_and_writes_nothing() {
     assert_eq!(staging.state, PlanState::Staging);
     let staged: Vec<String> = FIVE
         .iter()
-        .map(|machine| format!("have 2222222 copied to {machine}, where it waits"))
+        .map(|machine| format!("stage 2222222 on {machine}"))
         .collect();
     assert_eq!(what(&staging), staged);
     assert!(

@@ -49,7 +49,7 @@ async fn select(lab: &Lab, plane: &str, role: &str, expected: &[&str]) -> String
                 && lab.claims().await.keys().eq(expected);
             let selected = condition::find(&status.conditions, kind::MACHINES_SELECTED)?;
             // Wait for the final message, which is written after the last machine has left.
-            let is_last = !selected.message.contains("leaves first");
+            let is_last = !selected.message.contains("must leave first");
             (is_healthy && is_last).then(|| selected.message.clone())
         },
     )
@@ -78,7 +78,7 @@ async fn workers_that_no_longer_match_leave_after_their_replacements_join() {
     .await;
     assert_eq!(
         message,
-        "4 machines are claimed. data plane: w-01 does not match machineSelector any more and stays: no other Machine matches"
+        "4 machines are claimed. data plane: w-01 does not match machineSelector anymore but is kept: no other Machine matches"
     );
     for new in ["new-01", "new-02"] {
         for old in ["w-02", "w-03"] {
@@ -99,8 +99,8 @@ async fn control_planes_that_no_longer_match_are_replaced_one_at_a_time_except_t
     let message = select(&lab, "controlPlane", "new", &["cp-01", "new-01", "new-02"]).await;
     assert_eq!(
         message,
-        "3 machines are claimed. control plane: cp-01 does not match machineSelector any more and stays: \
-         it is the first control plane, which is never replaced while its Machine exists"
+        "3 machines are claimed. control plane: cp-01 does not match machineSelector anymore but is kept: \
+         it is the first control plane node, which is never replaced while its Machine exists"
     );
     let positions = [
         log_position(&lab, "new-01", COMMIT),

@@ -79,8 +79,8 @@ async fn skipping_a_minor_version_is_refused_until_the_order_is_set_explicitly()
         .reason("home", kind::ROLLING_OUT, "VersionChangeRefused")
         .await;
     for fragment in [
-        "cp-01 would go up from Kubernetes 1.31.4 to 1.33.0, more than one minor version",
-        "set rollout.order by hand",
+        "cp-01 would be upgraded from Kubernetes 1.31.4 to 1.33.0, which is more than one minor version",
+        "set rollout.order explicitly",
     ] {
         assert!(message.contains(fragment), "{message}");
     }
@@ -106,7 +106,7 @@ async fn a_downgrade_is_refused_and_the_next_commit_rolls_out_automatically() {
         .reason("home", kind::ROLLING_OUT, "VersionChangeRefused")
         .await;
     assert!(
-        message.contains("cp-01 would go down from Kubernetes 1.31.4 to 1.31.2"),
+        message.contains("cp-01 would be downgraded from Kubernetes 1.31.4 to 1.31.2"),
         "{message}"
     );
     assert_unchanged(&lab, &commit('4')).await;

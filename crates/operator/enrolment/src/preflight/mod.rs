@@ -11,7 +11,7 @@ use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::nixos_configuration::Delivery;
 use nico_api::{KubernetesCluster, Machine};
-use nico_cluster_plan::plan::topology::{Member, Topology, quote, with_join};
+use nico_cluster_plan::plan::topology::{MachineEntry, Topology, quote, with_join};
 use serde::de::DeserializeOwned;
 
 use crate::error::Error;
@@ -181,7 +181,12 @@ async fn prepare(
 }
 
 fn topology(cluster: &KubernetesCluster, planes: &[Vec<Machine>; 2]) -> String {
-    let member = |machine: &Machine| Some(Member::new(&machine.name_any().parse().ok()?, machine));
+    let member = |machine: &Machine| {
+        Some(MachineEntry::new(
+            &machine.name_any().parse().ok()?,
+            machine,
+        ))
+    };
     let [control_plane, workers] = planes
         .each_ref()
         .map(|plane| plane.iter().filter_map(member).collect());

@@ -5,7 +5,7 @@ use nico_api::kubernetes_cluster::conditions::{ETCD_HEALTHY, READY};
 use nico_distribution::{ApiServer, Distribution, Inspection};
 
 use super::*;
-use crate::fixtures::{World, answers, at, name, named};
+use crate::fixtures::{World, at, name, named, reachable};
 
 const THREE: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
 
@@ -47,7 +47,7 @@ fn healthy(members: &[u64]) -> World {
         ready: true,
         ..Node::default()
     };
-    world.observed.workload = answers(THREE.map(node).to_vec());
+    world.observed.workload = reachable(THREE.map(node).to_vec());
     for (id, machine) in (1..).zip(THREE) {
         inspect(&mut world, machine, running(id, Some(2), members));
     }
@@ -101,7 +101,7 @@ fn a_lost_quorum_is_reported_even_while_the_survivor_restarts() {
     world.observed.workload = Workload::Unreachable {
         since: at(900),
         last_nodes: None,
-        is_refusal: false,
+        is_rejected: false,
         message: "connection timed out".to_owned(),
     };
     for machine in THREE {
@@ -138,6 +138,6 @@ fn members_are_observed_after_a_restore_has_lost_the_configurations() {
 fn a_running_control_plane_is_inspected_without_its_claim() {
     let mut world = healthy(&[1, 2, 3]);
     world.change("cp-03", |machine| machine.metadata.labels = None);
-    let hosts = crate::plan::questions::hosts_to_inspect(&world.observed);
+    let hosts = crate::plan::queries::hosts_to_inspect(&world.observed);
     assert_eq!(hosts, THREE.map(name));
 }

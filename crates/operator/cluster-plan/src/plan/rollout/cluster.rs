@@ -62,21 +62,21 @@ impl<'a> RolloutInput<'a> {
     pub(super) fn uncertainty(&self) -> Option<Blocker> {
         let lost = || "the workload cluster cannot be queried without its kubeconfig".to_owned();
         let cause = self.has_lost_kubeconfig.then(lost);
-        let cause = cause.or_else(|| self.workload.doubt(self.now));
+        let cause = cause.or_else(|| self.workload.uncertainty(self.now));
         cause.map(Blocker::StateUnknown)
     }
 
     /// Blocks while the workload cluster's `/readyz` fails.
     pub(super) fn api_not_ready(&self) -> Option<Blocker> {
         match self.workload {
-            Workload::Answers(view) => view.not_ready.clone().map(Blocker::ApiNotReady),
-            Workload::NotAsked | Workload::Unreachable { .. } => None,
+            Workload::Reachable(view) => view.not_ready.clone().map(Blocker::ApiNotReady),
+            Workload::NotQueried | Workload::Unreachable { .. } => None,
         }
     }
 
     /// Whether the workload cluster can be read and written now.
-    pub(super) fn answers(&self) -> bool {
-        matches!(self.workload, Workload::Answers(_))
+    pub(super) fn is_reachable(&self) -> bool {
+        matches!(self.workload, Workload::Reachable(_))
     }
 
     /// The etcd member of a machine.
@@ -134,13 +134,13 @@ impl Leaving {
     pub(super) fn is_down(&self) -> bool {
         match self.machine.node {
             NodeState::Missing(_) | NodeState::NotReady(_) => self.machine.is_fresh,
-            NodeState::NotAsked | NodeState::Ready | NodeState::Unknown { .. } => false,
+            NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { .. } => false,
         }
     }
 
     /// Whether NICO has started to drain the Node.
     pub(super) fn is_draining(&self) -> bool {
-        let node = self.machine.seen.as_ref();
+        let node = self.machine.observed_node.as_ref();
         node.is_some_and(|node| node.drain.is_some())
     }
 
@@ -281,7 +281,7 @@ impl<'a> ClusterState<'a> {
     /// Whether the removal of a machine has started, and the machine still serves.
     pub(super) fn is_departing(&self, leaving: &Leaving) -> bool {
         let has_started = match leaving.machine.node {
-            NodeState::NotAsked => leaving.is_being_removed(),
+            NodeState::NotQueried => leaving.is_being_removed(),
             _ => leaving.is_up() && (leaving.is_being_removed() || leaving.is_draining()),
         };
         has_started

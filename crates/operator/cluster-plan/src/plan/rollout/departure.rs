@@ -47,7 +47,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 /// Advances the drain, which has no timeout. Returns whether it is complete.
 fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
     let (input, machine) = (planner.cluster.input, &leaving.machine);
-    if !leaving.is_up() || !input.strategy.drain.enabled || !input.answers() {
+    if !leaving.is_up() || !input.strategy.drain.enabled || !input.is_reachable() {
         return true;
     }
     if !leaving.is_draining() {
@@ -71,7 +71,10 @@ fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
     let Some(peer) = input.peer_of(machine).filter(|peer| peer.id.is_some()) else {
         return true;
     };
-    let has_node = machine.seen.as_ref().is_some_and(|node| !node.is_deleted);
+    let has_node = machine
+        .observed_node
+        .as_ref()
+        .is_some_and(|node| !node.is_deleted);
     let leaves_with_node = input
         .distribution
         .is_some_and(Distribution::removes_member_with_node);
@@ -93,8 +96,11 @@ fn delete_node_early(planner: &mut Planner<'_>, leaving: &Leaving) {
 
 /// Deletes the Node of a machine, if it has one and the workload cluster is reachable.
 pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState) {
-    let node = machine.seen.as_ref().filter(|node| !node.is_deleted);
-    if let Some(node) = node.filter(|_| planner.cluster.input.answers()) {
+    let node = machine
+        .observed_node
+        .as_ref()
+        .filter(|node| !node.is_deleted);
+    if let Some(node) = node.filter(|_| planner.cluster.input.is_reachable()) {
         let deletion = Action::DeleteNode {
             machine: machine.machine.clone(),
             node: node.name.clone(),

@@ -137,7 +137,7 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
     }
     match (&node.machine.host.etcd, input.etcd) {
         (LocalEtcd::Running(_), Some(etcd)) => {
-            etcd.is_leaderless && input.workload.is_long_silent(input.now)
+            etcd.is_leaderless && input.workload.is_long_unreachable(input.now)
         }
         (LocalEtcd::Unknown, _) => node.machine.host.api_server == ApiServer::Unknown,
         _ => false,
@@ -183,7 +183,7 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
 /// join again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    if machine.host.has_just_failed && machine.runs_pods() && machine.seen.is_some() {
+    if machine.host.has_just_failed && machine.runs_pods() && machine.observed_node.is_some() {
         // One slow response must not put a working node under the weaker rules for repairs.
         let cause = format!(
             "the API server of {} has just started failing and may recover",
@@ -194,15 +194,15 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
     if let Some(blocker) = quorum_at_risk(cluster, machine) {
         return Some(blocker);
     }
-    let Workload::Answers(view) = input.workload else {
+    let Workload::Reachable(view) = input.workload else {
         return None;
     };
-    if machine.seen.is_some() && machine.disk.is_new {
+    if machine.observed_node.is_some() && machine.disk.is_new {
         return Some(Blocker::NodeRemains);
     }
     let rejoins = match machine.host.etcd {
-        LocalEtcd::NoData => input.etcd.is_some() || machine.seen.is_none(),
-        LocalEtcd::Unknown => machine.seen.is_none(),
+        LocalEtcd::NoData => input.etcd.is_some() || machine.observed_node.is_none(),
+        LocalEtcd::Unknown => machine.observed_node.is_none(),
         LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
     };
     rejoins.then(|| joining::admission(cluster, view, machine))?
@@ -221,12 +221,12 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
             let leaving = input.leaving.iter().map(|it| &it.machine);
             let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
                 .filter(|it| it.role == Role::ControlPlane)
-                .filter_map(|it| it.seen.as_ref());
+                .filter_map(|it| it.observed_node.as_ref());
             let quorum = Quorum {
                 voters: nodes.clone().count(),
                 healthy: nodes.filter(|node| node.ready).count(),
             };
-            let is_up = input.answers() && machine.node == NodeState::Ready;
+            let is_up = input.is_reachable() && machine.node == NodeState::Ready;
             (quorum, is_up && machine.role == Role::ControlPlane)
         }
     };
@@ -257,7 +257,7 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     }
     blockers.extend(input.uncertainty());
     let has_run = !matches!(machine.configuration, ConfigurationState::New(_));
-    if machine.node == NodeState::NotAsked && has_run && !leaving.is_claimed {
+    if machine.node == NodeState::NotQueried && has_run && !leaving.is_claimed {
         let cause = "the workload cluster cannot be queried for the machine's Node yet";
         blockers.push(Blocker::StateUnknown(cause.to_owned()));
     }
@@ -271,7 +271,7 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
         let rebooting = cluster.nodes.iter().filter(is_rebooting);
         blockers.extend(unless_empty(names(rebooting), after(Change::Reboot)));
     }
-    if blockers.is_empty() && is_control_plane && matches!(input.workload, Workload::Answers(_)) {
+    if blockers.is_empty() && is_control_plane && matches!(input.workload, Workload::Reachable(_)) {
         blockers = control_plane_removal(cluster, leaving);
     }
     blockers
@@ -326,7 +326,7 @@ pub(super) fn unhealthy_peers(
 fn lost_control_planes(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<MachineName> {
     let leaving = cluster.input.leaving.iter();
     leaving
-        .filter(|it| it.machine.role == Role::ControlPlane && it.machine.seen.is_some())
+        .filter(|it| it.machine.role == Role::ControlPlane && it.machine.observed_node.is_some())
         .filter(|it| !it.is_up() && it.machine.machine != machine.machine)
         .map(|it| it.machine.machine.clone())
         .collect()

@@ -21,13 +21,13 @@ pub(super) fn begin(
     machine: &MachineState,
     change: Change,
 ) -> Option<Action> {
-    let Workload::Answers(view) = input.workload else {
+    let Workload::Reachable(view) = input.workload else {
         return None;
     };
-    let node = machine.seen.as_ref()?;
+    let node = machine.observed_node.as_ref()?;
     // Pods on a tainted control plane node tolerate the taint, so another such node can take them.
     let takes_pods = |other: &Node| {
-        let is_tolerated = !other.repels_pods || node.repels_pods;
+        let is_tolerated = !other.is_tainted || node.is_tainted;
         other.name != node.name && other.ready && !other.unschedulable && is_tolerated
     };
     let has_destination = machine.role == Role::Worker || view.nodes.iter().any(takes_pods);
@@ -49,10 +49,10 @@ pub(super) fn begin(
 /// The Pods that remain to be evicted; `None` while they have not been listed. The drain of a Node that
 /// has gone down counts as complete.
 pub(super) fn remaining(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Remaining> {
-    let Workload::Answers(view) = input.workload else {
+    let Workload::Reachable(view) = input.workload else {
         return None;
     };
-    let node = machine.seen.as_ref()?;
+    let node = machine.observed_node.as_ref()?;
     if !node.ready {
         return Some(Remaining::default());
     }

@@ -6,8 +6,8 @@ use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::RebootPolicy;
 use nico_drain::Remaining;
 
+use crate::plan::annotations::Failure;
 use crate::plan::health_check::has_elapsed;
-use crate::plan::marks::Failure;
 use crate::plan::readiness::{ApplyError, MachineState};
 
 use super::blocker::Blocker;
@@ -20,7 +20,7 @@ const BOOT: Duration = Duration::from_secs(900);
 /// The failure of this rollout on a machine, if there is one.
 pub(super) fn of(input: &RolloutInput<'_>, node: &RolloutNode<'_>) -> Option<Failure> {
     match node.stage {
-        Stage::Failed { .. } => node.machine.marks.failure.clone(),
+        Stage::Failed { .. } => node.machine.annotations.failure.clone(),
         Stage::Staging if node.machine.is_stalled() => Some(of_apply(input, node.machine)),
         Stage::Changing { since } => of_change(input, node.machine, since),
         _ => None,
@@ -46,7 +46,7 @@ fn of_change(
     }
     // A healthy node may finish its health check, which may start late after an operator restart.
     let blocker = health::blocker(input, machine);
-    let phase = machine.marks.health_check.phase;
+    let phase = machine.annotations.health_check.phase;
     let is_on_track = matches!(blocker, Blocker::AwaitingLease | Blocker::HealthySince(_))
         && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
     (!is_on_track).then(|| Failure {
@@ -62,7 +62,7 @@ pub(super) fn of_drain(
     machine: &MachineState,
     pods: &Remaining,
 ) -> Option<Failure> {
-    let drain = machine.seen.as_ref()?.drain.as_ref()?;
+    let drain = machine.observed_node.as_ref()?.drain.as_ref()?;
     let limit = Duration::from(input.strategy.drain.timeout);
     has_elapsed(drain.since, limit, input.now).then(|| Failure {
         attempt: input.attempt.to_owned(),

@@ -43,8 +43,8 @@ pub(super) fn record(planner: &mut Planner<'_>) {
             ConfigurationState::Applied | ConfigurationState::Staged(_)
         );
         if has_activated
-            && machine.marks.changing_since.is_some()
-            && let Some(check) = progress(input, machine, &machine.marks.health_check)
+            && machine.annotations.changing_since.is_some()
+            && let Some(check) = progress(input, machine, &machine.annotations.health_check)
         {
             planner.push(machine, Move::RecordHealth(check));
         }
@@ -76,10 +76,10 @@ fn progress(
     machine: &MachineState,
     check: &HealthCheck,
 ) -> Option<HealthCheck> {
-    let phase = if input.answers() {
+    let phase = if input.is_reachable() {
         let sample = Sample {
             now: input.now,
-            lease: machine.seen.as_ref().and_then(|node| node.lease),
+            lease: machine.observed_node.as_ref().and_then(|node| node.lease),
             is_healthy: problem(input, machine, check).is_none(),
         };
         let min_healthy = input.strategy.min_healthy_time.into();
@@ -120,7 +120,7 @@ pub(super) fn problem(
     }
     let version = || {
         let expected = check.kubelet_version.as_ref()?;
-        let runs = Version::read(machine.seen.as_ref()?.kubelet_version.as_deref()?)?;
+        let runs = Version::read(machine.observed_node.as_ref()?.kubelet_version.as_deref()?)?;
         (!machine.awaits_reboot && !runs.satisfies(expected))
             .then(|| format!("its kubelet reports version {runs}, but the system has {expected}"))
     };
@@ -132,7 +132,7 @@ pub(super) fn problem(
 pub(super) fn blocker(input: &RolloutInput<'_>, machine: &MachineState) -> Blocker {
     match machine.progress() {
         Some(progress) => Blocker::Activating(progress.message.clone()),
-        None => waiting(input, machine, &machine.marks.health_check),
+        None => waiting(input, machine, &machine.annotations.health_check),
     }
 }
 

@@ -60,10 +60,10 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 /// first activation was rolled back. k3s refuses the machine while they exist.
 fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let (input, machine) = (planner.cluster.input, node.machine);
-    let Workload::Answers(view) = input.workload else {
+    let Workload::Reachable(view) = input.workload else {
         return;
     };
-    let was_restaged = machine.is_on_hold && machine.marks.changing_since.is_some();
+    let was_restaged = machine.is_on_hold && machine.annotations.changing_since.is_some();
     // An unreachable host may have kept its failed system, and its etcd member.
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || has_failed(machine))
@@ -75,7 +75,7 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
         .distribution
         .and_then(Distribution::node_password_suffix);
     if let Some(suffix) = suffix
-        && machine.seen.is_none()
+        && machine.observed_node.is_none()
         && (was_rolled_back || node.has_yet_to_join())
     {
         let name = format!("{}{suffix}", machine.machine);
@@ -97,7 +97,7 @@ fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutN
     let are_settled = running.clone().all(|node| {
         node.stage == Stage::Current && node.machine.configuration == ConfigurationState::Applied
     });
-    running.find(|node| are_settled && node.machine.follows_a_secret)
+    running.find(|node| are_settled && node.machine.references_secret_directly)
 }
 
 /// Blocks all joins while a control plane node may run an older Kubernetes than the desired commit.
@@ -121,7 +121,7 @@ fn may_be_older(machine: &MachineState) -> bool {
     if machine.runs_commit {
         return false;
     }
-    let node = machine.seen.as_ref();
+    let node = machine.observed_node.as_ref();
     let runs = node.and_then(|node| Version::read(node.kubelet_version.as_deref()?));
     let desired = match &machine.configuration {
         ConfigurationState::Staged(staged) if machine.updated => {
@@ -149,7 +149,7 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> (Option<Move>, Op
         // An installer has no room for a staged system.
         ConfigurationState::Absent if machine.disk.is_wiped => None,
         ConfigurationState::Absent => Some(Move::StageJoin),
-        _ if !machine.updated && is_turn => Some(Move::Correct),
+        _ if !machine.updated && is_turn => Some(Move::ReplaceFirstRevision),
         _ if !machine.updated => Some(Move::StageJoin),
         _ if machine.is_on_hold && is_turn => Some(Move::Join),
         // The join target went down during the join, so the failure does not count.
@@ -173,11 +173,11 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
         return None;
     }
     let view = match input.workload {
-        Workload::Answers(view) => view,
+        Workload::Reachable(view) => view,
         Workload::Unreachable { message, .. } => {
             return Some(Blocker::StateUnknown(message.clone()));
         }
-        Workload::NotAsked => {
+        Workload::NotQueried => {
             let init = input.machines.iter().find(|other| other.disk.initializes);
             return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
         }
@@ -214,7 +214,7 @@ pub(super) fn admission(
         return cluster
             .others(Role::ControlPlane, machine)
             .filter(|node| node.stage != Stage::Joining)
-            .find(|node| node.machine.seen.is_some() && !node.machine.node_is_ready())
+            .find(|node| node.machine.observed_node.is_some() && !node.machine.node_is_ready())
             .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
     };
     let own = input.peer_of(machine);
@@ -226,7 +226,7 @@ pub(super) fn admission(
         let mut machines = input.machines.iter();
         let node = machines
             .find(|it| peer.is_of(&it.machine))
-            .and_then(|it| it.seen.as_ref());
+            .and_then(|it| it.observed_node.as_ref());
         let published = match (&view.etcd, node) {
             (Etcd::Members(members), Some(node)) => members.get(&node.name),
             _ => None,
@@ -234,8 +234,8 @@ pub(super) fn admission(
         !peer.is_of(&machine.machine) && published == Some(&EtcdMember::Joining)
     };
     let is_settling = etcd.quorum().voters > 1
-        && view.voted.is_some_and(|voted| {
-            is_recent(voted, input.now) || etcd.peers.iter().any(is_unpublished)
+        && view.promoted_at.is_some_and(|promoted_at| {
+            is_recent(promoted_at, input.now) || etcd.peers.iter().any(is_unpublished)
         });
     let unhealthy = disruption::unhealthy_peers(cluster, machine, |_| false);
     remains
@@ -251,14 +251,14 @@ fn without_configuration(
 ) -> Option<(Option<Move>, Blocker)> {
     let initializes = machine.disk.initializes;
     match input.workload {
-        Workload::NotAsked => None,
-        Workload::Answers(_) => initializes.then(|| {
+        Workload::NotQueried => None,
+        Workload::Reachable(_) => initializes.then(|| {
             let cause =
                 "the workload cluster is running, but none of its control plane nodes is known";
             (None, Blocker::StateUnknown(cause.to_owned()))
         }),
         Workload::Unreachable { message, .. } => {
-            let is_needed = initializes && input.workload.is_long_silent(input.now);
+            let is_needed = initializes && input.workload.is_long_unreachable(input.now);
             let blocker = Blocker::StateUnknown(message.clone());
             Some((is_needed.then_some(Move::Readopt), blocker))
         }
@@ -267,8 +267,8 @@ fn without_configuration(
 
 /// Whether a promotion is so recent that etcd refuses the next member. A time in the future comes
 /// from a clock that is ahead, and is ignored.
-fn is_recent(voted: Timestamp, now: Timestamp) -> bool {
-    let elapsed = now.duration_since(voted);
+fn is_recent(promoted_at: Timestamp, now: Timestamp) -> bool {
+    let elapsed = now.duration_since(promoted_at);
     !elapsed.is_negative() && elapsed < PROMOTION_COOLDOWN
 }
 
@@ -289,7 +289,8 @@ fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
             !machine.is_on_hold && progress.error == ApplyError::None
         }
         ConfigurationState::Applied => {
-            machine.seen.is_none() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
+            machine.observed_node.is_none()
+                || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
         }
         _ => false,
     }

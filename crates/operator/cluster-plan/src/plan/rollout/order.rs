@@ -83,7 +83,7 @@ impl<'a> Change<'a> {
         let ConfigurationState::Staged(staged) = &member.configuration else {
             return None;
         };
-        let from = member.seen.as_ref()?.kubelet_version.as_deref()?;
+        let from = member.observed_node.as_ref()?.kubelet_version.as_deref()?;
         Some(Self {
             member,
             from: Version::read(from)?,
@@ -127,7 +127,7 @@ mod tests {
                 kubernetes_version: (to != "-").then(|| to.to_owned()),
                 is_running: false,
             }),
-            seen: Some(Node {
+            observed_node: Some(Node {
                 kubelet_version: (from != "-").then(|| from.to_owned()),
                 ..Node::default()
             }),

@@ -59,11 +59,14 @@ impl Stage {
 /// The stage of a machine in the rollout with the hash `attempt`.
 pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let is_failed = member
-        .marks
+        .annotations
         .failure
         .as_ref()
         .is_some_and(|failure| failure.attempt == attempt);
-    let drain = member.seen.as_ref().and_then(|seen| seen.drain.as_ref());
+    let drain = member
+        .observed_node
+        .as_ref()
+        .and_then(|observed_node| observed_node.drain.as_ref());
     let is_draining = drain.is_some_and(|drain| drain.attempt == attempt);
     match &member.configuration {
         // The machine has lost its configuration but is still a working node.
@@ -80,7 +83,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         ConfigurationState::Staged(_) if is_draining => Stage::Draining,
         ConfigurationState::Staged(_) => Stage::Staged,
         ConfigurationState::Behind(_) | ConfigurationState::Applied => {
-            match member.marks.changing_since {
+            match member.annotations.changing_since {
                 None => Stage::Current,
                 Some(_) if member.is_current() => Stage::Verified,
                 Some(since) => Stage::Changing { since },

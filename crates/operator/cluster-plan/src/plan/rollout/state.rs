@@ -4,7 +4,7 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
 use nico_api::reason::BlockerReason;
 
-use crate::plan::marks::Failure;
+use crate::plan::annotations::Failure;
 
 use super::blocker::Blocked;
 use super::cluster::{ClusterState, RolloutNode};

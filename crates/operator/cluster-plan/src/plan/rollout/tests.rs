@@ -20,7 +20,7 @@ use nico_api::kubernetes_cluster::{
 use nico_api::reason::BlockerReason;
 use nico_distribution::{ApiServer, Distribution, LocalEtcd};
 
-use super::super::marks::Marks;
+use super::super::annotations::RolloutAnnotations;
 use super::super::readiness::{
     ApplyError, ConfigurationState, EmptyDisk, NodeState, Progress, StagedRevision,
 };
@@ -85,7 +85,7 @@ pub(super) fn member(line: &str) -> MachineState {
         },
         configuration,
         updated: !matches!(state, "none" | "new-old" | "old" | "failed"),
-        follows_a_secret: false,
+        references_secret_directly: false,
         has_old_token: false,
         runs_desired: false,
         runs_commit: matches!(state, "current" | "activated" | "verified"),
@@ -99,10 +99,10 @@ pub(super) fn member(line: &str) -> MachineState {
             "new-staged" | "staging" | "stalled" | "staged" | "staged-same" | "draining"
         ),
         disk: EmptyDisk::default(),
-        seen: Some(Node {
+        observed_node: Some(Node {
             name: name.to_owned(),
             ready: health == "ready",
-            repels_pods: name.starts_with("cp"),
+            is_tainted: name.starts_with("cp"),
             drain: (state == "draining").then_some(Drain {
                 since: at(NOW - 10),
                 attempt: ATTEMPT.to_owned(),
@@ -116,7 +116,7 @@ pub(super) fn member(line: &str) -> MachineState {
             ..Host::default()
         },
         operations: vec![],
-        marks: Marks {
+        annotations: RolloutAnnotations {
             health_check: HealthCheck {
                 phase: if state == "verified" {
                     Phase::Passed
@@ -127,7 +127,7 @@ pub(super) fn member(line: &str) -> MachineState {
             },
             changing_since: in_progress.then(|| since(10)).flatten(),
             failure: (state == "failed").then(failure),
-            ..Marks::default()
+            ..RolloutAnnotations::default()
         }
         .with_previous(&NixosConfigurationSpec::default()),
     }
@@ -149,9 +149,11 @@ impl Case {
     /// A reachable cluster with draining disabled.
     fn of(lines: &[&str]) -> Self {
         let members: Vec<MachineState> = lines.iter().map(|line| member(line)).collect();
-        let nodes = members.iter().filter_map(|member| member.seen.clone());
+        let nodes = members
+            .iter()
+            .filter_map(|member| member.observed_node.clone());
         Self {
-            workload: Workload::Answers(View {
+            workload: Workload::Reachable(View {
                 nodes: nodes.collect(),
                 ..View::default()
             }),
@@ -180,7 +182,7 @@ impl Case {
                 None => (*line, true),
             };
             let member = member(line);
-            self.view().nodes.extend(member.seen.clone());
+            self.view().nodes.extend(member.observed_node.clone());
             self.leaving.push(Leaving {
                 machine: member,
                 has_machine,
@@ -197,7 +199,7 @@ impl Case {
 
     fn view(&mut self) -> &mut View {
         match &mut self.workload {
-            Workload::Answers(view) => view,
+            Workload::Reachable(view) => view,
             other => panic!("{other:?}"),
         }
     }
@@ -246,7 +248,7 @@ impl Case {
 
     fn unreachable(mut self) -> Self {
         self.workload = Workload::Unreachable {
-            is_refusal: false,
+            is_rejected: false,
             since: at(NOW),
             last_nodes: None,
             message: "connection timed out".to_owned(),
@@ -285,7 +287,7 @@ impl Case {
             Move::Readopt => "readopt",
             Move::Join => "join",
             Move::UpdateJoinTarget => "retarget",
-            Move::Correct => "replace revision of",
+            Move::ReplaceFirstRevision => "replace revision of",
             Move::Unstage => "unstage",
             Move::Stage => "stage",
             Move::RecordHealth(_) => "record health of",
@@ -293,7 +295,7 @@ impl Case {
             Move::Activate(_) => "activate",
             Move::Complete => "complete",
             Move::RollBack(_) => "roll back",
-            Move::NoteFailure(_) => "record failure of",
+            Move::RecordFailure(_) => "record failure of",
             Move::Remove => "remove",
             Move::Act(Action::DrainNode { .. }) => "drain",
             Move::Act(Action::EvictPod { .. }) => "evict",

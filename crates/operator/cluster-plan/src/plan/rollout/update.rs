@@ -39,7 +39,7 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
         }
         planner.block(machine, Change::Update, blockers);
     } else if let Some(failure) = failure::of_drain(input, machine, &pods) {
-        planner.push(machine, Move::NoteFailure(failure));
+        planner.push(machine, Move::RecordFailure(failure));
     } else {
         drain::evict(planner, machine, Change::Update, pods);
     }
@@ -53,14 +53,14 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     };
     match input.strategy.on_failure {
         FailurePolicy::Stop => {}
-        FailurePolicy::RollBackNode if machine.marks.previous().is_some() => {
+        FailurePolicy::RollBackNode if machine.annotations.previous().is_some() => {
             let blockers = disruption::blockers(&planner.cluster, Disruption::RollBack(machine));
             if blockers.is_empty() {
                 planner.push(machine, Move::RollBack(failure));
             }
             planner.block(machine, Change::Update, blockers);
         }
-        FailurePolicy::RollBackNode => planner.push(machine, Move::NoteFailure(failure)),
+        FailurePolicy::RollBackNode => planner.push(machine, Move::RecordFailure(failure)),
     }
 }
 
@@ -74,17 +74,17 @@ fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
                 has_recovered: true
             }
     );
-    if has_recovered && machine.marks.changing_since.is_some() {
+    if has_recovered && machine.annotations.changing_since.is_some() {
         planner.push(machine, Move::Complete);
     }
-    if let Some(seen) = &machine.seen
-        && let Some(drain) = &seen.drain
+    if let Some(observed_node) = &machine.observed_node
+        && let Some(drain) = &observed_node.drain
         && machine.is_alive()
-        && planner.cluster.input.answers()
+        && planner.cluster.input.is_reachable()
     {
         let restore = Action::RestoreNode {
             machine: machine.machine.clone(),
-            node: seen.name.clone(),
+            node: observed_node.name.clone(),
             uncordon: drain.cordoned,
         };
         planner.push(machine, Move::Act(restore));
@@ -218,7 +218,7 @@ pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> 
         2 => Some("with two control plane nodes, etcd has no quorum while one of them is updated"),
         _ => None,
     };
-    let unseen = (cluster.input.answers() && cluster.input.etcd.is_none())
+    let unseen = (cluster.input.is_reachable() && cluster.input.etcd.is_none())
         .then_some("no etcd members are visible, so health is judged by Nodes and /readyz only");
     outage
         .into_iter()

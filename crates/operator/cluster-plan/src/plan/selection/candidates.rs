@@ -131,7 +131,7 @@ pub(super) fn names(list: Option<&[String]>) -> BTreeSet<MachineName> {
 
 impl Skipped {
     /// The reason, worded to follow the machine's name.
-    pub(super) fn sentence(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         match self {
             Self::Missing => "does not exist".to_owned(),
             Self::Unreadable(error) => format!("cannot be read ({error})"),

@@ -28,7 +28,7 @@ pub struct Kept {
 
 impl Kept {
     /// Describes the machines and the reason for a status message.
-    pub fn sentence(&self) -> String {
+    pub fn describe(&self) -> String {
         const SHOWN: usize = 5;
         let names: Vec<&str> = self.machines.iter().map(MachineName::as_str).collect();
         let more = match names.len().saturating_sub(SHOWN) {
@@ -115,7 +115,7 @@ impl PlaneCandidates {
         if inventory.observed.cluster.spec.paused {
             return Some("spec.paused is true".to_owned());
         }
-        if self.members.len() < self.wanted {
+        if self.members.len() < self.desired_count {
             return Some("machines are missing and must be added first".to_owned());
         }
         if let Some(name) = self.leaving.first() {
@@ -123,7 +123,7 @@ impl PlaneCandidates {
         }
         let is_unhealthy = |name: &&MachineName| {
             !self.mismatched.contains(*name)
-                && !readiness::judge(inventory, name, role, None).is_alive()
+                && !readiness::machine_state(inventory, name, role, None).is_alive()
         };
         let unhealthy = self.members.iter().find(is_unhealthy)?;
         Some(format!("{unhealthy} is unhealthy"))

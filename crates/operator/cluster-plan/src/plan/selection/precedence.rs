@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels};
 
-use crate::observed::{Claim, Observed, Rival, claimant_uid};
+use crate::observed::{Claim, Observed, OtherCluster, claimant_uid};
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
@@ -15,8 +15,8 @@ use super::candidates::{matching, names, unfit};
 /// reserves all its missing control plane machines, provided that enough are free.
 pub(super) fn reserved_by_older(inventory: &Inventory<'_>) -> BTreeSet<MachineName> {
     let observed = inventory.observed;
-    let mut older: Vec<&Rival> = observed
-        .rivals
+    let mut older: Vec<&OtherCluster> = observed
+        .other_clusters
         .iter()
         .filter(|other| !other.started && !is_younger(other, observed))
         .filter(|other| !control_plane_is_complete(observed, other))
@@ -39,7 +39,7 @@ pub(super) fn reserved_by_older(inventory: &Inventory<'_>) -> BTreeSet<MachineNa
 }
 
 /// Another cluster's candidates for its control plane, in its order of preference.
-fn candidates_of(observed: &Observed, other: &Rival) -> Vec<MachineName> {
+fn candidates_of(observed: &Observed, other: &OtherCluster) -> Vec<MachineName> {
     if let Some(list) = other.control_plane.named_machines() {
         return list.iter().filter_map(|name| name.parse().ok()).collect();
     }
@@ -64,13 +64,17 @@ pub(super) fn claimant_yields(observed: &Observed, machine: &Machine) -> bool {
     let Some(uid) = claimant_uid(machine) else {
         return false;
     };
-    let Some(other) = observed.rivals.iter().find(|other| other.uid == uid) else {
+    let Some(other) = observed
+        .other_clusters
+        .iter()
+        .find(|other| other.uid == uid)
+    else {
         return false;
     };
     !other.started && is_younger(other, observed) && !control_plane_is_complete(observed, other)
 }
 
-fn is_younger(other: &Rival, observed: &Observed) -> bool {
+fn is_younger(other: &OtherCluster, observed: &Observed) -> bool {
     let own_age = observed
         .cluster
         .metadata
@@ -80,12 +84,12 @@ fn is_younger(other: &Rival, observed: &Observed) -> bool {
     (Some(other.created), other.uid.as_str()) > (own_age, observed.uid())
 }
 
-fn control_plane_is_complete(observed: &Observed, other: &Rival) -> bool {
+fn control_plane_is_complete(observed: &Observed, other: &OtherCluster) -> bool {
     control_plane_of(observed, other).len() >= other.control_plane.size()
 }
 
 /// The control plane machines that another cluster has claimed.
-fn control_plane_of<'a>(observed: &'a Observed, other: &Rival) -> Vec<&'a Machine> {
+fn control_plane_of<'a>(observed: &'a Observed, other: &OtherCluster) -> Vec<&'a Machine> {
     observed
         .machines
         .values()

@@ -15,7 +15,7 @@ use proptest::prelude::*;
 
 use crate::action::Action;
 use crate::fixtures::{World, at, by_label, cluster, machine, name, named};
-use crate::observed::{Observed, OwnedSecret, Rival, claimant_uid};
+use crate::observed::{Observed, OtherCluster, OwnedSecret, claimant_uid};
 use crate::plan::inventory::Inventory;
 use crate::plan::selection::select;
 use crate::role::Role;
@@ -101,9 +101,9 @@ impl Race {
             .filter(|(_, (owner, _))| *owner == index)
             .map(|(name, (_, configuration))| (name.clone(), configuration.clone()))
             .collect();
-        observed.rivals = (0..self.contenders.len())
+        observed.other_clusters = (0..self.contenders.len())
             .filter(|other| *other != index)
-            .map(|other| Rival {
+            .map(|other| OtherCluster {
                 uid: self::uid(other),
                 created: at(self.contenders[other].created),
                 control_plane: self.contenders[other].control_plane.clone(),

@@ -22,14 +22,14 @@ pub struct Shortage {
 impl PlaneCandidates {
     /// The reason why there are fewer members than requested; `None` if there are enough.
     pub(super) fn shortage(&self, role: Role) -> Option<Shortage> {
-        if self.members.len() >= self.wanted {
+        if self.members.len() >= self.desired_count {
             return None;
         }
         let count = format!(
             "{}: {} of {} machines",
             role.plane(),
             self.members.len(),
-            self.wanted
+            self.desired_count
         );
         if let Some(problem) = &self.problem {
             return Some(Shortage {
@@ -37,7 +37,7 @@ impl PlaneCandidates {
                 message: format!("{count}; {problem}"),
             });
         }
-        if self.free.len() + self.members.len() >= self.wanted {
+        if self.free.len() + self.members.len() >= self.desired_count {
             return Some(Shortage {
                 reason: ClusterReason::WaitingForMachines,
                 message: format!("{count}; claiming {}", join(&self.free)),
@@ -57,7 +57,7 @@ impl PlaneCandidates {
         let skipped = self
             .skipped
             .iter()
-            .map(|(name, why)| format!("{name} {}", why.sentence()));
+            .map(|(name, why)| format!("{name} {}", why.describe()));
         let details: Vec<String> = skipped.chain(contended).collect();
         Shortage {
             reason: self

@@ -4,7 +4,7 @@ mod mismatch;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelectorRequirement, Time};
 use kube::ResourceExt;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::names::MachineName;
@@ -12,7 +12,7 @@ use nico_api::reason::ClusterReason;
 
 use super::{Kept, Selection, select};
 use crate::fixtures::{World, at, by_label, named};
-use crate::observed::Rival;
+use crate::observed::OtherCluster;
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
@@ -52,8 +52,8 @@ fn members(selection: &Selection, role: Role) -> Vec<String> {
     plane.members.iter().map(ToString::to_string).collect()
 }
 
-fn other_cluster(name: &str, created: i64) -> Rival {
-    Rival {
+fn other_cluster(name: &str, created: i64) -> OtherCluster {
+    OtherCluster {
         uid: format!("{name}-uid"),
         created: at(created),
         control_plane: named(&["m-1", "m-2", "m-3"]),
@@ -141,7 +141,7 @@ fn only_free_and_usable_machines_are_selected() {
                 condition::set(
                     conditions,
                     NEEDS_CLEANUP,
-                    Truth::True,
+                    ConditionStatus::True,
                     "RemovalForced",
                     "",
                     None,
@@ -270,7 +270,10 @@ fn a_named_machine_of_another_cluster_is_reported_with_that_cluster() {
 fn the_claim_of_a_deleted_cluster_is_ignored() {
     let mut world = World::new(named(&["cp-01"]), None, &["cp-01"]);
     world.claim_for("cp-01", Role::Worker, "other");
-    world.observed.gone_clusters.insert("other-uid".to_owned());
+    world
+        .observed
+        .deleted_clusters
+        .insert("other-uid".to_owned());
     assert_eq!(claims(&selected(&world)), ["cp-01"]);
 }
 
@@ -288,7 +291,7 @@ fn the_older_cluster_waits_and_the_younger_one_releases_its_claims() {
     let mut world = World::new(named(&machines), None, &machines);
     world.claim("m-1", Role::ControlPlane);
     world.claim_for("m-2", Role::ControlPlane, "other");
-    world.observed.rivals = vec![other_cluster("other", 200)];
+    world.observed.other_clusters = vec![other_cluster("other", 200)];
     let older_cluster = selected(&world);
     assert_eq!(
         (older_cluster.claims, older_cluster.releases),
@@ -299,7 +302,7 @@ fn the_older_cluster_waits_and_the_younger_one_releases_its_claims() {
         ClusterReason::ClaimContended
     );
 
-    world.observed.rivals = vec![other_cluster("other", 50)];
+    world.observed.other_clusters = vec![other_cluster("other", 50)];
     let younger = selected(&world);
     assert_eq!(younger.releases, [crate::fixtures::name("m-1")]);
     assert_eq!(younger.claims, []);
@@ -312,7 +315,7 @@ fn a_cluster_that_has_started_keeps_its_claims() {
     let mut world = World::new(named(&machines), None, &machines).applied();
     world.release("m-3");
     world.claim_for("m-3", Role::Worker, "other");
-    world.observed.rivals = vec![other_cluster("other", 50)];
+    world.observed.other_clusters = vec![other_cluster("other", 50)];
     let selection = selected(&world);
     assert_eq!(selection.releases, []);
     assert_eq!(members(&selection, Role::ControlPlane), ["m-1", "m-2"]);

@@ -1,6 +1,6 @@
 //! The part of the status about the distribution, the API servers and etcd.
 
-use nico_api::condition::Truth;
+use nico_api::condition::ConditionStatus;
 use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdClusterStatus};
 use nico_api::reason::ClusterReason as Reason;
 use nico_distribution::{ApiServer, LocalEtcd};
@@ -20,7 +20,7 @@ impl Report<'_> {
             return Some(distribution.to_string());
         }
         let is_inspected = self.observed.inspections.values().any(Result::is_ok);
-        match is_inspected && matches!(self.observed.workload, Workload::Answers(_)) {
+        match is_inspected && matches!(self.observed.workload, Workload::Reachable(_)) {
             true => Some(UNKNOWN.to_owned()),
             false => last_status(self.observed).distribution,
         }
@@ -50,7 +50,7 @@ impl Report<'_> {
     /// looks the same, so this is reported only once the cluster has been unreachable for a minute.
     pub(super) fn quorum_lost(&self) -> Option<ConditionState> {
         let etcd = self.observed_etcd()?;
-        if !etcd.is_leaderless || !self.observed.workload.is_long_silent(self.now) {
+        if !etcd.is_leaderless || !self.observed.workload.is_long_unreachable(self.now) {
             return None;
         }
         let has_data = |peer: &Peer| {
@@ -82,12 +82,12 @@ impl Report<'_> {
             return lost;
         }
         let unobserved =
-            |cause| ConditionState::new(Truth::Unknown, Reason::EtcdNotObserved, cause);
+            |cause| ConditionState::new(ConditionStatus::Unknown, Reason::EtcdNotObserved, cause);
         let Some(etcd) = self.observed_etcd() else {
             return unobserved("no control plane node has reported an etcd member list");
         };
-        let answers = matches!(self.observed.workload, Workload::Answers(_));
-        if etcd.peers.iter().all(|peer| !peer.is_up) && !answers {
+        let reachable = matches!(self.observed.workload, Workload::Reachable(_));
+        if etcd.peers.iter().all(|peer| !peer.is_up) && !reachable {
             return unobserved("no etcd member reports a leader");
         }
         let problems: Vec<String> = etcd

@@ -9,7 +9,7 @@ use nico_api::reason::ClusterReason as Reason;
 
 use super::{ConditionState, Report, count};
 use crate::plan::history::{last_status, rollout_so_far};
-use crate::plan::rollout::{Order, RolloutPlan, State, WAY_ON};
+use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State};
 
 impl Report<'_> {
     pub(super) fn rolling_out(&self) -> ConditionState {
@@ -71,7 +71,7 @@ impl Report<'_> {
     pub(super) fn rollout(&self) -> Option<RolloutStatus> {
         let last = last_status(self.observed).rollout;
         let step = &self.assessment.rollout;
-        let Some(wanted) = &self.assessment.wanted else {
+        let Some(desired_state) = &self.assessment.desired_state else {
             return last.map(|last| RolloutStatus {
                 current: step.in_progress.iter().map(ToString::to_string).collect(),
                 failed: failed(step),
@@ -79,7 +79,7 @@ impl Report<'_> {
                 ..last
             });
         };
-        let revision = wanted.revision();
+        let revision = desired_state.revision();
         let continued = rollout_so_far(self.observed, &revision);
         if continued.is_none() && !self.is_changing() {
             return last;
@@ -118,7 +118,10 @@ fn rollout_message(step: &RolloutPlan) -> String {
         State::Joining => vec!["waiting for machines to join".to_owned()],
         State::Leaving { .. } | State::Paused => vec![],
         State::Failed { machine, failure } => {
-            vec![failure.sentence(machine), format!("waiting for {WAY_ON}")]
+            vec![
+                failure.describe(machine),
+                format!("waiting for {RETRY_HINT}"),
+            ]
         }
         State::Refused(why) => vec![why.clone()],
         State::Staging => vec!["staging the revision on every machine".to_owned()],

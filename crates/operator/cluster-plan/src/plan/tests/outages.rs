@@ -3,7 +3,7 @@
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 
 use super::{action_names, condition, push};
-use crate::fixtures::{World, answers, at};
+use crate::fixtures::{World, at, reachable};
 use crate::observed::{Node, View, Workload};
 
 /// A Ready Node.
@@ -19,7 +19,7 @@ fn ready_node(name: &str) -> Node {
 fn solo() -> (World, Vec<Node>) {
     let mut world = World::of_one_control_plane().applied().with_secrets();
     let nodes = vec![ready_node("cp-01")];
-    world.observed.workload = answers(nodes.clone());
+    world.observed.workload = reachable(nodes.clone());
     world.step();
     (world, nodes)
 }
@@ -27,7 +27,7 @@ fn solo() -> (World, Vec<Node>) {
 /// A cluster that has been unreachable since second `since`. The current time is second 1000.
 fn unreachable(since: i64, last_nodes: Option<Vec<Node>>) -> Workload {
     Workload::Unreachable {
-        is_refusal: false,
+        is_rejected: false,
         since: at(since),
         last_nodes,
         message: "refused".to_owned(),
@@ -99,7 +99,7 @@ fn a_cluster_is_ready_only_once_its_nodes_were_seen() {
         assert_eq!(world.plan().status.phase, Some(Phase::ControlPlaneReady));
         world.step();
     }
-    world.observed.workload = answers(vec![ready_node("cp-01")]);
+    world.observed.workload = reachable(vec![ready_node("cp-01")]);
     let plan = world.step();
     assert_all(&world, ("True", ""));
     assert_eq!(plan.status.phase, Some(Phase::Ready));
@@ -112,16 +112,16 @@ fn the_first_responses_after_a_long_outage_are_not_trusted() {
     world.observed.workload = unreachable(900, Some(nodes.clone()));
     world.step();
     let back = |since, nodes: &[Node]| {
-        Workload::Answers(View {
+        Workload::Reachable(View {
             nodes: nodes.to_vec(),
-            back_since: Some(at(since)),
+            recovered_at: Some(at(since)),
             ..View::default()
         })
     };
     world.observed.workload = back(911, &nodes);
     assert_all(&world, ("Unknown", "ClusterUnreachable"));
     world.step();
-    assert!(world.observed.was_in_doubt(), "for the next operator");
+    assert!(world.observed.was_uncertain(), "for the next operator");
     let (_, _, message) = condition(&world, kind::READY);
     assert!(
         message.contains("reachable again at 1970-01-01T00:15:11Z"),
@@ -158,10 +158,10 @@ fn a_removed_machine_stays_claimed_until_the_nodes_can_be_listed() {
         (unreachable(990, Some(vec![ready_node("cp-01")])), &[][..]),
         (unreachable(990, None), &[]),
         (
-            answers(vec![ready_node("cp-01"), ready_node("w-01")]),
+            reachable(vec![ready_node("cp-01"), ready_node("w-01")]),
             &["delete node w-01", "release w-01"],
         ),
-        (answers(vec![ready_node("cp-01")]), &["release w-01"]),
+        (reachable(vec![ready_node("cp-01")]), &["release w-01"]),
     ] {
         world.observed.workload = workload;
         let mut action_names = action_names(&world);

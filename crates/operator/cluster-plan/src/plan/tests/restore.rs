@@ -4,7 +4,7 @@ use nico_api::kubernetes_cluster::conditions as kind;
 use nico_api::labels::RESTORED;
 
 use super::{action_names, condition, home};
-use crate::fixtures::{World, answers};
+use crate::fixtures::{World, reachable};
 use crate::observed::{Node, OwnedSecret, Workload};
 use kube::ResourceExt;
 
@@ -13,7 +13,7 @@ const MACHINES: [&str; 5] = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
 /// A healthy cluster whose NixosConfigurations Kubernetes has garbage-collected.
 fn without_configurations() -> World {
     let mut world = home().applied().with_secrets();
-    world.observed.workload = answers(MACHINES.map(ready).to_vec());
+    world.observed.workload = reachable(MACHINES.map(ready).to_vec());
     world.observed.configurations.clear();
     world.observed.cluster.status = None;
     world
@@ -44,7 +44,7 @@ fn running_machines_get_their_configurations_back_without_an_activation() {
 #[test]
 fn a_machine_without_a_node_joins_only_after_the_others_are_readopted() {
     let mut world = without_configurations();
-    let Workload::Answers(view) = &mut world.observed.workload else {
+    let Workload::Reachable(view) = &mut world.observed.workload else {
         unreachable!()
     };
     view.nodes.retain(|node| node.name != "w-01");

@@ -5,7 +5,7 @@ use nico_api::reason::ConfigurationReason;
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::role::Role;
 
 use super::{has_joined, members, runs_already};
@@ -19,7 +19,7 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
-    if !matches!(observed.workload, Workload::Answers(_)) {
+    if !matches!(observed.workload, Workload::Reachable(_)) {
         return Ok(());
     }
     let cluster = &world.clusters[number];
@@ -40,7 +40,7 @@ pub(super) fn of_plan(
         };
         let is_serving = role_of(existing) == Role::ControlPlane
             && has_joined(world, number, existing)
-            && Marks::of(existing).changing_since.is_none()
+            && RolloutAnnotations::of(existing).changing_since.is_none()
             && node.reports_ready
             && world.api_server_works(number, &machine)
             && world.hosts[&machine].works(world.now);

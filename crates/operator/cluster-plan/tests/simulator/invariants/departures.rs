@@ -17,7 +17,7 @@ pub(super) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
-    let Workload::Answers(view) = &observed.workload else {
+    let Workload::Reachable(view) = &observed.workload else {
         return Ok(());
     };
     if observed.cluster.metadata.deletion_timestamp.is_some() {

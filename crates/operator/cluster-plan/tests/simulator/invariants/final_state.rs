@@ -5,8 +5,8 @@ use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::{Machine, condition, labels};
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::configuration::is_same_revision;
-use nico_cluster_plan::plan::marks::Marks;
 use nico_cluster_plan::role::Role;
 
 use crate::cluster::Cluster;
@@ -49,7 +49,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         let mut selected = status.selected_control_plane_machines.iter();
         selected.any(|name| name == machine.as_str())
     };
-    if cluster.has_answered() && !cluster.etcd.is_majority(stays) && !world.is_reachable(number) {
+    if cluster.has_responded() && !cluster.etcd.is_majority(stays) && !world.is_reachable(number) {
         // A user deleted the Machines of so many members that the etcd data is lost. NICO's actions on
         // the other members are still checked after every step.
         return Ok(());
@@ -87,7 +87,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         if configuration.spec.reference != head
             || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
             || configuration.spec.hold
-            || Marks::of(configuration) != Marks::default()
+            || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
         {
             return Err(format!(
                 "{machine} of {name} does not run the desired revision: {:?}, {:?}",

@@ -25,7 +25,7 @@ pub(super) fn of_plan(
     }
     let mut nodes = members(observed, plan);
     nodes.retain(|configuration| has_joined(world, number, configuration));
-    let is_reachable = matches!(observed.workload, Workload::Answers(_));
+    let is_reachable = matches!(observed.workload, Workload::Reachable(_));
     let outcome = if rolling_out.reason == ClusterReason::Finished.as_str() {
         every_node_is_current(world, number, &nodes)
     } else if rolling_out.reason == ClusterReason::Staging.as_str()

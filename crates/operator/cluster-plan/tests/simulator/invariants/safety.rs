@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::Observed;
 use nico_cluster_plan::plan::Plan;
-use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::role::Role;
 
 use crate::configuration::machine_of;
@@ -39,7 +39,7 @@ pub(crate) struct Decision {
     staying: Vec<String>,
     had_quorum: bool,
     /// Whether any API server was reachable.
-    answered: bool,
+    responded: bool,
     /// The IDs of the etcd members.
     members: BTreeSet<u64>,
     /// The etcd members whose failure was observable.
@@ -62,12 +62,13 @@ impl Decision {
             (is_blind && looks_ready) || is_forgotten
         };
         // A cluster is not in use before its kubeconfig exists.
-        let working = cluster.nodes.keys().filter(|_| observed.has_answered());
+        let working = cluster.nodes.keys().filter(|_| observed.has_responded());
         let working = working.filter(|it| reports_ready(it) && world.hosts[*it].works(world.now));
         let failed = cluster.etcd.members.keys();
         let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));
         let configurations = cluster.configurations.values();
-        let in_progress = configurations.filter(|it| Marks::of(it).changing_since.is_some());
+        let in_progress =
+            configurations.filter(|it| RolloutAnnotations::of(it).changing_since.is_some());
         Self {
             in_progress: in_progress.map(machine_of).collect(),
             staying: plan.status.selected_control_plane_machines.clone(),
@@ -78,7 +79,7 @@ impl Decision {
                 .filter(|it| reports_ready(it))
                 .cloned()
                 .collect(),
-            answered: world.is_reachable(number),
+            responded: world.is_reachable(number),
             working: working.cloned().collect(),
             not_ready: cluster
                 .nodes
@@ -108,8 +109,8 @@ pub(crate) fn of_quorum(
     let is_exception = disruption == Disruption::Restart && voters <= 2;
     // Where etcd cannot be observed, a member that works is invisible without its Node and the API.
     let looked_down = cluster.shape.distribution == Distribution::Unknown
-        && (!decision.answered || decision.not_ready.contains(machine));
-    let is_protected = cluster.has_answered() && !cluster.is_deleted() && decision.had_quorum;
+        && (!decision.responded || decision.not_ready.contains(machine));
+    let is_protected = cluster.has_responded() && !cluster.is_deleted() && decision.had_quorum;
     if !is_protected || is_exception || looked_down {
         return Ok(());
     }
@@ -162,7 +163,7 @@ pub(crate) fn of_reset(
     let member = cluster.etcd.members.get(machine);
     let is_member = member.is_some_and(|member| decision.members.contains(&member.id))
         && world.has_member_data(number, machine);
-    match is_member && cluster.has_answered() && !cluster.is_deleted() {
+    match is_member && cluster.has_responded() && !cluster.is_deleted() {
         true => Err(format!("{machine} is reset before its member has left")),
         false => Ok(()),
     }

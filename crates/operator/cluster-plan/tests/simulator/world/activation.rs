@@ -4,7 +4,7 @@ use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::names::MachineName;
 use nico_api::reason::ConfigurationReason as Reason;
-use nico_cluster_plan::plan::marks::Marks;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{cluster_init, readiness};
 use nico_cluster_plan::role::Role;
 
@@ -27,7 +27,9 @@ impl World {
         let is_first = !self.clusters[number]
             .worked
             .contains_key(&configuration.name_any());
-        let is_in_progress = Marks::of(configuration).changing_since.is_some();
+        let is_in_progress = RolloutAnnotations::of(configuration)
+            .changing_since
+            .is_some();
         // A machine that lost its configuration and looks down is repaired like a new one.
         let looked_down = !self.clusters[number].decisions[&machine]
             .ready
@@ -75,7 +77,7 @@ impl World {
             }
         })?;
         // A rollback uses the place in the budget that its update has taken.
-        if Marks::of(configuration).failure.is_none() {
+        if RolloutAnnotations::of(configuration).failure.is_none() {
             invariants::of_budget(self, number, machine, &decision)?;
         }
         if fails {
@@ -156,7 +158,7 @@ impl World {
     /// Initializes a new cluster on a machine. Only a cluster that was never reachable may be replaced.
     fn initialize(&mut self, number: usize, machine: &MachineName) -> Result<(), String> {
         let cluster = &mut self.clusters[number];
-        if cluster.has_answered() && cluster.etcd.voters().any(|voter| voter != machine) {
+        if cluster.has_responded() && cluster.etcd.voters().any(|voter| voter != machine) {
             let name = cluster.object.name_any();
             return Err(format!("{machine} initializes a second {name}"));
         }

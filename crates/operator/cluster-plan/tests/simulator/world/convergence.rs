@@ -16,7 +16,7 @@ use crate::invariants;
 const STUCK: i64 = 1000;
 
 /// Seconds after which the Node of a machine that has failed is no longer Ready.
-const NOTICING: i64 = 90;
+const NODE_FAILURE_DELAY: i64 = 90;
 
 impl World {
     /// Runs every controller once, and then advances the time.
@@ -67,7 +67,7 @@ impl World {
             }
         }
         // The last faults become visible before the rollout starts.
-        self.pass(NOTICING);
+        self.pass(NODE_FAILURE_DELAY);
         self.probe_machines();
         for number in 0..self.clusters.len() {
             let minors = self.control_plane_minors(number);
@@ -169,7 +169,7 @@ impl World {
             }
         }
         if let Some(number) = repaired {
-            self.pass(NOTICING);
+            self.pass(NODE_FAILURE_DELAY);
             self.probe_machines();
             // The rollout may have failed on that machine already.
             self.commits.push(self.commits[self.clusters[number].head]);

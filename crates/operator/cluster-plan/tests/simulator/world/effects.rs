@@ -176,7 +176,7 @@ impl World {
                 machine.is_some_and(|machine| selector.matches(machine.labels()))
             };
             let are_claimed = are_claimed && cluster.etcd.is_majority(stays);
-            cluster.has_formed() && (cluster.has_answered() && are_claimed || !with_owners)
+            cluster.has_formed() && (cluster.has_responded() && are_claimed || !with_owners)
         };
         let mut clusters = self.clusters.iter().filter(|cluster| !cluster.is_gone);
         if !clusters.all(is_known) {

@@ -102,7 +102,7 @@ fn a_rollback_waits_while_the_quorum_needs_the_member() {
         let members = [THREE[0], THREE[1], ("cp-03", third)];
         let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
         case.members[0].host.api_server = ApiServer::NotReady("refused".to_owned());
-        case.members[0].marks.changing_since = Some(at(NOW - 1000));
+        case.members[0].annotations.changing_since = Some(at(NOW - 1000));
         let has_rollback = case.moves().contains(&"roll back cp-01".to_owned());
         assert_eq!(has_rollback, rolls_back);
         assert_eq!(
@@ -116,7 +116,7 @@ fn a_rollback_waits_while_the_quorum_needs_the_member() {
 fn without_visible_members_the_nodes_protect_the_quorum_during_a_repair() {
     for (third, activates) in [("cp-03 current ready", true), ("cp-03 current down", false)] {
         let mut case = Case::of(&["cp-01 staged ready", "cp-02 current ready", third]);
-        case.members[0].marks.changing_since = Some(at(NOW - 10));
+        case.members[0].annotations.changing_since = Some(at(NOW - 10));
         let has_activation = case.moves().contains(&"activate cp-01".to_owned());
         assert_eq!(has_activation, activates, "{third}");
     }

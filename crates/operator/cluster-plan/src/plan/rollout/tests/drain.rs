@@ -39,7 +39,7 @@ fn a_worker_is_drained_before_its_update_and_uncordoned_afterwards() {
     case.view().draining.insert("w-01".to_owned(), vec![]);
     assert_eq!(case.moves(), ["activate w-01"]);
     let mut back = member("w-01 verified ready");
-    back.seen.as_mut().unwrap().drain = Some(Drain {
+    back.observed_node.as_mut().unwrap().drain = Some(Drain {
         since: at(NOW - 10),
         attempt: ATTEMPT.to_owned(),
         cordoned: true,
@@ -78,10 +78,10 @@ fn a_drain_timeout_stops_the_rollout_and_uncordons_the_node() {
     case.view()
         .draining
         .insert("w-01".to_owned(), vec![blocked]);
-    let seen = case.members[1].seen.as_mut().unwrap();
-    seen.drain.as_mut().unwrap().since = at(NOW - 301);
+    let observed_node = case.members[1].observed_node.as_mut().unwrap();
+    observed_node.drain.as_mut().unwrap().since = at(NOW - 301);
     assert_eq!(case.moves(), ["record failure of w-01"]);
-    case.members[1].marks.failure = Some(Failure {
+    case.members[1].annotations.failure = Some(Failure {
         attempt: ATTEMPT.to_owned(),
         ..Failure::default()
     });
@@ -98,8 +98,8 @@ fn a_control_plane_is_drained_if_another_node_can_take_its_pods() {
         (false, true, "activate cp-01"),
     ] {
         let mut case = Case::of(&["cp-01 staged ready", "cp-02 current ready"]).drained();
-        case.members[0].seen.as_mut().unwrap().repels_pods = is_tainted;
-        case.view().nodes[1].repels_pods = is_other_tainted;
+        case.members[0].observed_node.as_mut().unwrap().is_tainted = is_tainted;
+        case.view().nodes[1].is_tainted = is_other_tainted;
         assert_eq!(case.moves(), [expected], "{is_tainted} {is_other_tainted}");
     }
     let alone = Case::of(&["cp-01 staged ready"]).drained();

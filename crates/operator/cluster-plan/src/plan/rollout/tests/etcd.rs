@@ -86,7 +86,7 @@ fn the_member_of_a_wiped_machine_is_removed_before_the_machine_joins_again() {
     let emptied = |line, third| {
         let case = Case::of(&[TWO[0], TWO[1], line]);
         let mut case = case.observed(Distribution::K3s, &three(third));
-        case.members[2].seen = None;
+        case.members[2].observed_node = None;
         case.members[2].host.etcd = LocalEtcd::NoData;
         case
     };
@@ -113,7 +113,7 @@ fn a_member_without_a_machine_is_reported_and_never_removed() {
 fn the_password_of_a_machine_without_a_node_is_deleted_before_it_joins_again() {
     let mut case = Case::of(&[TWO[0], "w-01 new-failed down"]);
     case.distribution = Some(Distribution::K3s);
-    case.members[1].seen = None;
+    case.members[1].observed_node = None;
     let secret = ("w-01.node-password.k3s".to_owned(), "uid".to_owned());
     case.view().node_passwords.extend([secret]);
     assert_eq!(case.moves(), ["delete password of w-01"]);

@@ -31,15 +31,20 @@ fn a_failed_node_is_rolled_back_and_stops_the_rollout() {
 fn a_node_that_is_not_ready_in_time_fails_its_update() {
     let mut case = Case::of(&["w-01 changing down"]);
     assert_eq!(case.moves(), NOTHING);
-    case.members[0].marks.changing_since = Some(at(NOW - 601));
+    case.members[0].annotations.changing_since = Some(at(NOW - 601));
     assert_eq!(case.moves(), ["roll back w-01"]);
-    case.members[0].marks.previous = None;
+    case.members[0].annotations.previous = None;
     assert_eq!(case.moves(), ["record failure of w-01"]);
 }
 
 #[test]
 fn a_failure_of_another_rollout_does_not_count() {
     let mut case = Case::of(&["cp-01 current ready", "w-01 failed ready"]);
-    case.members[1].marks.failure.as_mut().unwrap().attempt = "another".to_owned();
+    case.members[1]
+        .annotations
+        .failure
+        .as_mut()
+        .unwrap()
+        .attempt = "another".to_owned();
     assert_eq!(case.moves(), ["stage w-01"]);
 }

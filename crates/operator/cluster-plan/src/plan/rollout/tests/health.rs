@@ -12,14 +12,14 @@ fn with_renewed_lease() -> Case {
     let members = [("cp-03", Healthy), ("cp-02", Healthy), ("cp-01", Healthy)];
     let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
     let first = &mut case.members[0];
-    first.marks.health_check = HealthCheck {
+    first.annotations.health_check = HealthCheck {
         kubelet_version: Some("1.34.3".to_owned()),
         phase: Phase::AwaitingLease {
             since: at(NOW - 8),
             lease: Some(at(NOW - 11)),
         },
     };
-    let node = first.seen.as_mut().unwrap();
+    let node = first.observed_node.as_mut().unwrap();
     node.lease = Some(at(NOW - 1));
     node.kubelet_version = Some("v1.34.3".to_owned());
     case
@@ -29,7 +29,7 @@ fn with_renewed_lease() -> Case {
 fn a_ready_status_from_before_the_update_does_not_advance_the_rollout() {
     let mut case = Case::of(&["w-01 activated ready", "w-02 staged ready"]);
     assert_eq!(case.moves(), ["record health of w-01"]);
-    case.members[0].marks.health_check.phase = Phase::AwaitingLease {
+    case.members[0].annotations.health_check.phase = Phase::AwaitingLease {
         since: at(NOW - 40),
         lease: None,
     };
@@ -55,7 +55,9 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
             "the etcd member of cp-01 does not respond",
         ),
         (
-            |case| case.members[0].marks.health_check.kubelet_version = Some("1.35.0".to_owned()),
+            |case| {
+                case.members[0].annotations.health_check.kubelet_version = Some("1.35.0".to_owned())
+            },
             "reports version 1.34.3, but the system has 1.35.0",
         ),
     ];
@@ -64,7 +66,7 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
         fault(&mut case);
         assert_eq!(case.moves(), NOTHING, "{message}");
         assert!(case.waits_for().contains(message), "{}", case.waits_for());
-        case.members[0].marks.changing_since = Some(at(NOW - 600));
+        case.members[0].annotations.changing_since = Some(at(NOW - 600));
         assert_eq!(case.moves(), ["roll back cp-01"], "{message}");
     }
 }
@@ -72,9 +74,9 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
 #[test]
 fn the_timeout_spares_a_healthy_node_unless_its_lease_is_overdue() {
     let mut case = Case::of(&["w-01 activated ready"]);
-    case.members[0].marks.changing_since = Some(at(NOW - 5_000));
+    case.members[0].annotations.changing_since = Some(at(NOW - 5_000));
     assert_eq!(case.moves(), ["record health of w-01"]);
-    case.members[0].marks.health_check.phase = Phase::AwaitingLease {
+    case.members[0].annotations.health_check.phase = Phase::AwaitingLease {
         since: at(NOW - 60),
         lease: None,
     };
@@ -98,6 +100,6 @@ fn a_machine_that_keeps_its_system_needs_no_health_check() {
 #[test]
 fn a_worker_that_was_never_verified_gets_the_next_revision_first_and_is_not_drained() {
     let mut case = Case::of(&["w-01 staged ready", "w-02 staged ready"]).drained();
-    case.members[1].marks.changing_since = Some(at(NOW - 20));
+    case.members[1].annotations.changing_since = Some(at(NOW - 20));
     assert_eq!(case.moves(), ["record health of w-02", "activate w-02"]);
 }

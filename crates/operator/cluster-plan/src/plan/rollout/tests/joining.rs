@@ -17,7 +17,7 @@ fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
         "cp-03 new-old down",
         "w-01 none down",
     ]);
-    case.workload = Workload::NotAsked;
+    case.workload = Workload::NotQueried;
     let all = [
         "create cp-01",
         "stage join of cp-02",
@@ -35,7 +35,7 @@ fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
 #[test]
 fn nothing_is_staged_on_an_installer() {
     let mut case = with_init_node(&["cp-01 new down", "cp-02 none down"]);
-    case.workload = Workload::NotAsked;
+    case.workload = Workload::NotQueried;
     case.members[1].disk.is_wiped = true;
     assert_eq!(case.moves(), NOTHING);
 }
@@ -90,11 +90,11 @@ fn no_node_joins_etcd_for_five_seconds_after_a_promotion() {
         (-3, &["join cp-03"]),
     ] {
         let mut case = Case::of(&lines).etcd(&members);
-        case.view().voted = Some(at(NOW - seconds));
+        case.view().promoted_at = Some(at(NOW - seconds));
         assert_eq!(case.moves(), expected, "{seconds} s");
     }
     let mut alone = Case::of(&["cp-01 current ready", "cp-02 new-staged down"]).etcd(&members[..1]);
-    alone.view().voted = Some(at(NOW));
+    alone.view().promoted_at = Some(at(NOW));
     assert_eq!(alone.moves(), ["join cp-02"]);
 }
 
@@ -179,7 +179,7 @@ fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
             kubernetes_version: desired.map(ToOwned::to_owned),
             is_running: false,
         });
-        let node = case.members[0].seen.as_mut().unwrap();
+        let node = case.members[0].observed_node.as_mut().unwrap();
         node.kubelet_version = runs.map(ToOwned::to_owned);
         case.moves()
     };

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn no_healthy_node_is_disrupted_right_after_an_outage() {
     let back = |mut case: Case, seconds: i64| {
-        case.view().back_since = Some(at(NOW - seconds));
+        case.view().recovered_at = Some(at(NOW - seconds));
         case
     };
     for lines in [
@@ -47,6 +47,6 @@ fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
     );
     // An earlier rollout left the machine in an unknown state, which only an update can repair.
     let mut case = Case::of(&["cp-01 staged ready"]).unreachable();
-    case.members[0].marks.changing_since = Some(at(NOW - 100));
+    case.members[0].annotations.changing_since = Some(at(NOW - 100));
     assert_eq!(case.moves(), ["activate cp-01"]);
 }

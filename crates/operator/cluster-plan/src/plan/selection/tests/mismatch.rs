@@ -23,7 +23,7 @@ fn outcome(world: &World, role: Role) -> Outcome {
         claims: claims(&selection).iter().map(ToString::to_string).collect(),
         members: texts(&plane.members),
         leaving: texts(&plane.leaving),
-        kept: plane.kept.iter().map(Kept::sentence).collect(),
+        kept: plane.kept.iter().map(Kept::describe).collect(),
     }
 }
 
@@ -137,7 +137,7 @@ fn no_machine_is_replaced_while_a_member_is_unhealthy_or_the_cluster_is_paused()
     type Change = fn(&mut World);
     let table: &[(&str, Change)] = &[
         ("w-01 is unhealthy", |world| {
-            world.say("w-01", "ActivationFailed", "");
+            world.report_not_ready("w-01", "ActivationFailed", "");
         }),
         ("spec.paused is true", |world| {
             world.observed.cluster.spec.paused = true;

@@ -16,16 +16,17 @@ use crate::kubeconfig::Contents;
 use crate::observed::{Claim, Observed, Published};
 use crate::role::Role;
 
+use super::annotations::RolloutAnnotations;
 use super::host::Operation;
 use super::inventory::Inventory;
-use super::marks::Marks;
 use super::renewal::{self, Need};
 use super::{deletion, leaving, readiness, selection};
 
 /// Whether a rollout may need more from the workload cluster than its Nodes: Pods and etcd members.
-pub fn is_rollout_under_way(observed: &Observed) -> bool {
+pub fn is_rollout_in_progress(observed: &Observed) -> bool {
     let changes = |configuration: &NixosConfiguration| {
-        configuration.spec.hold || Marks::of(configuration) != Marks::default()
+        configuration.spec.hold
+            || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
     };
     let inventory = Inventory::of(observed);
     let selection = selection::select(&inventory);
@@ -57,7 +58,7 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     let is_running = |configuration: &NixosConfiguration| {
         deletion::role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
     };
-    if !observed.has_answered() && !observed.configurations.values().any(is_running) {
+    if !observed.has_responded() && !observed.configurations.values().any(is_running) {
         return vec![];
     }
     let etcd = observed.cluster.status.iter().flat_map(|it| &it.etcd);
@@ -109,28 +110,28 @@ pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
 
 /// A query for a kubeconfig that could replace the published one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AnotherKubeconfig {
+pub struct KubeconfigQuery {
     /// The machines to try, in order.
     pub machines: Vec<MachineName>,
     need: Option<Need>,
 }
 
-impl AnotherKubeconfig {
+impl KubeconfigQuery {
     /// Whether `found` is good enough that the remaining machines need not be tried.
-    pub fn is_answered_by(&self, published: &Published, found: &Contents) -> bool {
+    pub fn is_satisfied_by(&self, published: &Published, found: &Contents) -> bool {
         renewal::is_best(published, self.need, found)
     }
 }
 
 /// Returns a query for a replacement kubeconfig once per `interval`, and on every reconcile while the
 /// published one is broken. `last` is the time of the previous query.
-pub fn another_kubeconfig(
+pub fn replacement_kubeconfig(
     observed: &Observed,
     published: &Published,
     last: Option<Timestamp>,
     interval: Duration,
     now: Timestamp,
-) -> Option<AnotherKubeconfig> {
+) -> Option<KubeconfigQuery> {
     let need = renewal::need(published, &observed.workload, now);
     let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
     let is_due = last.is_none_or(|last| now.as_millisecond() - last.as_millisecond() >= interval);
@@ -142,8 +143,8 @@ pub fn another_kubeconfig(
             .peekable();
         selected.peek().is_some() && !selected.any(|name| name == machine.as_str())
     });
-    let is_urgent = is_leaving || need.is_some_and(|need| need != Need::Ending);
-    (is_due || is_urgent).then(|| AnotherKubeconfig {
+    let is_urgent = is_leaving || need.is_some_and(|need| need != Need::Expiring);
+    (is_due || is_urgent).then(|| KubeconfigQuery {
         machines: renewal::sources(published, need, first_kubeconfig(observed)),
         need,
     })

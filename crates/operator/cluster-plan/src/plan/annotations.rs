@@ -14,7 +14,7 @@ use super::health_check::HealthCheck;
 /// The rollout annotations of one configuration. An annotation that cannot be parsed counts as
 /// absent, so it causes no rollback and blocks nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Marks {
+pub struct RolloutAnnotations {
     /// The spec that the machine ran before the rollout, as JSON. Parsed only on demand, because it
     /// contains the whole topology.
     pub(super) previous: Option<String>,
@@ -26,7 +26,7 @@ pub struct Marks {
     pub failure: Option<Failure>,
 }
 
-impl Marks {
+impl RolloutAnnotations {
     /// Reads the annotations of `configuration`.
     pub fn of(configuration: &NixosConfiguration) -> Self {
         let annotations = configuration.annotations();
@@ -53,7 +53,7 @@ impl Marks {
     }
 
     /// Replaces the rollout's annotations on `configuration`.
-    pub fn write_on(&self, configuration: &mut NixosConfiguration) {
+    pub fn write_to(&self, configuration: &mut NixosConfiguration) {
         let since = self.changing_since;
         let mut annotations = std::mem::take(configuration.annotations_mut());
         for (key, value) in [
@@ -84,7 +84,7 @@ mod tests {
             reference: "a".repeat(40),
             ..NixosConfigurationSpec::default()
         };
-        let marks = Marks {
+        let annotations = RolloutAnnotations {
             previous: None,
             health_check: HealthCheck::default(),
             changing_since: Some(Timestamp::from_second(1000).unwrap()),
@@ -94,11 +94,11 @@ mod tests {
                 message: "status 4".to_owned(),
             }),
         };
-        let marks = marks.with_previous(&previous);
-        marks.write_on(&mut configuration);
-        assert_eq!(Marks::of(&configuration), marks);
-        assert_eq!(marks.previous(), Some(previous));
-        Marks::default().write_on(&mut configuration);
+        let annotations = annotations.with_previous(&previous);
+        annotations.write_to(&mut configuration);
+        assert_eq!(RolloutAnnotations::of(&configuration), annotations);
+        assert_eq!(annotations.previous(), Some(previous));
+        RolloutAnnotations::default().write_to(&mut configuration);
         assert_eq!(configuration.metadata.annotations, None);
     }
 
@@ -110,8 +110,11 @@ mod tests {
                 .annotations_mut()
                 .insert(key.to_owned(), "{".to_owned());
         }
-        let marks = Marks::of(&configuration);
-        assert_eq!(marks.previous(), None);
-        assert_eq!((marks.changing_since, marks.failure), (None, None));
+        let annotations = RolloutAnnotations::of(&configuration);
+        assert_eq!(annotations.previous(), None);
+        assert_eq!(
+            (annotations.changing_since, annotations.failure),
+            (None, None)
+        );
     }
 }
