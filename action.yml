@@ -31,7 +31,7 @@ runs:
     - name: Build nico
       if: inputs.nico == ''
       shell: bash
-      run: cargo build --release --locked --package nico-cli --no-default-features --manifest-path "$GITHUB_ACTION_PATH/Cargo.toml" --target-dir "$RUNNER_TEMP/nico"
+      run: cargo build --release --locked --package nico-cli --no-default-features --features gitops --manifest-path "$GITHUB_ACTION_PATH/Cargo.toml" --target-dir "$RUNNER_TEMP/nico"
     - name: Post findings and diff
       if: inputs.since != ''
       shell: bash

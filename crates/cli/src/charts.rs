@@ -11,7 +11,8 @@ use nico_chart_registry::{Client, Options};
 use nico_charts::{Kubernetes, Survey, Target};
 use nico_gitops::{Severity, config, report};
 
-use crate::check::{COULD_NOT_CHECK, config_of, exit_code};
+use crate::COULD_NOT_CHECK;
+use crate::check::{config_of, exit_code};
 use crate::duration::duration;
 use crate::format::Output;
 use crate::tree::{Tree, canonical};

@@ -21,14 +21,12 @@ use nico_gitops::report::{self, Report};
 use nico_gitops::rules::Rule;
 use nico_gitops::{Repository, Severity, disk, rules};
 
+use crate::COULD_NOT_CHECK;
 use crate::format::Output;
 use crate::output::Screen;
 use crate::rendering::{self, Charts};
 use crate::tree::Tree;
 use output::{Format, GraphFormat};
-
-/// The exit code for what is neither right nor wrong.
-pub(crate) const COULD_NOT_CHECK: u8 = 3;
 
 /// How long a finding may stay in a baseline, where nobody says it.
 const BASELINE_DAYS: i32 = 90;

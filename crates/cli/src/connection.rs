@@ -40,6 +40,7 @@ pub(crate) struct Api {
 }
 
 /// For commands that look at all namespaces unless one is named.
+#[cfg(feature = "health")]
 #[derive(Args)]
 pub(crate) struct Everywhere {
     /// Look at all namespaces, which is the default.
@@ -69,6 +70,7 @@ pub(crate) fn cluster_name(text: &str) -> Result<String, String> {
     }
 }
 
+#[cfg(feature = "health")]
 impl Everywhere {
     /// A client, and the namespace if one was named.
     pub(crate) async fn open(&self) -> anyhow::Result<(Client, Option<String>)> {
@@ -79,6 +81,7 @@ impl Everywhere {
 
 impl Connection {
     /// Whether an option was given.
+    #[cfg(feature = "gitops")]
     pub(crate) fn is_named(&self) -> bool {
         self.api.is_named() || self.namespace.is_some()
     }

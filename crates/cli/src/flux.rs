@@ -15,7 +15,7 @@ use nico_health::issue::{Layer, ObjectRef};
 use nico_health::report::{redact, text};
 use nico_terminal::tree::Line;
 
-use crate::check::COULD_NOT_CHECK;
+use crate::COULD_NOT_CHECK;
 use crate::confirm::is_meant;
 use crate::connection::{Connection, Everywhere};
 use crate::duration::duration;

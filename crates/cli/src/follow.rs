@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::bail;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use kube::Client;
 use nico_clusters::report::snapshot::{Scope, Snapshot};
 use nico_runtime::shutdown::{self, SecondSignal};
@@ -15,7 +16,6 @@ use serde::Serialize;
 use crate::format::{Format, yaml};
 use crate::output::Screen;
 use crate::pager::{Live, Wish};
-use crate::watch;
 
 /// How often a report is made without news: ages grow, and an operator falls silent.
 const TICK: Duration = Duration::from_secs(1);
@@ -63,7 +63,7 @@ pub(crate) async fn follow<R: Followed>(
                 }
             }
             _ = ticks.tick() => {}
-            wish = watch::wish(&mut live) => match wish? {
+            wish = wish(&mut live) => match wish? {
                 Wish::Quit => return Ok(ExitCode::SUCCESS),
                 Wish::Resized => {}
             },
@@ -80,10 +80,24 @@ pub(crate) async fn follow<R: Followed>(
             (None, Format::Json) => screen.say(&serde_json::to_string(&report)?)?,
             (None, Format::Text | Format::Wide) => {
                 for change in report.changes(told.as_ref()) {
-                    screen.say(&format!("{} {change}", watch::clock(now)))?;
+                    screen.say(&format!("{} {change}", clock(now)))?;
                 }
             }
         }
         told = Some(report);
+    }
+}
+
+/// The local time of day.
+pub(crate) fn clock(time: Timestamp) -> String {
+    let local = time.to_zoned(TimeZone::system());
+    local.strftime("%H:%M:%S").to_string()
+}
+
+/// The user's next request at the terminal. Never completes without a terminal.
+pub(crate) async fn wish(live: &mut Option<Live>) -> std::io::Result<Wish> {
+    match live {
+        Some(live) => live.wish().await,
+        None => std::future::pending().await,
     }
 }

@@ -17,7 +17,7 @@ use nico_health::report::{Report, changes, prometheus, redact, text};
 use nico_health::thresholds::Thresholds;
 use nico_terminal::tree::Line;
 
-use crate::check::COULD_NOT_CHECK;
+use crate::COULD_NOT_CHECK;
 use crate::connection::Everywhere;
 use crate::duration::duration;
 use crate::format;

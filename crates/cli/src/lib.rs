@@ -5,31 +5,41 @@
 
 #[cfg(feature = "dev")]
 mod apiserver;
+#[cfg(feature = "gitops")]
 mod app;
 mod apply;
 #[cfg(feature = "server")]
 mod backup;
+#[cfg(feature = "gitops")]
 mod bootstrap;
+#[cfg(feature = "gitops")]
 mod build;
+#[cfg(feature = "gitops")]
 mod charts;
+#[cfg(feature = "gitops")]
 mod check;
 mod completion;
 mod confirm;
 mod connection;
 mod crds;
+#[cfg(feature = "gitops")]
 mod diff;
 mod duration;
 #[cfg(feature = "dev")]
 mod faults;
+mod features;
+#[cfg(feature = "health")]
 mod flux;
 mod follow;
 mod format;
+#[cfg(feature = "health")]
 mod health;
 mod help;
 mod init;
 mod invocation;
 mod kubeconfig;
 mod machines;
+#[cfg(feature = "mesh")]
 mod mesh;
 mod operator;
 mod option_order;
@@ -38,19 +48,26 @@ mod pager;
 mod plan;
 mod preflight;
 mod process;
+#[cfg(all(feature = "mesh", feature = "talos"))]
 mod reference;
+#[cfg(feature = "gitops")]
 mod rendering;
 #[cfg(feature = "dev")]
 mod sandbox;
 #[cfg(feature = "server")]
 mod server;
+#[cfg(feature = "gitops")]
 mod showing;
 mod status;
+#[cfg(feature = "talos")]
 mod talos;
+#[cfg(feature = "health")]
 mod talosconfig;
 mod token_file;
+#[cfg(feature = "gitops")]
 mod tree;
 mod version;
+#[cfg(feature = "health")]
 mod watch;
 
 use std::ffi::OsString;
@@ -58,8 +75,11 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-/// Exit code of a question whose answer is that something is not as it is to be.
+/// Exit code of a command that finds something not yet in its desired state.
 const NOT_THERE_YET: u8 = 3;
+
+/// Exit code of a checking command that could not complete its check.
+const COULD_NOT_CHECK: u8 = 3;
 
 /// Bare-metal Kubernetes from Git: machines, clusters, and what runs them.
 #[derive(Parser)]
@@ -86,12 +106,17 @@ enum Command {
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
     Plan(plan::Arguments),
+    #[cfg(feature = "health")]
     Health(Box<health::Arguments>),
     /// Show how the objects of Flux are, why one is not ready, and ask for it again.
+    #[cfg(feature = "health")]
     Flux(Box<flux::Arguments>),
+    #[cfg(feature = "gitops")]
     Bootstrap(Box<bootstrap::Arguments>),
+    #[cfg(feature = "talos")]
     Talos(Box<talos::Arguments>),
     /// Keep pod CIDRs as egress rules of Netmaker.
+    #[cfg(feature = "mesh")]
     Mesh(mesh::Arguments),
     /// Print the CustomResourceDefinitions, or write them into a folder.
     Crds(crds::Arguments),
@@ -104,28 +129,35 @@ enum Command {
     /// Check a GitOps repository before it is merged. No cluster is asked.
     ///
     /// Exit codes: 0 nothing at or above the threshold, 1 warnings, 2 errors, 3 could not check.
+    #[cfg(feature = "gitops")]
     Check(Box<check::Arguments>),
     /// Print what a kustomization makes, as kustomize would, without kustomize.
     ///
     /// The objects are in the order of the kustomization; `kubectl kustomize` sorts them by kind, unless
     /// `sortOptions` says otherwise. Prints nothing where the result would not be complete. Exit codes:
     /// 0 built, 2 not or not completely, 3 could not look.
+    #[cfg(feature = "gitops")]
     Build(build::Arguments),
     /// Show the objects that differ between two commits of a GitOps repository, after the build.
     ///
     /// Secrets are redacted. Exit codes: 0 compared, 2 the change breaks a build, 3 could not compare.
+    #[cfg(feature = "gitops")]
     Diff(diff::Arguments),
+    #[cfg(feature = "gitops")]
     App(Box<app::Arguments>),
+    #[cfg(feature = "gitops")]
     Charts(Box<charts::Arguments>),
     Version(version::Arguments),
     Completion(completion::Arguments),
     Man(help::Man),
     /// Write the reference pages of the documentation.
     #[command(hide = true)]
+    #[cfg(all(feature = "mesh", feature = "talos"))]
     Reference(reference::Arguments),
 }
 
 /// Keep pod CIDRs as egress rules of Netmaker: `nico mesh`, and nothing else.
+#[cfg(feature = "mesh")]
 #[derive(Parser)]
 #[command(name = "kaput-not", version, arg_required_else_help = true)]
 struct Mesh {
@@ -145,7 +177,7 @@ pub fn nico() -> ExitCode {
     }
     let words = Vec::from_iter(std::env::args_os());
     let arguments: Arguments =
-        invocation::parse(&mut root, &words).unwrap_or_else(|error| refuse(&error, &words));
+        invocation::parse(&mut root, &words).unwrap_or_else(|error| refuse(error, &words));
     drop(root);
     let result = match arguments.command {
         #[cfg(feature = "server")]
@@ -162,15 +194,25 @@ pub fn nico() -> ExitCode {
         Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
         Command::Status(arguments) => status::run(&arguments),
         Command::Plan(arguments) => plan::run(arguments),
+        #[cfg(feature = "gitops")]
         Command::Bootstrap(arguments) => block_on(bootstrap::run(*arguments)),
+        #[cfg(feature = "talos")]
         Command::Talos(arguments) => block_on(talos::run(*arguments)),
+        #[cfg(feature = "mesh")]
         Command::Mesh(arguments) => mesh::run(arguments).map(done),
+        #[cfg(feature = "health")]
         Command::Health(arguments) => return health::run(&arguments),
+        #[cfg(feature = "health")]
         Command::Flux(arguments) => return flux::run(&arguments),
+        #[cfg(feature = "gitops")]
         Command::Check(arguments) => return check::run(&arguments),
+        #[cfg(feature = "gitops")]
         Command::Build(arguments) => return build::run(&arguments),
+        #[cfg(feature = "gitops")]
         Command::Diff(arguments) => return diff::run(&arguments),
+        #[cfg(feature = "gitops")]
         Command::App(arguments) => return app::run(&arguments),
+        #[cfg(feature = "gitops")]
         Command::Charts(arguments) => return charts::run(&arguments),
         Command::Crds(arguments) => crds::run(arguments).map(done),
         #[cfg(feature = "dev")]
@@ -180,6 +222,7 @@ pub fn nico() -> ExitCode {
         Command::Version(arguments) => block_on(version::run(arguments)).map(done),
         Command::Completion(arguments) => completion::run(&arguments).map(done),
         Command::Man(arguments) => help::write_man_pages(&arguments, command()).map(done),
+        #[cfg(all(feature = "mesh", feature = "talos"))]
         Command::Reference(arguments) => reference::run(arguments, &command()).map(done),
     };
     invocation::end(result)
@@ -194,6 +237,7 @@ fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Resu
 }
 
 /// Runs `kaput-not`.
+#[cfg(feature = "mesh")]
 pub fn kaput_not() -> ExitCode {
     let words = Vec::from_iter(std::env::args_os());
     let mut root = help::with_examples(Mesh::command(), "kaput-not");
@@ -203,19 +247,20 @@ pub fn kaput_not() -> ExitCode {
     invocation::end(result)
 }
 
-/// Ends the process. The code is 2, as with most programs; but for commands that check something, 2
-/// means that errors were found.
-fn refuse(error: &clap::Error, words: &[OsString]) -> ! {
+/// Exits after a usage error. The exit code is 2, except for the checking commands, where 2 means that
+/// errors were found.
+fn refuse(error: clap::Error, words: &[OsString]) -> ! {
     let words = option_order::commands_first(&command(), words);
+    let error = features::explain_missing_command(error, &words);
     let name = words.get(1).and_then(|name| name.to_str());
     if matches!(
         name,
         Some("app" | "build" | "charts" | "check" | "diff" | "flux" | "health")
     ) && error.use_stderr()
     {
-        // Where not even this can be printed, the code still tells.
+        // The exit code reports the failure even if printing fails.
         let _ = error.print();
-        std::process::exit(check::COULD_NOT_CHECK.into());
+        std::process::exit(COULD_NOT_CHECK.into());
     }
     error.exit()
 }

@@ -41,7 +41,7 @@ fn takes_next_word(command: &Command, word: &str) -> bool {
     known.is_some_and(|option| option.get_action().takes_values())
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "gitops"))]
 mod tests {
     use super::*;
 

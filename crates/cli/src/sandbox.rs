@@ -1,5 +1,8 @@
 //! `nico sandbox`: NICO with hosts made of Linux namespaces, and stand-ins for what it talks to.
 
+#[cfg(feature = "mesh")]
+mod netmaker;
+#[cfg(feature = "talos")]
 mod talos;
 
 use std::net::SocketAddr;
@@ -7,10 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
-use nico_runtime::shutdown::{self, SecondSignal};
-use nico_runtime::telemetry;
 use nico_sandbox::kubeadm::Kubeadm;
-use nico_sandbox::netmaker::NetmakerServer;
 use nico_sandbox::real_k3s::RealK3s;
 use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools};
 
@@ -32,8 +32,10 @@ enum Command {
     /// Remove what a sandbox left that was killed.
     Clean,
     /// Serve a stand-in for a Netmaker server, in memory.
-    Netmaker(Netmaker),
+    #[cfg(feature = "mesh")]
+    Netmaker(netmaker::Arguments),
     /// Serve a stand-in for a cluster of Talos, and write a repository that describes it.
+    #[cfg(feature = "talos")]
     Talos(talos::Arguments),
     /// Run a stand-in for k3s.
     #[command(hide = true, name = "k3s")]
@@ -88,19 +90,6 @@ struct LoadBalancer {
 }
 
 #[derive(Args)]
-struct Netmaker {
-    /// Address and port to listen on; port 0 picks a free one.
-    #[arg(long, value_name = "ADDR:PORT", default_value = "127.0.0.1:8081")]
-    listen: SocketAddr,
-    /// An administrator to begin with.
-    #[arg(long, value_name = "NAME:PASSWORD")]
-    account: Option<String>,
-    /// A host to begin with, in the network `mesh`. May be repeated.
-    #[arg(long, value_name = "NAME")]
-    host: Vec<String>,
-}
-
-#[derive(Args)]
 struct K3s {
     /// The version that it says it has.
     #[arg(long)]
@@ -128,7 +117,9 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             .await?),
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
-            Command::Netmaker(arguments) => netmaker(&arguments).await,
+            #[cfg(feature = "mesh")]
+            Command::Netmaker(arguments) => netmaker::run(&arguments).await,
+            #[cfg(feature = "talos")]
             Command::Talos(arguments) => talos::run(arguments).await,
             Command::LoadBalancer(LoadBalancer { listen, servers }) => {
                 let listener = tokio::net::TcpListener::bind(listen).await;
@@ -168,28 +159,6 @@ fn clean() -> anyhow::Result<()> {
     for sandbox in removed {
         println!("removed sandbox {sandbox}");
     }
-    Ok(())
-}
-
-#[expect(clippy::print_stdout, reason = "the answer of a command-line program")]
-async fn netmaker(arguments: &Netmaker) -> anyhow::Result<()> {
-    telemetry::start(telemetry::LogFormat::Text, "info")?;
-    let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
-    let server = NetmakerServer::start(arguments.listen).await?;
-    if let Some(account) = &arguments.account {
-        let (name, password) = account
-            .split_once(':')
-            .context("--account takes NAME:PASSWORD")?;
-        server.add_account(name, password);
-    }
-    if !arguments.host.is_empty() {
-        server.add_network("mesh", "100.64.0.0/16");
-    }
-    for host in &arguments.host {
-        server.add_host(host, &["mesh"]);
-    }
-    println!("serving a stand-in for Netmaker on {}", server.url());
-    stop.cancelled().await;
     Ok(())
 }
 

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use clap::Args;
 use nico_health::report::redact;
-use nico_talos::runner::Stopped;
 use nico_terminal::text::printable;
 use nico_terminal::tree::Line;
 use serde::Serialize;
@@ -22,6 +21,26 @@ pub(crate) struct Showing {
     /// Leave addresses and host names out.
     #[arg(long)]
     redact: bool,
+}
+
+/// The reason why a command stopped before it was done.
+pub(crate) struct Stop {
+    pub(crate) reason: String,
+    /// Whether a timeout expired.
+    pub(crate) is_late: bool,
+    /// The last log messages of the affected node.
+    pub(crate) messages: Vec<String>,
+}
+
+#[cfg(feature = "talos")]
+impl From<&nico_talos::runner::Stopped> for Stop {
+    fn from(stopped: &nico_talos::runner::Stopped) -> Self {
+        Self {
+            reason: stopped.reason.clone(),
+            is_late: stopped.is_late,
+            messages: stopped.messages.clone(),
+        }
+    }
 }
 
 impl Showing {
@@ -50,6 +69,7 @@ impl Showing {
     }
 
     /// Beside a plan for programs, progress goes to standard error.
+    #[cfg(feature = "talos")]
     pub(crate) fn tell(&self, text: &str) {
         let text = printable(&self.rewrite(text));
         match self.output.format.is_text() {
@@ -60,7 +80,7 @@ impl Showing {
     }
 
     /// Says why a command that writes has ended early, and gives its exit code.
-    pub(crate) fn stopped(&self, stopped: &Stopped) -> ExitCode {
+    pub(crate) fn stopped(&self, stopped: &Stop) -> ExitCode {
         let remark = |text: &str| Screen::remark(&printable(&self.rewrite(text)));
         if !stopped.messages.is_empty() {
             remark("The last messages of the node:");

@@ -4,11 +4,12 @@ use std::future::{self, Future};
 use std::pin::Pin;
 use std::time::Duration;
 
-use k8s_openapi::jiff::{Timestamp, tz::TimeZone};
+use k8s_openapi::jiff::Timestamp;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_terminal::tree::{Line, Span};
 use tokio::time::MissedTickBehavior;
 
+use crate::follow::{clock, wish};
 use crate::output::Screen;
 use crate::pager::{Live, Wish};
 
@@ -107,12 +108,6 @@ pub(crate) async fn follow<W: Watched>(
     }
 }
 
-/// A time of day here.
-pub(crate) fn clock(time: Timestamp) -> String {
-    let here = time.to_zoned(TimeZone::system());
-    here.strftime("%H:%M:%S").to_string()
-}
-
 fn lines<W: Watched>(seen: &Seen<W::Report>, width: usize) -> Vec<Line> {
     W::lines(
         &seen.report,
@@ -126,14 +121,6 @@ fn lines<W: Watched>(seen: &Seen<W::Report>, width: usize) -> Vec<Line> {
 async fn done<R>(looking: &mut Option<Pin<Box<dyn Future<Output = R> + '_>>>) -> R {
     match looking {
         Some(looking) => looking.await,
-        None => future::pending().await,
-    }
-}
-
-/// What the person at the terminal wants; never anything without a terminal.
-pub(crate) async fn wish(live: &mut Option<Live>) -> std::io::Result<Wish> {
-    match live {
-        Some(live) => live.wish().await,
         None => future::pending().await,
     }
 }

@@ -1,19 +1,15 @@
-//! The steps that need no machine: `init`, `configure` and `check`.
+//! The steps that write the repository of a Talos cluster: `init` and `configure`.
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{bail, ensure};
-use jiff::Zoned;
+use anyhow::bail;
 use nico_cluster_template::configure::{self, Status};
 use nico_cluster_template::{State as Folder, init, survey};
-use nico_gitops::check::Check;
 use nico_gitops::words::count;
-use nico_gitops::{Severity, disk};
 use nico_sops::Keys;
 
 use super::progress::{Progress, State};
 use super::step::Step;
-use crate::check::{config_of, read_baseline};
 
 const PUT_AWAY: &str = "the repository has no template";
 
@@ -91,39 +87,6 @@ pub(super) fn configure(
     }
     progress.end(State::of(!written.is_empty()), summary);
     Ok(())
-}
-
-/// Gives the verdict, if that is not errors.
-pub(super) fn check(
-    progress: &mut Progress<'_>,
-    root: &Path,
-    baseline: Option<&Path>,
-) -> anyhow::Result<&'static str> {
-    let repository = disk::load(root)?;
-    let check = Check {
-        config: config_of(&repository, root)?,
-        ..Check::default()
-    };
-    let (mut report, _) = check.run(root, &repository)?;
-    if let Some(baseline) = baseline {
-        report.apply(read_baseline(baseline)?, Zoned::now().date());
-    }
-    for error in (report.findings.iter()).filter(|it| it.severity == Severity::Error) {
-        let file = &repository.sources.get(error.location.file).path;
-        let line = repository.sources.position(error.location).line;
-        progress.tell(&format!(
-            "{file}:{line}: {}: {}",
-            error.rule.id, error.message
-        ));
-    }
-    ensure!(
-        report.worst() != Some(Severity::Error),
-        "the repository has errors, which `nico check` explains; --baseline names those that may stay"
-    );
-    Ok(match report.worst() {
-        Some(Severity::Warning) => "no errors; `nico check` has warnings",
-        _ => "no errors",
-    })
 }
 
 fn names<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> String {

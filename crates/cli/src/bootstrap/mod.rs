@@ -1,13 +1,20 @@
 //! `nico bootstrap`: from an empty folder, or from a KubernetesCluster, to a ready Flux.
 
+mod check;
 mod cluster;
+#[cfg(feature = "talos")]
 mod files;
 mod flux;
+#[cfg_attr(
+    not(feature = "talos"),
+    expect(dead_code, reason = "only Talos steps write files and show plans")
+)]
 mod progress;
 mod step;
+#[cfg(feature = "talos")]
 mod talos;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -16,13 +23,11 @@ use clap::{Args, ValueEnum};
 use nico_flux_bootstrap::Installation;
 use nico_runtime::causes;
 use nico_sops::Keys;
-use nico_talos::runner::Stopped;
-use nico_talos_plan::Patience;
 
 use crate::connection::{Connection, cluster_name};
 use crate::duration::duration;
 use crate::output::Screen;
-use crate::showing::Showing;
+use crate::showing::{Showing, Stop};
 use cluster::Managed;
 use progress::{Answers, Edited, Progress, State};
 use step::Step;
@@ -66,6 +71,7 @@ pub(crate) struct Arguments {
     baseline: Option<PathBuf>,
     /// Begin etcd with this snapshot, which may be encrypted with age.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
+    #[cfg(feature = "talos")]
     snapshot: Option<PathBuf>,
     /// End with 3 when the command is not done after so long; by default only its steps have limits.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
@@ -78,6 +84,7 @@ pub(crate) struct Arguments {
     ready_timeout: Duration,
     /// How long all control planes must be without data before etcd is bootstrapped.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
+    #[cfg(feature = "talos")]
     settle: Duration,
     #[command(flatten)]
     showing: Showing,
@@ -125,13 +132,16 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let work = async {
         match &arguments.cluster {
             Some(name) => arguments.managed(&mut progress, name).await,
-            None => arguments.talos(&mut progress).await,
+            #[cfg(feature = "talos")]
+            None => talos::run(&arguments, &mut progress).await,
+            #[cfg(not(feature = "talos"))]
+            None => anyhow::bail!(crate::features::missing("the bootstrap of Talos", "talos")),
         }
     };
     let ended = tokio::time::timeout(arguments.wait.unwrap_or(Duration::MAX), work).await;
     let stop = match ended {
-        Ok(ended) => ended.err().map(stop_of),
-        Err(_) => Some(Stopped {
+        Ok(ended) => ended.as_ref().err().map(stop_of),
+        Err(_) => Some(Stop {
             reason: progress.latest().to_owned(),
             is_late: true,
             messages: Vec::new(),
@@ -145,48 +155,10 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
 }
 
 impl Arguments {
-    async fn talos(&self, progress: &mut Progress<'_>) -> anyhow::Result<()> {
-        let root = self.repository.as_deref().unwrap_or(Path::new("."));
-        let keys = Keys::for_repository(root);
-        files::initialise(progress, root)?;
-        if !progress.begins(Step::Configure) {
-            return Ok(());
-        }
-        files::configure(progress, root, &keys)?;
-        if !progress.begins(Step::Check) {
-            return Ok(());
-        }
-        let verdict = files::check(progress, root, self.baseline.as_deref())?;
-        // A mistake in the last steps is found before the first disk is overwritten.
-        let installation = progress.reaches(Step::FluxSecrets);
-        let installation = installation.then(|| Installation::of_repository(root, &keys));
-        let installation = installation.transpose()?;
-        if let Some(installation) = &installation {
-            flux::foresee(progress, installation).await?;
-        }
-        progress.end(State::AlreadyDone, verdict);
-        if !progress.begins(Step::Look) {
-            return Ok(());
-        }
-        let patience = Patience {
-            boot: self.reboot_timeout,
-            settle: self.settle,
-            ..Patience::default()
-        };
-        let snapshot = self.snapshot.as_deref();
-        let kubeconfig = talos::form(progress, root, &keys, snapshot, patience).await?;
-        match installation.zip(kubeconfig) {
-            Some((it, kubeconfig)) => {
-                flux::install(progress, &it, kubeconfig, self.ready_timeout).await
-            }
-            None => Ok(()),
-        }
-    }
-
     async fn managed(&self, progress: &mut Progress<'_>, name: &str) -> anyhow::Result<()> {
         let mut of_helmfile = None;
         if let Some(root) = &self.repository {
-            let verdict = files::check(progress, root, self.baseline.as_deref())?;
+            let verdict = check::run(progress, root, self.baseline.as_deref())?;
             of_helmfile = match Installation::of_repository(root, &Keys::for_repository(root)) {
                 Err(nico_flux_bootstrap::Error::NoHelmfile) => None,
                 read => Some(read?),
@@ -216,13 +188,17 @@ impl Arguments {
     }
 }
 
-fn stop_of(error: anyhow::Error) -> Stopped {
-    error.downcast().unwrap_or_else(|error| Stopped {
+fn stop_of(error: &anyhow::Error) -> Stop {
+    #[cfg(feature = "talos")]
+    if let Some(stopped) = error.downcast_ref::<nico_talos::runner::Stopped>() {
+        return stopped.into();
+    }
+    Stop {
         reason: causes::chain(error.as_ref()),
         is_late: matches!(
             error.downcast_ref(),
             Some(nico_flux_bootstrap::Error::Late(_))
         ),
         messages: Vec::new(),
-    })
+    }
 }

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use nico_flux_bootstrap::Installation;
 use nico_gitops::words::count;
 use nico_runtime::files::write_private;
 use nico_sops::Keys;
@@ -27,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::progress::{Progress, State};
 use super::step::Step;
+use super::{Arguments, check, files, flux};
 use crate::talos::access::{dialer_of, through_talos};
 
 /// The pause between two looks grows from the first of these to the second.
@@ -44,8 +46,47 @@ struct Machines<'a, 'b> {
     may_found: bool,
 }
 
-/// Gives a kubeconfig, unless the run ends before there is one.
-pub(super) async fn form(
+/// Runs all steps for a Talos cluster.
+pub(super) async fn run(arguments: &Arguments, progress: &mut Progress<'_>) -> anyhow::Result<()> {
+    let root = arguments.repository.as_deref().unwrap_or(Path::new("."));
+    let keys = Keys::for_repository(root);
+    files::initialise(progress, root)?;
+    if !progress.begins(Step::Configure) {
+        return Ok(());
+    }
+    files::configure(progress, root, &keys)?;
+    if !progress.begins(Step::Check) {
+        return Ok(());
+    }
+    let verdict = check::run(progress, root, arguments.baseline.as_deref())?;
+    // A mistake in the last steps is found before the first disk is overwritten.
+    let installation = progress.reaches(Step::FluxSecrets);
+    let installation = installation.then(|| Installation::of_repository(root, &keys));
+    let installation = installation.transpose()?;
+    if let Some(installation) = &installation {
+        flux::foresee(progress, installation).await?;
+    }
+    progress.end(State::AlreadyDone, verdict);
+    if !progress.begins(Step::Look) {
+        return Ok(());
+    }
+    let patience = Patience {
+        boot: arguments.reboot_timeout,
+        settle: arguments.settle,
+        ..Patience::default()
+    };
+    let snapshot = arguments.snapshot.as_deref();
+    let kubeconfig = form(progress, root, &keys, snapshot, patience).await?;
+    match installation.zip(kubeconfig) {
+        Some((it, kubeconfig)) => {
+            flux::install(progress, &it, kubeconfig, arguments.ready_timeout).await
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns a kubeconfig, unless `--until` stops the run before there is one.
+async fn form(
     progress: &mut Progress<'_>,
     root: &Path,
     keys: &Keys,

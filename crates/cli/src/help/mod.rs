@@ -1,6 +1,12 @@
 //! Examples in the help texts, and `nico man`.
 
-#[cfg(all(test, feature = "dev", feature = "server"))]
+#[cfg(all(
+    test,
+    feature = "dev",
+    feature = "mesh",
+    feature = "server",
+    feature = "talos"
+))]
 mod tests;
 
 use std::fs;

@@ -199,7 +199,7 @@ impl Writing {
         };
         let goal = request.goal;
         if let Err(stopped) = runner.run(request, plan).await {
-            return Ok(self.showing.stopped(&stopped));
+            return Ok(self.showing.stopped(&(&stopped).into()));
         }
         self.showing.tell("Done.");
         if goal == Goal::Upgrade {

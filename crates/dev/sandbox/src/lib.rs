@@ -14,8 +14,16 @@
 //! - [`flux`], [`registry`]: stand-ins for Flux, with a Git remote, and for a registry of charts
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
+//!
+//! The modules `flux`, `netmaker`, `registry` and `talos` require the default features of the same names.
 
+#[cfg(any(feature = "flux", feature = "talos"))]
+#[cfg_attr(
+    not(all(feature = "flux", feature = "talos")),
+    allow(dead_code, reason = "each simulation uses a part")
+)]
 mod api;
+#[cfg(any(feature = "flux", feature = "talos"))]
 mod background;
 mod command;
 pub mod containers;
@@ -24,6 +32,7 @@ mod daemon;
 mod demo;
 mod deprecated;
 pub mod flake;
+#[cfg(feature = "flux")]
 pub mod flux;
 pub mod host;
 mod k3s;
@@ -31,16 +40,24 @@ pub mod kubeadm;
 pub mod kubectl;
 pub mod load_balancer;
 pub mod manifests;
+#[cfg(feature = "netmaker")]
 pub mod netmaker;
 pub mod network;
 pub mod proof;
 pub mod real_k3s;
+#[cfg(feature = "registry")]
 pub mod registry;
 mod sandbox;
 pub mod stack;
 pub mod state;
+#[cfg(feature = "talos")]
 pub mod talos;
 pub mod tools;
+#[cfg(any(feature = "flux", feature = "talos"))]
+#[cfg_attr(
+    not(all(feature = "flux", feature = "talos")),
+    allow(dead_code, reason = "each simulation uses a part")
+)]
 mod workloads;
 
 pub use command::CommandError;
