@@ -1,7 +1,7 @@
-//! The programs: argument parsing and wiring, nothing else.
+//! The `nico` and `kaput-not` binaries: argument parsing and wiring, nothing else.
 //!
-//! One module for each subcommand of `nico`; [`Command`] lists what can be run. [`kaput_not`] is the
-//! mesh by itself.
+//! One module for each subcommand of `nico`; [`Command`] lists what can be run. `kaput-not` is
+//! `nico mesh` as a standalone binary. Cargo features select the subcommands; see `Cargo.toml`.
 
 #[cfg(feature = "dev")]
 mod apiserver;
@@ -81,7 +81,7 @@ const NOT_THERE_YET: u8 = 3;
 /// Exit code of a checking command that could not complete its check.
 const COULD_NOT_CHECK: u8 = 3;
 
-/// Bare-metal Kubernetes from Git: machines, clusters, and what runs them.
+/// NICO creates and operates bare-metal Kubernetes clusters from Git.
 #[derive(Parser)]
 #[command(name = "nico", version, arg_required_else_help = true)]
 struct Arguments {
@@ -102,45 +102,53 @@ enum Command {
     Backup(backup::BackupArguments),
     #[cfg(feature = "server")]
     Restore(backup::RestoreArguments),
-    /// Run the controllers for Machines, NixosConfigurations, MachineOperations and KubernetesClusters.
+    /// Run the operator against an existing management cluster.
+    ///
+    /// Runs the controllers for Machines, NixosConfigurations, MachineOperations and KubernetesClusters.
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
     Plan(plan::Arguments),
     #[cfg(feature = "health")]
     Health(Box<health::Arguments>),
-    /// Show how the objects of Flux are, why one is not ready, and ask for it again.
+    /// Inspect, troubleshoot and reconcile Flux resources.
     #[cfg(feature = "health")]
     Flux(Box<flux::Arguments>),
     #[cfg(feature = "gitops")]
     Bootstrap(Box<bootstrap::Arguments>),
     #[cfg(feature = "talos")]
     Talos(Box<talos::Arguments>),
-    /// Keep pod CIDRs as egress rules of Netmaker.
+    /// Sync pod CIDRs to Netmaker egress rules.
     #[cfg(feature = "mesh")]
     Mesh(mesh::Arguments),
-    /// Print the CustomResourceDefinitions, or write them into a folder.
+    /// Print the CustomResourceDefinitions or write them to a directory.
     Crds(crds::Arguments),
-    /// Serve an embedded Kubernetes API, for development and tests. `nico server` is for keeps.
+    /// Run the embedded Kubernetes API server for development and tests.
+    ///
+    /// Use `nico server` for real clusters.
     #[cfg(feature = "dev")]
     Apiserver(Box<apiserver::Arguments>),
-    /// Run NICO with hosts made of Linux namespaces, on this machine alone.
+    /// Try NICO locally, with hosts in Linux namespaces.
     #[cfg(feature = "dev")]
     Sandbox(sandbox::Arguments),
-    /// Check a GitOps repository before it is merged. No cluster is asked.
+    /// Validate a GitOps repository without a cluster.
     ///
-    /// Exit codes: 0 nothing at or above the threshold, 1 warnings, 2 errors, 3 could not check.
+    /// Exit codes: 0 no findings at or above --fail-on, 1 warnings, 2 errors, 3 the check could not be run.
     #[cfg(feature = "gitops")]
     Check(Box<check::Arguments>),
-    /// Print what a kustomization makes, as kustomize would, without kustomize.
+    /// Build a kustomization and print its objects.
     ///
-    /// The objects are in the order of the kustomization; `kubectl kustomize` sorts them by kind, unless
-    /// `sortOptions` says otherwise. Prints nothing where the result would not be complete. Exit codes:
-    /// 0 built, 2 not or not completely, 3 could not look.
+    /// Produces the same objects as kustomize, which does not have to be installed. Objects are printed in the
+    /// order of the kustomization, whereas `kubectl kustomize` sorts them by kind unless `sortOptions` is set. No
+    /// objects are printed if the result would be incomplete.
+    ///
+    /// Exit codes: 0 built, 2 the build failed or is incomplete, 3 the build could not be run.
     #[cfg(feature = "gitops")]
     Build(build::Arguments),
-    /// Show the objects that differ between two commits of a GitOps repository, after the build.
+    /// Compare the built objects of two commits.
     ///
-    /// Secrets are redacted. Exit codes: 0 compared, 2 the change breaks a build, 3 could not compare.
+    /// Builds both commits of a GitOps repository and shows the objects that differ. Secrets are redacted.
+    ///
+    /// Exit codes: 0 compared, 2 the change breaks a build, 3 the commits could not be compared.
     #[cfg(feature = "gitops")]
     Diff(diff::Arguments),
     #[cfg(feature = "gitops")]
@@ -150,13 +158,13 @@ enum Command {
     Version(version::Arguments),
     Completion(completion::Arguments),
     Man(help::Man),
-    /// Write the reference pages of the documentation.
+    /// Generate the reference pages of the documentation.
     #[command(hide = true)]
     #[cfg(all(feature = "mesh", feature = "talos"))]
     Reference(reference::Arguments),
 }
 
-/// Keep pod CIDRs as egress rules of Netmaker: `nico mesh`, and nothing else.
+/// Sync pod CIDRs to Netmaker egress rules: `nico mesh` as a standalone binary.
 #[cfg(feature = "mesh")]
 #[derive(Parser)]
 #[command(name = "kaput-not", version, arg_required_else_help = true)]
@@ -229,7 +237,8 @@ pub fn nico() -> ExitCode {
 }
 
 fn command() -> clap::Command {
-    help::with_examples(Arguments::command(), "nico").max_term_width(120)
+    let root = help::with_examples(Arguments::command(), "nico");
+    help::groups::apply(root.max_term_width(help::MAX_WIDTH))
 }
 
 fn block_on<T>(command: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {

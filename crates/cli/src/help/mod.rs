@@ -1,5 +1,6 @@
-//! Examples in the help texts, and `nico man`.
+//! Command groups and examples in the help texts, and `nico man`.
 
+pub(crate) mod groups;
 #[cfg(all(
     test,
     feature = "dev",
@@ -17,13 +18,16 @@ use clap::{Args, Command};
 
 use crate::option_order::all;
 
+/// The column at which help text wraps on wider terminals.
+pub(crate) const MAX_WIDTH: usize = 120;
+
 /// Sections like `[nico status]`, each with the lines that its help shows.
 const EXAMPLES: &str = include_str!("examples.txt");
 
-/// Write a manual page for each command.
+/// Generate a man page for each command.
 #[derive(Args)]
 pub(crate) struct Man {
-    /// Folder that the pages are written into.
+    /// Directory to write the man pages to.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
 }
@@ -72,5 +76,5 @@ pub(crate) fn write_man_pages(Man { folder }: &Man, root: Command) -> anyhow::Re
         }
         anyhow::Ok(())
     };
-    write().with_context(|| format!("cannot write into {}", folder.display()))
+    write().with_context(|| format!("cannot write to {}", folder.display()))
 }
