@@ -19,54 +19,53 @@ use crate::faults;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Address and port to listen on; port 0 picks a free one.
+    /// Address and port to listen on. Use port 0 to pick a free port.
     #[arg(long, value_name = "ADDR:PORT", default_value = "127.0.0.1:6443")]
     listen: SocketAddr,
-    /// File that the administrator's kubeconfig is written to, whole, once the server serves.
+    /// Write the admin kubeconfig to this file, atomically, once the server is ready.
     #[arg(long, value_name = "FILE")]
     kubeconfig_out: Option<PathBuf>,
-    /// How it is decided who may do what: everybody who is known may do everything, or Roles and
-    /// their bindings decide.
+    /// Authorization mode. `AlwaysAllow` gives every authenticated user full access; `RBAC` enforces roles and
+    /// their bindings.
     #[arg(long, value_enum, value_name = "MODE", default_value_t = Mode::AlwaysAllow)]
     authorization_mode: Mode,
-    /// File with bearer tokens of users: lines of token,user,uid,"group1,group2".
+    /// File with static bearer tokens, one user per line: token,user,uid,"group1,group2".
     #[arg(long, value_name = "FILE")]
     token_auth_file: Option<PathBuf>,
-    /// File with the key that signs the tokens of ServiceAccounts: a private key of the curve
-    /// P-256 in PEM. Made at start if it is not given; servers of one cluster need the same.
+    /// PEM file with the P-256 private key that signs ServiceAccount tokens. All servers of a cluster need the same
+    /// key. By default, a key is generated at startup.
     #[arg(long, value_name = "FILE")]
     service_account_signing_key_file: Option<PathBuf>,
-    /// File to which a line of JSON is added for each request: who asked for what, whether they
-    /// might, and by which rule.
+    /// Append an audit log to this file: one JSON line per request, with the user, the request, the authorization
+    /// decision and the rule behind it.
     #[arg(long, value_name = "FILE")]
     audit_log_path: Option<PathBuf>,
-    /// File with a bearer token of an administrator, besides the administrator's certificate.
+    /// File with an admin bearer token, which is accepted in addition to the admin certificate.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Further name or address that the server's certificate is valid for. May be repeated.
+    /// Additional host name or IP address for the serving certificate. Can be repeated.
     #[arg(long, value_name = "NAME")]
     advertise_name: Vec<String>,
-    /// File with rules for faults on purpose, in YAML or JSON: error answers, latency, lost
-    /// connections, stale reads, broken watches. It is read at start and at each SIGHUP.
+    /// YAML or JSON file with fault injection rules: error responses, latency, dropped connections, stale reads and
+    /// broken watches. It is read at startup and on SIGHUP.
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
-    /// How long an Event is kept after its last write.
+    /// How long to keep an Event after its last update.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
     event_ttl: Duration,
-    /// How long a Node with a Lease may send no heartbeat before it becomes Unknown.
+    /// How long a Node with a Lease can miss heartbeats before it is marked Unknown.
     #[arg(long, value_name = "TIME", default_value = "50s", value_parser = duration)]
     node_monitor_grace_period: Duration,
-    /// Let workloads make Pods, and Pods on Ready Nodes run and end, as if there were a scheduler
-    /// and kubelets.
+    /// Simulate a scheduler and kubelets: workloads create Pods, and Pods on Ready Nodes run and terminate.
     #[arg(long)]
     simulate_workloads: bool,
-    /// Directory that keeps objects and certificates over restarts; made if it is missing.
+    /// Directory in which to persist objects and certificates. It is created if it does not exist.
     #[arg(long, value_name = "DIR", conflicts_with = "etcd")]
     data: Option<PathBuf>,
-    /// URLs of the members of an etcd that keeps the objects. May be repeated.
+    /// Store objects in the etcd cluster with these endpoints. Can be repeated.
     #[arg(long, value_name = "URL", value_delimiter = ',')]
     etcd: Vec<String>,
-    /// What all keys in etcd begin with.
+    /// Prefix for all keys in etcd.
     #[arg(
         long,
         value_name = "PREFIX",
@@ -74,17 +73,17 @@ pub(crate) struct Arguments {
         requires = "etcd"
     )]
     etcd_prefix: String,
-    /// File with the certificates of the authorities of an etcd with https.
+    /// File with the CA certificates for HTTPS connections to etcd.
     #[arg(long, value_name = "FILE", requires = "etcd")]
     etcd_cacert: Option<PathBuf>,
-    /// File with the certificate that etcd knows this client by.
+    /// File with the client certificate for etcd.
     #[arg(long, value_name = "FILE", requires = "etcd_key")]
     etcd_cert: Option<PathBuf>,
-    /// File with the key of that certificate.
+    /// File with the private key for --etcd-cert.
     #[arg(long, value_name = "FILE", requires = "etcd_cert")]
     etcd_key: Option<PathBuf>,
-    /// Directory that keeps the certificates over restarts, shared by the servers of one etcd;
-    /// the data directory's folder `certificates` if there is one.
+    /// Directory in which to persist certificates, shared by all servers that use the same etcd. Defaults to
+    /// `certificates` in the data directory, if there is one.
     #[arg(long, value_name = "DIR")]
     cert_dir: Option<PathBuf>,
 }
@@ -123,10 +122,10 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         .authorization(arguments.authorization_mode.into());
     if let Some(file) = &arguments.token_auth_file {
         let tokens = fs::read_to_string(file)
-            .with_context(|| format!("cannot read the file of tokens {}", file.display()))?;
+            .with_context(|| format!("cannot read the token file {}", file.display()))?;
         builder = builder
             .user_tokens(&tokens)
-            .with_context(|| format!("cannot use the file of tokens {}", file.display()))?;
+            .with_context(|| format!("cannot use the token file {}", file.display()))?;
     }
     if let Some(file) = &arguments.service_account_signing_key_file {
         let key = fs::read_to_string(file)
@@ -165,7 +164,9 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         write_private(file, server.kubeconfig().as_bytes())
             .with_context(|| format!("cannot write the kubeconfig {}", file.display()))?;
     }
-    tracing::info!("this is for development and tests; `nico server` is for keeps");
+    tracing::info!(
+        "this API server is for development and tests; use `nico server` for real clusters"
+    );
     println!(
         "serving a Kubernetes API for development and tests on {}",
         server.url()
@@ -178,7 +179,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
 /// Where the objects are kept; none for memory.
 async fn storage(arguments: &Arguments) -> anyhow::Result<Option<Arc<dyn Storage>>> {
     if let Some(directory) = &arguments.data {
-        let durable = Durable::open(directory).context("cannot use the directory of --data")?;
+        let durable = Durable::open(directory).context("cannot use the --data directory")?;
         return Ok(Some(Arc::new(durable)));
     }
     if arguments.etcd.is_empty() {
@@ -187,7 +188,7 @@ async fn storage(arguments: &Arguments) -> anyhow::Result<Option<Arc<dyn Storage
     let read = |option: &str, file: &Option<PathBuf>| {
         let read = |file: &PathBuf| {
             fs::read_to_string(file)
-                .with_context(|| format!("cannot read the file {} of {option}", file.display()))
+                .with_context(|| format!("cannot read the {option} file {}", file.display()))
         };
         file.as_ref().map(read).transpose()
     };
@@ -201,6 +202,6 @@ async fn storage(arguments: &Arguments) -> anyhow::Result<Option<Arc<dyn Storage
     };
     let etcd = Etcd::connect(options)
         .await
-        .context("cannot use the URLs of --etcd")?;
+        .context("cannot use the --etcd endpoints")?;
     Ok(Some(Arc::new(etcd)))
 }

@@ -35,82 +35,82 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Write the files of a new app as the repository writes its others.
+    /// Generate the files for a new app, following the repository's conventions.
     ///
-    /// The repository is checked with the app before anything is written. Errors that it has without the app do
-    /// not count. No file is overwritten, and the same command completes a run that was killed.
+    /// The repository is checked with the app added before any file is written. Pre-existing errors are ignored.
+    /// Existing files are never overwritten. If a run is interrupted, run the same command again to complete it.
     ///
-    /// Exit codes: 0 written, or the app is there with this chart; 2 it would bring errors; 3 it could not be
-    /// added. With 2 and 3 nothing is changed.
+    /// Exit codes: 0 the app was added or already exists with this chart, 2 it would introduce errors, 3 it could
+    /// not be added. With exit codes 2 and 3, nothing is changed.
     New(New),
 }
 
 #[derive(Args)]
 struct New {
-    /// The app, as in media/jellyfin.
+    /// Namespace and name of the app, such as media/jellyfin.
     #[arg(value_name = "NAMESPACE/NAME")]
     app: String,
-    /// The chart: `oci://HOST/PATH/NAME[:VERSION]` or `https://HOST/PATH/NAME`.
+    /// Chart URL: `oci://HOST/PATH/NAME[:VERSION]` or `https://HOST/PATH/NAME`.
     #[arg(long, value_name = "URL")]
     chart: String,
-    /// The name of the chart, if `--chart` is the URL of its repository.
+    /// Name of the chart, if `--chart` is the URL of a chart repository.
     #[arg(long, value_name = "NAME")]
     chart_name: Option<String>,
-    /// The version, or a range whose newest is pinned. Without it: the newest stable one.
+    /// Chart version, or a range whose latest match is pinned. Defaults to the latest stable version.
     #[arg(long)]
     version: Option<String>,
-    /// Read the chart from a folder with archives as `helm pull` writes them, and ask no registry.
+    /// Read the chart from this directory of `helm pull` archives instead of from a registry.
     #[arg(long, value_name = "DIR")]
     offline: Option<PathBuf>,
-    /// The OCI registry has no TLS. The source gets `insecure: true`.
+    /// Connect to the OCI registry without TLS, and set `insecure: true` on the source.
     #[arg(long)]
     plain_http: bool,
-    /// How long a registry may take for an answer.
+    /// Timeout for registry requests.
     #[arg(long, value_name = "DURATION", value_parser = crate::duration::duration)]
     timeout: Option<Duration>,
-    /// A file with values, which are laid over those that are written.
+    /// Values file to merge over the generated values.
     #[arg(long, short = 'f', value_name = "FILE")]
     values: Option<PathBuf>,
-    /// For the chart app-template: the image, with its tag.
+    /// Container image with its tag, for the app-template chart.
     #[arg(long)]
     image: Option<String>,
-    /// For the chart app-template: the HTTP port of the image.
+    /// HTTP port of the container, for the app-template chart.
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     port: Option<u16>,
-    /// From where the app is reached. Without it: internal, where chart and repository allow that.
+    /// How to expose the app. Defaults to internal if the chart and the repository support it.
     #[arg(long, value_enum, value_name = "REACH")]
     ingress: Option<Reach>,
-    /// The host name, or its first label. Without it: the app's name.
+    /// Host name, or only its first label. Defaults to the name of the app.
     #[arg(long, value_name = "NAME")]
     host: Option<String>,
-    /// The IngressClass or Gateway, if its name does not say internal or external.
+    /// IngressClass or Gateway to use, if its name does not indicate internal or external.
     #[arg(long, value_name = "NAME")]
     class: Option<String>,
-    /// Give the app a Secret with these keys.
+    /// Create a Secret with these keys for the app.
     #[arg(long, value_name = "KEY", num_args = 1.., value_delimiter = ',')]
     secret: Vec<String>,
-    /// How the Secret is kept. Without it: the first of these that the repository has.
+    /// How to manage the Secret. Defaults to the first of the possible values that the repository uses.
     #[arg(long, value_enum, value_name = "KIND", requires = "secret")]
     secret_kind: Option<Kind>,
-    /// For SOPS: a file with lines KEY=VALUE, or `-` for standard input. Other keys get random values.
+    /// File with KEY=VALUE lines for a SOPS Secret, or `-` for standard input. Other keys get random values.
     #[arg(long, value_name = "FILE", requires = "secret")]
     secret_values: Option<PathBuf>,
-    /// The store of the ExternalSecret. Without it: the one that most use.
+    /// Secret store for the ExternalSecret. Defaults to the most used store in the repository.
     #[arg(long, value_name = "NAME", requires = "secret")]
     store: Option<String>,
-    /// The vault of the OnePasswordItem. Without it: the one that most use.
+    /// Vault for the OnePasswordItem. Defaults to the most used vault in the repository.
     #[arg(long, value_name = "NAME", requires = "secret")]
     vault: Option<String>,
-    /// The repository's root. Without it: the one around the working directory.
+    /// Repository root. Defaults to the repository that contains the current directory.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
-    /// The folder of the cluster, if the repository has several.
+    /// Directory of the cluster, if the repository has several clusters.
     #[arg(long, value_name = "DIR")]
     cluster: Option<String>,
-    /// Silence the findings in this file, as `nico check` does.
+    /// Suppress the findings in this baseline file, as in `nico check`.
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
-    /// Print the files, and write none.
+    /// Print the files instead of writing them.
     #[arg(long)]
     dry_run: bool,
 }
@@ -148,11 +148,11 @@ impl New {
             let app = &plan.app;
             ensure!(
                 !self.dry_run,
-                "{app} was not written to its end: run without --dry-run to complete it"
+                "an earlier run for {app} was interrupted; run without --dry-run to complete it"
             );
             folder.write(&plan)?;
             screen.write(&format!(
-                "Completed {app}, whose run was cut off.\n{}",
+                "Completed the interrupted run for {app}.\n{}",
                 summary(&plan)
             ))?;
             if *app == request.app.to_string() {
@@ -171,7 +171,7 @@ impl New {
         if let Some(file) = survey.existing()? {
             let app = &request.app;
             screen.say(&format!(
-                "{app} is there with this chart, and nothing is changed: edit {file}."
+                "{app} already exists with this chart, so nothing was changed. To modify it, edit {file}."
             ))?;
             return Ok(0);
         }
@@ -181,7 +181,7 @@ impl New {
         )?;
         let encrypt = |path: &str, text: &str| {
             let rules = Rules::find(&root).map_err(|error| error.to_string())?;
-            let rules = rules.ok_or("there is no .sops.yaml")?;
+            let rules = rules.ok_or("no .sops.yaml found")?;
             rules
                 .encrypt(&root.join(path), text)
                 .map_err(|error| error.to_string())
@@ -211,7 +211,7 @@ impl New {
         if has_errors {
             screen.write(&findings(&review, screen.has_colors()))?;
             screen.say(&format!(
-                "{} would bring errors: nothing is changed.",
+                "{} would introduce errors, so nothing was changed.",
                 plan.app
             ))?;
             return Ok(HAS_ERRORS);
@@ -236,7 +236,7 @@ impl New {
             nico_apps::chart_address(&self.chart, self.chart_name.as_deref(), self.plain_http)?;
         ensure!(
             in_url.is_none() || self.version.is_none() || in_url == self.version,
-            "the chart's URL and --version name different versions"
+            "the chart URL and --version specify different versions"
         );
         ensure!(
             self.values.is_none() || self.values != self.secret_values,
@@ -330,7 +330,7 @@ fn findings(review: &Review<'_>, has_colors: bool) -> String {
     if review.report.worst() > Some(Severity::Info) {
         text += &format!("\n{}", report::text(&review.report, has_colors));
     } else if review.errors.is_empty() {
-        text += "The check finds no new error and no new warning.\n";
+        text += "The check found no new errors or warnings.\n";
     }
     text.extend(
         review
@@ -340,9 +340,10 @@ fn findings(review: &Review<'_>, has_colors: bool) -> String {
     );
     match review.earlier.count(Severity::Error) {
         0 => {}
-        1 => text += "The repository had an error before: see `nico check`.\n",
+        1 => text += "The repository has 1 pre-existing error: see `nico check`.\n",
         errors => {
-            text += &format!("The repository had {errors} errors before: see `nico check`.\n");
+            text +=
+                &format!("The repository has {errors} pre-existing errors: see `nico check`.\n");
         }
     }
     text

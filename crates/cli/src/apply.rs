@@ -10,13 +10,15 @@ use nico_enrolment::manifests;
 use crate::connection::Connection;
 use crate::output::Screen;
 
-/// Apply manifests, as `kubectl apply --server-side --force-conflicts` does. Nothing is deleted.
+/// Apply manifests to the management cluster.
+///
+/// Equivalent to `kubectl apply --server-side --force-conflicts`. No objects are deleted.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A YAML or JSON file, a folder of such files, or `-` for standard input.
+    /// A YAML or JSON file, a directory of such files, or `-` for standard input.
     #[arg(required_unless_present = "filename", value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// The same, as `kubectl` takes it.
+    /// Same as PATH, for compatibility with `kubectl`.
     #[arg(long, short, value_name = "PATH")]
     filename: Vec<PathBuf>,
     #[command(flatten)]
@@ -28,7 +30,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     for path in arguments.paths.iter().chain(&arguments.filename) {
         objects.extend(manifests::read(path)?);
     }
-    ensure!(!objects.is_empty(), "there are no objects to apply");
+    ensure!(!objects.is_empty(), "no objects to apply");
     let management = arguments.connection.open().await?;
     for object in &objects {
         let what = format!(
@@ -38,7 +40,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         );
         let applied = manifests::apply(&management.client, &management.namespace, object).await;
         applied.with_context(|| format!("cannot apply {what} at {}", management.url))?;
-        Screen::new().say(&format!("{what} is applied"))?;
+        Screen::new().say(&format!("{what} applied"))?;
     }
     Ok(())
 }

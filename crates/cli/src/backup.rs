@@ -12,35 +12,39 @@ use crate::connection::{Connection, Management};
 use crate::output::Screen;
 use crate::server::Data;
 
-/// Write everything that `nico server` keeps into one file. It holds all keys, unencrypted.
+/// Back up the NICO server to a file.
+///
+/// The backup contains the complete state of `nico server`, including all private keys, unencrypted.
 #[derive(Args)]
 pub(crate) struct BackupArguments {
-    /// The file, or `-` for standard output. One that exists is replaced when the new one is complete.
+    /// File to write, or `-` for standard output. An existing file is replaced only once the backup is complete.
     file: PathBuf,
-    /// The data folder of a server that is stopped. Without it, the server of the kubeconfig is asked.
+    /// Back up the data directory of a stopped server. By default, the backup is downloaded from the server in the
+    /// kubeconfig.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// Restore a backup into the data folder of a stopped or new `nico server`.
+/// Restore the NICO server from a backup.
 ///
-/// The server then starts held: it shows everything, and does nothing until `nico server resume`.
+/// Restores into the data directory of a stopped or new server. The server then starts with the operator
+/// paused: you can inspect all resources, but nothing is reconciled until you run `nico server resume`.
 #[derive(Args)]
 pub(crate) struct RestoreArguments {
-    /// A file of `nico backup`, or one from `backups` in a data folder.
+    /// A file written by `nico backup`, or one from the `backups` subdirectory of a data directory.
     file: PathBuf,
     #[command(flatten)]
     data: Data,
-    /// Restore although the folder has objects. They are moved to `backups`.
+    /// Restore even if the data directory already contains objects. They are moved to `backups`.
     #[arg(long)]
     force: bool,
 }
 
 pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
     let backup = match &arguments.data {
-        Some(folder) if !folder.exists() => bail!("there is no folder {}", folder.display()),
+        Some(folder) if !folder.exists() => bail!("directory {} does not exist", folder.display()),
         Some(folder) => DataFolder::open(folder)?.backup().await?,
         None => download(&arguments.connection.open().await?).await?,
     };
@@ -51,7 +55,7 @@ pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
     write_private(&arguments.file, &backup.encode())
         .with_context(|| format!("cannot write {file}"))?;
     Ok(Screen::new().say(&format!(
-        "{file} has {} objects and all keys: keep it private.",
+        "Backed up {} objects to {file}. The file contains all private keys: store it securely.",
         backup.objects()
     ))?)
 }
@@ -64,11 +68,11 @@ async fn download(Management { client, url, .. }: &Management) -> anyhow::Result
         Ok(text) => Ok(Backup::decode(text.as_bytes())?),
         Err(kube::Error::Api(status)) if status.code == 404 => {
             bail!(
-                "{url} is no nico server; docs/guide/backup.md says how to back up another management cluster"
+                "{url} is not a NICO server; see docs/guide/backup.md for backing up other management clusters"
             )
         }
         Err(error) => Err(error).context(format!(
-            "cannot get a backup from {url}; for a server that is stopped, give --data"
+            "cannot download a backup from {url}; use --data if the server is stopped"
         )),
     }
 }
@@ -80,12 +84,12 @@ pub(crate) fn restore(arguments: &RestoreArguments) -> anyhow::Result<()> {
     let folder = arguments.data.open()?;
     ensure!(
         arguments.force || !folder.has_objects(),
-        "the data folder has objects: restore into another one with --data, or set them aside with --force"
+        "the data directory already contains objects; choose another with --data, or move them to `backups` with --force"
     );
     hold::prepare(&mut backup);
     folder.restore(&backup)?;
     Ok(Screen::new().say(&format!(
-        "Restored the backup of {:.0}.\nStart `nico server`. It changes nothing until you run `nico server resume`.",
+        "Restored the backup from {:.0}.\nStart `nico server`. The operator stays paused until you run `nico server resume`.",
         backup.created()
     ))?)
 }

@@ -19,21 +19,21 @@ use crate::tree::{Tree, canonical, way_to};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The folder with the kustomization, or with `--kustomization` one of the repository.
+    /// Directory that contains the kustomization. With `--kustomization`, any directory of the repository.
     #[arg(default_value = ".")]
     path: PathBuf,
-    /// The repository's root, outside of which nothing is read. Without it: the nearest folder above
-    /// with a `.git`; else the current folder, where it holds the kustomization; else the
-    /// kustomization's own folder.
+    /// Repository root. Files outside it are not read. Defaults to the nearest parent with a `.git`, then the
+    /// current directory if it contains the kustomization, then the kustomization's directory.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
-    /// Print what this Flux Kustomization applies. The repository's root is then found as by `nico check`.
+    /// Print the objects that this Flux Kustomization applies. The repository root is then detected as in `nico
+    /// check`.
     #[arg(long, value_name = "NAMESPACE/NAME")]
     kustomization: Option<String>,
-    /// The folder in which the cluster of the Kustomization begins, where several clusters have it.
+    /// Entry directory of the cluster to use, if several clusters have this Kustomization.
     #[arg(long, value_name = "DIR", requires = "kustomization")]
     cluster: Option<String>,
-    /// How the objects are written.
+    /// Output format.
     #[arg(
         long,
         short,
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> {
     let (namespace, name) = name
         .split_once('/')
-        .context("--kustomization takes NAMESPACE/NAME, as in flux-system/apps")?;
+        .context("--kustomization expects NAMESPACE/NAME, such as flux-system/apps")?;
     let Tree {
         root, repository, ..
     } = Tree::around(&arguments.path, arguments.root.as_deref())?;
@@ -68,17 +68,17 @@ fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> 
     let is_meant = |graph: &&Graph| cluster.is_none() || graph.home.as_deref() == cluster;
     ensure!(
         clusters.iter().any(|graph| is_meant(&graph)),
-        "no cluster begins in that folder; they begin in: {homes}"
+        "--cluster is not the entry directory of a cluster; expected one of: {homes}"
     );
     let meant = clusters.iter().filter(is_meant);
     let mut found = meant.filter_map(|graph| Some((graph, graph.kustomizations.get(&key)?)));
     let (graph, kustomization) = found.next().with_context(|| {
         format!(
-            "there is no Kustomization {namespace}/{name}; `nico check graph` shows those that are"
+            "Kustomization {namespace}/{name} not found; run `nico check graph` to list the Kustomizations"
         )
     })?;
     if found.next().is_some() {
-        bail!("several clusters have this Kustomization: set --cluster to one of {homes}");
+        bail!("several clusters have this Kustomization; set --cluster to one of {homes}");
     }
     if !kustomization.is_here {
         bail!("Kustomization {namespace}/{name} comes from another repository");
@@ -99,7 +99,7 @@ fn print_folder(arguments: &Arguments) -> anyhow::Result<u8> {
     let folder = way_to(&path, &root)?;
     let repository = disk::load(&root)?;
     let built = kustomize::build(&repository, &folder)
-        .with_context(|| format!("{} holds no kustomization", arguments.path.display()))?;
+        .with_context(|| format!("no kustomization found in {}", arguments.path.display()))?;
     print_objects(&repository, built, arguments.output)
 }
 
@@ -122,7 +122,7 @@ fn print_objects(repository: &Repository, built: Build, format: Manifests) -> an
         "{}",
         report::text(&Report::new(repository, findings), false)
     );
-    eprintln!("nothing is printed, for it would not be complete");
+    eprintln!("no objects were printed because the build is incomplete");
     Ok(2)
 }
 
@@ -130,7 +130,7 @@ fn root_of(path: &Path) -> anyhow::Result<PathBuf> {
     if let Some(root) = path.ancestors().find(|folder| folder.join(".git").exists()) {
         return Ok(root.to_owned());
     }
-    let current = env::current_dir().context("cannot find the current folder")?;
+    let current = env::current_dir().context("cannot determine the current directory")?;
     let holds_it = path.starts_with(&current);
     Ok(if holds_it { current } else { path.to_owned() })
 }

@@ -17,39 +17,41 @@ use crate::duration::duration;
 use crate::format::Output;
 use crate::tree::{Tree, canonical};
 
-/// Find newer versions of the Helm charts in a GitOps repository, and what each would break.
+/// Find Helm chart updates and what they would break.
 ///
-/// Shows the newest patch, minor and major for each pin, and compares the proposed one with the pinned one: our
-/// values, schemas, defaults, `kubeVersion`, CRDs, images and the chart's notes. With `helm` on the path, both are also
-/// rendered. Exit codes: 0 no break found, 1 warnings, 2 errors, 3 something could not be compared.
+/// Shows the latest patch, minor and major version of each chart that a GitOps repository pins. The proposed
+/// version is compared with the pinned one, considering your values, schemas, defaults, `kubeVersion`, CRDs,
+/// images and the chart's notes. If `helm` is in the PATH, both versions are also rendered.
+///
+/// Exit codes: 0 no breaking changes found, 1 warnings, 2 errors, 3 something could not be compared.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// HelmReleases as `NAME` or `NAMESPACE/NAME`, or the name of a chart. Without any: all.
+    /// HelmReleases, as `NAME` or `NAMESPACE/NAME`, or chart names. Defaults to all.
     #[arg(value_name = "APP")]
     apps: Vec<String>,
-    /// Propose this version, or the newest up to a `patch`, `minor` or `major`. Without it: the newest minor, and
-    /// before 1.0.0 the newest patch.
+    /// Version to propose, or `patch`, `minor` or `major` for the latest update up to that level. Defaults to
+    /// `minor`, or to `patch` for versions before 1.0.0.
     #[arg(long, value_name = "VERSION")]
     to: Option<Target>,
-    /// Write the proposed version into each pin that has no errors, and into the helmfile that bootstraps it.
+    /// Update each pinned version that has no errors, including in the helmfile that bootstraps the release.
     #[arg(long)]
     write: bool,
-    /// Also write pins that have errors.
+    /// Also update pinned versions that have errors.
     #[arg(long, requires = "write")]
     force: bool,
-    /// Read charts from this folder, packed or not, and use no network.
+    /// Read packaged or unpacked charts from this directory, without network access.
     #[arg(long, value_name = "DIR")]
     offline: Option<PathBuf>,
-    /// The repository's root. Without it: the one around the current folder.
+    /// Repository root. Defaults to the repository that contains the current directory.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
-    /// The version of the cluster's Kubernetes, as in 1.33.1. Without it: that in `.nico.yaml`, or in `talenv.yaml`.
+    /// Kubernetes version of the cluster, such as 1.33.1. Defaults to the version in `.nico.yaml` or `talenv.yaml`.
     #[arg(long, value_name = "VERSION", value_parser = kubernetes_version)]
     kubernetes_version: Option<Kubernetes>,
-    /// The least severity that makes the command fail.
+    /// Minimum severity that fails the command.
     #[arg(long, default_value = "warning", value_name = "SEVERITY", value_parser = severity())]
     fail_on: Severity,
-    /// The time that a registry has for each request.
+    /// Timeout for each registry request.
     #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = duration)]
     timeout: Duration,
     #[command(flatten)]
@@ -64,7 +66,7 @@ fn compare(arguments: &Arguments) -> anyhow::Result<u8> {
     let target = arguments.to.clone().unwrap_or_default();
     ensure!(
         !matches!(target, Target::Version(_)) || !arguments.apps.is_empty(),
-        "--to with a version is for one chart: name its app"
+        "--to with a version applies to a single chart; specify the app"
     );
     let folder = arguments.root.clone().unwrap_or_else(|| ".".into());
     let Tree {

@@ -36,72 +36,71 @@ const BASELINE_DAYS: i32 = 90;
 pub(crate) struct Arguments {
     #[command(subcommand)]
     question: Option<Question>,
-    /// The folder whose findings are wanted: the repository's root, or one in it.
+    /// Directory to report findings for: the repository root or a subdirectory.
     #[arg(default_value = ".")]
     path: PathBuf,
-    /// The repository's root, from which Flux reads the paths of Kustomizations. Without it: `PATH`, or the
-    /// nearest folder around it, within the Git repository, from which such a path exists.
+    /// Repository root, which the paths of Flux Kustomizations are relative to. Defaults to `PATH`, or to its
+    /// nearest parent within the Git repository from which such a path resolves.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
-    /// How findings are written.
+    /// Output format.
     #[arg(long, short = 'o', visible_alias = "output", value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// The least severity that makes the command fail.
+    /// Minimum severity that fails the command.
     #[arg(long, value_enum, default_value_t = Threshold::Warning, value_name = "SEVERITY")]
     fail_on: Threshold,
-    /// A folder of JSON schemas, named as kubeconform names them: for kinds whose definition is not in the
-    /// repository.
+    /// Directory of JSON schemas, with kubeconform's file names, for kinds whose CRD is not in the repository.
     #[arg(long, value_name = "DIR")]
     schemas: Option<PathBuf>,
     #[command(flatten)]
     charts: Charts,
-    /// Report only what was added since the working tree left this branch or commit.
+    /// Report only findings introduced since the merge base with this branch or commit.
     #[arg(long, value_name = "REF", conflicts_with = "write_baseline")]
     since: Option<String>,
-    /// Look for these rules alone, as in `FLX*,HR001`.
+    /// Run only the rules that match these patterns, such as `FLX*,HR001`.
     #[arg(long, value_name = "GLOB", value_delimiter = ',')]
     rules: Vec<String>,
-    /// Check what an older script checked.
+    /// Run the equivalent of a legacy validation script.
     #[arg(long, value_enum, value_name = "NAME", conflicts_with = "rules")]
     preset: Option<PresetName>,
-    /// Silence the findings in this file, until their last day.
+    /// Suppress the findings in this baseline file until they expire.
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
-    /// Write the findings into this file, instead of reporting them. Those of `--baseline` keep their
-    /// reason and day.
+    /// Write the findings to this baseline file instead of reporting them. Findings that are already in
+    /// `--baseline` keep their reason and expiry date.
     #[arg(long, value_name = "FILE", requires = "reason")]
     write_baseline: Option<PathBuf>,
-    /// Why the findings in the written baseline stay.
+    /// Reason to record for the findings in the new baseline.
     #[arg(long, value_name = "TEXT", requires = "write_baseline")]
     reason: Option<String>,
-    /// The last day of the findings in the written baseline; 90 days from now if not given.
+    /// Last day on which the new baseline suppresses its findings. Defaults to 90 days from now.
     #[arg(long, value_name = "DATE", requires = "write_baseline")]
     expires: Option<Date>,
-    /// The version of Kubernetes that the objects must fit, as in 1.33.
+    /// Kubernetes version to validate against, such as 1.33.
     #[arg(long, value_name = "VERSION", value_parser = kubernetes_version)]
     kubernetes_version: Option<u32>,
-    /// The version of Flux that the objects must fit, as in 2.6.
+    /// Flux version to validate against, such as 2.6.
     #[arg(long, value_name = "VERSION", value_parser = flux_version)]
     flux_version: Option<u32>,
 }
 
 #[derive(Subcommand)]
 enum Question {
-    /// Explain a rule: what it wants, why, and how to put a finding right.
+    /// Explain what a rule checks, why, and how to fix its findings.
     Explain {
-        /// The rule's identifier, as in FLX023.
+        /// Rule ID, such as FLX023.
         rule: String,
         #[command(flatten)]
         output: Output,
     },
     /// List all rules.
     Rules(Output),
-    /// Show the Kustomizations: which makes which, and which waits for which.
+    /// Show which Kustomizations create and depend on each other.
     Graph {
-        /// The repository's root, or a folder in it.
+        /// The repository root or a subdirectory.
         #[arg(default_value = ".")]
         path: PathBuf,
-        /// How the graph is written.
+        /// Output format.
         #[arg(long, short = 'o', visible_alias = "output", value_enum, default_value_t = GraphFormat::Text)]
         format: GraphFormat,
     },
@@ -116,9 +115,9 @@ enum Threshold {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum PresetName {
-    /// How Kustomizations and HelmReleases are set up: six checks, and how often intervals occur.
+    /// Six checks of Kustomization and HelmRelease settings, and a summary of their intervals.
     CheckFluxConfig,
-    /// Whether each file is what an API server takes.
+    /// Checks that an API server would accept each file.
     ValidateManifests,
 }
 
@@ -146,7 +145,7 @@ pub(crate) fn exit_code(code: anyhow::Result<u8>) -> ExitCode {
 fn check(arguments: &Arguments) -> anyhow::Result<u8> {
     ensure!(
         !arguments.path.is_file(),
-        "{} is a file: name the folder that is the repository's root",
+        "{} is a file; specify the root directory of the repository",
         arguments.path.display()
     );
     let Tree {
@@ -249,16 +248,16 @@ fn write_baseline(
 ) -> anyhow::Result<()> {
     let reason = arguments.reason.as_deref().unwrap_or_default().trim();
     if reason.is_empty() {
-        bail!("--reason is empty: say why the findings stay");
+        bail!("--reason is empty; explain why the findings are accepted");
     }
     let today = Zoned::now().date();
     let expires = arguments.expires.unwrap_or(today + BASELINE_DAYS.days());
-    ensure!(expires >= today, "--expires {expires} is over already");
+    ensure!(expires >= today, "--expires {expires} is in the past");
     let baseline = Baseline::of(&report.findings, report.sources, known, reason, expires);
     fs::write(file, baseline.to_yaml())
         .with_context(|| format!("cannot write {}", file.display()))?;
     let count = baseline.findings.len();
-    eprintln!("{count} findings written into {}", file.display());
+    eprintln!("wrote {count} findings to {}", file.display());
     Ok(())
 }
 
@@ -270,10 +269,10 @@ fn show_graph(path: &Path, format: GraphFormat) -> anyhow::Result<u8> {
 
 fn explain(id: &str, output: &Output) -> anyhow::Result<u8> {
     let rule = rules::find(id)
-        .with_context(|| format!("there is no rule {id}; `nico check rules` lists them"))?;
+        .with_context(|| format!("unknown rule {id}; run `nico check rules` to list the rules"))?;
     output.format.print_with(&rule, |screen| {
         screen.write(&format!(
-            "{} ({}): {}\n\nOtherwise {}.\nTo put it right: {}.\n\n{}",
+            "{} ({}): {}\n\nOtherwise {}.\nTo fix it: {}.\n\n{}",
             rule.id, rule.severity, rule.title, rule.consequence, rule.fix, rule.page
         ))
     })?;

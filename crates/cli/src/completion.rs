@@ -26,7 +26,9 @@ const FOR_KUBECTL: &str = "kubectl_complete-nico";
 /// How long the API may keep a person waiting who pressed Tab.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// Print the script with which a shell completes commands, options, clusters and machines.
+/// Print a shell completion script.
+///
+/// The script completes commands, options and the names of clusters and machines.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the shell.
@@ -38,7 +40,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (shells, mut script) = (Shells::builtins(), Vec::new());
     let shell = shells
         .completer(&arguments.shell)
-        .context("there is no such shell")?;
+        .context("unsupported shell")?;
     shell.write_registration(VARIABLE, "nico", "nico", "nico", &mut script)?;
     if shell.is("zsh") {
         // Loaded from `fpath`, the script is itself the answer to the first Tab.

@@ -13,7 +13,7 @@ pub(crate) fn is_meant(question: &str) -> anyhow::Result<bool> {
 /// The line that the person types. Without a terminal, nobody has said that it is meant.
 pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
     if !io::stdin().is_terminal() {
-        bail!("there is no terminal to ask whether that is meant: say --yes");
+        bail!("cannot ask for confirmation without a terminal; use --yes");
     }
     let mut output = io::stdout().lock();
     write!(output, "{question} ")?;

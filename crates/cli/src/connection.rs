@@ -22,7 +22,8 @@ const USER_AGENT: HeaderValue =
 pub(crate) struct Connection {
     #[command(flatten)]
     api: Api,
-    /// Namespace to look in; by default that of the context, or all for what looks at all.
+    /// Namespace to use. Defaults to the namespace of the context, except for commands that cover all namespaces by
+    /// default.
     #[arg(long, short, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
 }
@@ -30,11 +31,10 @@ pub(crate) struct Connection {
 /// The options that choose a Kubernetes API.
 #[derive(Args, Clone, Default)]
 pub(crate) struct Api {
-    /// Kubeconfig; by default that of `KUBECONFIG`, else `~/.kube/config`, else that of the
-    /// ServiceAccount.
+    /// Path to the kubeconfig. Defaults to `KUBECONFIG`, then `~/.kube/config`, then the in-cluster ServiceAccount.
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig; by default the current one.
+    /// Kubeconfig context to use. Defaults to the current context.
     #[arg(long, value_name = "NAME")]
     context: Option<String>,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Api {
 #[cfg(feature = "health")]
 #[derive(Args)]
 pub(crate) struct Everywhere {
-    /// Look at all namespaces, which is the default.
+    /// Include all namespaces. This is the default.
     #[arg(long, short = 'A', conflicts_with = "namespace")]
     all_namespaces: bool,
     #[command(flatten)]
@@ -63,9 +63,9 @@ pub(crate) struct Management {
 pub(crate) fn cluster_name(text: &str) -> Result<String, String> {
     match text.split_once('/') {
         Some((namespace, name)) => Err(format!(
-            "the name of a cluster has no slash; say: --namespace {namespace} {name}"
+            "a cluster name cannot contain a slash; use --namespace {namespace} {name}"
         )),
-        None if text.is_empty() => Err("a cluster has a name".to_owned()),
+        None if text.is_empty() => Err("the cluster name is empty".to_owned()),
         None => Ok(text.to_owned()),
     }
 }
@@ -117,9 +117,9 @@ impl Api {
 
     pub(crate) async fn config(&self) -> anyhow::Result<Config> {
         if !self.is_named() {
-            return Config::infer()
-                .await
-                .context("cannot find a Kubernetes API: set KUBECONFIG or give --kubeconfig");
+            return Config::infer().await.context(
+                "cannot find a Kubernetes API server; set KUBECONFIG or use --kubeconfig",
+            );
         }
         let kubeconfig = match &self.kubeconfig {
             Some(file) => Kubeconfig::read_from(file),

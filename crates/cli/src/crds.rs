@@ -12,10 +12,10 @@ use crate::output::Screen;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Write one file for each kind into this folder, instead of printing all.
+    /// Write one file per CRD to this directory instead of printing them.
     #[arg(long, value_name = "DIR")]
     output_dir: Option<PathBuf>,
-    /// How the objects are written.
+    /// Output format.
     #[arg(
         long,
         short,

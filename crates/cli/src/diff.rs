@@ -19,15 +19,16 @@ use crate::tree::Tree;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The commit or branch before the change. `A..B` names both sides, and `A...B` what B has added since it left A.
+    /// Commit or branch to compare from. `A..B` specifies both sides; `A...B` compares B with its merge base with
+    /// A.
     #[arg(default_value = "HEAD")]
     from: String,
-    /// The commit or branch after the change. Without it: the working tree.
+    /// Commit or branch to compare to. Defaults to the working tree.
     to: Option<String>,
-    /// The repository's root, or a folder from which it is found as by `nico check`.
+    /// The repository root, or a subdirectory from which it is detected as in `nico check`.
     #[arg(long, default_value = ".", value_name = "DIR")]
     path: PathBuf,
-    /// How the diff is written.
+    /// Output format.
     #[arg(
         long,
         short,
@@ -36,7 +37,7 @@ pub(crate) struct Arguments {
         default_value = "text"
     )]
     output: Format,
-    /// End with 1 if objects differ.
+    /// Exit with code 1 if any objects differ.
     #[arg(long)]
     exit_code: bool,
     #[command(flatten)]
@@ -45,11 +46,11 @@ pub(crate) struct Arguments {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Format {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For a comment on a pull request.
+    /// Markdown, for a pull request comment.
     Markdown,
-    /// For programs.
+    /// JSON, for scripts.
     Json,
 }
 
@@ -93,7 +94,11 @@ impl Arguments {
         let Some((from, rest)) = self.from.split_once("..") else {
             return Ok((self.from.clone(), self.to.as_deref()));
         };
-        ensure!(self.to.is_none(), "{} names both sides already", self.from);
+        ensure!(
+            self.to.is_none(),
+            "{} already specifies both sides",
+            self.from
+        );
         let [from, to] = [from, rest.trim_start_matches('.')]
             .map(|side| if side.is_empty() { "HEAD" } else { side });
         let from = if rest.starts_with('.') {

@@ -12,7 +12,8 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     parsed
         .filter(|duration| !duration.is_zero())
         .ok_or_else(|| {
-            "allowed are seconds above 0 and durations such as 90s, 5m or 1h30m".to_owned()
+            "expected a positive number of seconds or a duration such as 90s, 5m or 1h30m"
+                .to_owned()
         })
 }
 

@@ -18,11 +18,13 @@ pub(crate) fn follow(file: PathBuf) -> anyhow::Result<Faults> {
         while hangup.recv().await.is_some() {
             match read(&file) {
                 Ok(rules) => {
-                    tracing::info!(rules = rules.len(), "the rules for faults were read anew");
+                    tracing::info!(rules = rules.len(), "reloaded the fault rules");
                     followed.replace(rules);
                 }
                 Err(error) => {
-                    tracing::error!("the rules for faults stay as they are: {error:#}");
+                    tracing::error!(
+                        "cannot reload the fault rules, keeping the previous ones: {error:#}"
+                    );
                 }
             }
         }
@@ -32,6 +34,6 @@ pub(crate) fn follow(file: PathBuf) -> anyhow::Result<Faults> {
 
 fn read(file: &Path) -> anyhow::Result<Vec<Rule>> {
     let text = fs::read_to_string(file)
-        .with_context(|| format!("cannot read the rules for faults in {}", file.display()))?;
+        .with_context(|| format!("cannot read the fault rules in {}", file.display()))?;
     faults::read(&text).with_context(|| format!("cannot use {}", file.display()))
 }

@@ -32,19 +32,24 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show every source, Kustomization and HelmRelease, and how it is.
+    /// Show the status of all sources, Kustomizations and HelmReleases.
     ///
-    /// Exit codes: 0 all ready or suspended, 1 some under way or waiting, 2 some fail, 3 not all could be read.
+    /// Exit codes: 0 all are ready or suspended, 1 some are progressing or waiting, 2 some have failed, 3 some
+    /// could not be read.
     Status(StatusArguments),
-    /// Show the same, again and again, until q or Ctrl-C.
+    /// Watch the status of Flux resources until you press q or Ctrl-C.
     Watch(WatchArguments),
-    /// Show the way from an object's source to the machine it runs on, and the link that fails.
+    /// Explain why a resource is not ready.
     ///
-    /// Exit codes: 0 no link fails, 2 one does, 3 one could not be read.
+    /// Shows the chain from the resource's source to the machine it runs on, and which link in it is failing.
+    ///
+    /// Exit codes: 0 no link is failing, 2 a link is failing, 3 a link could not be read.
     Why(WhyArguments),
-    /// Ask Flux to look at an object now, and wait until it has. The only command here that writes.
+    /// Trigger a reconciliation and wait for it to finish.
     ///
-    /// Exit codes: 0 done, 2 it failed or took too long, 3 could not be asked.
+    /// This is the only `nico flux` command that writes to the cluster.
+    ///
+    /// Exit codes: 0 reconciled, 2 failed or timed out, 3 the reconciliation could not be requested.
     Reconcile(ReconcileArguments),
 }
 
@@ -52,7 +57,7 @@ enum Command {
 struct StatusArguments {
     #[command(flatten)]
     connection: Everywhere,
-    /// Leave out what is ready or suspended.
+    /// Hide resources that are ready or suspended.
     #[arg(long)]
     not_ready: bool,
     #[command(flatten)]
@@ -65,16 +70,16 @@ struct StatusArguments {
 struct WatchArguments {
     #[command(flatten)]
     status: StatusArguments,
-    /// How often Flux is looked at.
+    /// Refresh interval.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
     interval: Duration,
 }
 
 #[derive(Args)]
 struct WhyArguments {
-    /// Kind of the object, such as `kustomization`, `hr`, `deployment` or `pod`.
+    /// Kind of the resource, such as `kustomization`, `hr`, `deployment` or `pod`.
     kind: String,
-    /// The object, as `NAMESPACE/NAME` or with --namespace; a Node has a name alone.
+    /// The resource, as `NAMESPACE/NAME` or as a name with --namespace. Nodes have no namespace.
     #[arg(value_name = "NS/NAME")]
     object: String,
     #[command(flatten)]
@@ -87,27 +92,27 @@ struct WhyArguments {
 
 #[derive(Args)]
 struct ReconcileArguments {
-    /// Kind of the object, such as `kustomization`, `hr` or `gitrepository`.
+    /// Kind of the resource, such as `kustomization`, `hr` or `gitrepository`.
     kind: String,
-    /// The object, as `NAMESPACE/NAME` or with --namespace.
+    /// The resource, as `NAMESPACE/NAME` or as a name with --namespace.
     #[arg(value_name = "NS/NAME")]
     object: String,
     #[command(flatten)]
     connection: Connection,
-    /// Ask for its sources first.
+    /// Reconcile the resource's sources first.
     #[arg(long)]
     with_source: bool,
-    /// Do not ask whether that is meant.
+    /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
-    /// How long each object may take.
+    /// How long to wait for each resource.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     wait: Duration,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let answer = tokio::runtime::Runtime::new()
-        .context("cannot start")
+        .context("cannot start the async runtime")
         .and_then(|runtime| runtime.block_on(answer(&arguments.command)));
     match answer {
         Ok(code) => ExitCode::from(code),
@@ -226,9 +231,9 @@ async fn explain(arguments: &WhyArguments) -> anyhow::Result<u8> {
         let of_kind = format!("{} objects", object.kind);
         let mut gaps = report.layers.iter().flat_map(|layer| &layer.gaps);
         match gaps.find(|gap| gap.what == of_kind) {
-            Some(gap) if gap.is_absent => bail!("there is no {object}: {}", gap.why),
-            Some(gap) => bail!("cannot look at {object}: {}", gap.why),
-            None => bail!("there is no {object}"),
+            Some(gap) if gap.is_absent => bail!("{object} not found: {}", gap.why),
+            Some(gap) => bail!("cannot read {object}: {}", gap.why),
+            None => bail!("{object} not found"),
         }
     };
     for link in &mut chain.links {
@@ -256,8 +261,8 @@ async fn ask_for(arguments: &ReconcileArguments) -> anyhow::Result<u8> {
             reconcile::REQUESTED_AT
         ))?;
     }
-    if !arguments.yes && !is_meant("Go on?")? {
-        bail!("nothing was done");
+    if !arguments.yes && !is_meant("Continue?")? {
+        bail!("canceled; nothing was changed");
     }
     for step in &steps {
         match reconcile::reconcile(&client, step, Timestamp::now(), arguments.wait).await {
@@ -320,7 +325,7 @@ fn object(kind: &str, path: &str, namespace: Option<&str>) -> anyhow::Result<Obj
     let Some((kind, _)) = found else {
         let all: Vec<&str> = KINDS.iter().map(|(kind, _)| *kind).collect();
         bail!(
-            "{kind} is no kind that can be asked about; there are {}",
+            "unsupported kind {kind}; expected one of {}",
             all.join(", ")
         );
     };
@@ -329,7 +334,7 @@ fn object(kind: &str, path: &str, namespace: Option<&str>) -> anyhow::Result<Obj
         (Some((namespace, name)), _) if !namespace.is_empty() && !name.is_empty() => {
             Ok(ObjectRef::new(*kind, namespace, name))
         }
-        _ => bail!("{path:?} does not name an object; write NAMESPACE/NAME"),
+        _ => bail!("invalid resource name {path:?}; expected NAMESPACE/NAME"),
     }
 }
 

@@ -54,7 +54,7 @@ pub(crate) async fn follow<R: Followed>(
             () = stop.cancelled() => return Ok(ExitCode::SUCCESS),
             snapshot = snapshots.next() => {
                 let Some(snapshot) = snapshot else {
-                    bail!("the watches ended");
+                    bail!("the watch stream closed unexpectedly");
                 };
                 latest = Some(snapshot);
                 // Of many changes at once only the last is worth to be seen.

@@ -12,7 +12,7 @@ const UNWRAPPED: usize = 10_000;
 
 #[derive(Args)]
 pub(crate) struct Output {
-    /// How the answer is written; `wide` is text that is not fitted to the terminal.
+    /// Output format. `wide` is text that is not fitted to the terminal width.
     #[arg(
         long = "output",
         short = 'o',

@@ -28,28 +28,30 @@ use crate::watch::{self, Telling, Watched};
 /// Where thresholds are looked for when nothing else is said.
 const THRESHOLDS: &str = ".nico.yaml";
 
-/// Say whether a cluster is all right, and if not, what to fix first.
+/// Diagnose a Kubernetes cluster and show what to fix first.
 ///
-/// Any Kubernetes cluster: its API server, Nodes, network, storage, Flux, platform, workloads, and
-/// NICO's objects; with a talosconfig of this cluster, also Talos. Reads only. What an issue explains
-/// is folded into it, and the first issue named is the one to look at first. Exit codes: 0 healthy,
-/// 1 warnings, 2 critical, 3 could not check all. With --watch: 0 when it is ended by q or Ctrl-C.
+/// Works with any Kubernetes cluster and changes nothing. Checks the API server, Nodes, networking, storage,
+/// Flux, platform components, workloads and NICO's resources. With a talosconfig for the cluster, it also
+/// checks Talos. Issues are grouped under their root cause, and the one to investigate first is listed first.
+///
+/// Exit codes: 0 healthy, 1 warnings, 2 critical issues, 3 some checks could not be run. With --watch, q and
+/// Ctrl-C exit with code 0.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     connection: Everywhere,
     #[command(flatten)]
     talos: Talosconfig,
-    /// Look at this layer only, and at what explains its issues; can be given more than once.
+    /// Check only this layer and the causes of its issues. Can be repeated.
     #[arg(long, value_name = "LAYER", value_parser = layer)]
     layer: Vec<Layer>,
-    /// Also ask kubelets how full volumes are, and read the logs of tunnels.
+    /// Also query kubelets for volume usage and read the logs of tunnel Pods.
     ///
-    /// One request more for each Node that has volumes, with the right to get `nodes/proxy`, and one
-    /// for each Pod of a tunnel, with the right to get `pods/log`.
+    /// This adds one request for each Node with volumes and one for each tunnel Pod. It requires permission to get
+    /// `nodes/proxy` and `pods/log`.
     #[arg(long, alias = "closer")]
     deep: bool,
-    /// How the answer is written.
+    /// Output format.
     #[arg(
         long,
         short = 'o',
@@ -59,45 +61,45 @@ pub(crate) struct Arguments {
         value_name = "FORMAT"
     )]
     format: Format,
-    /// The least severity that makes the command fail. What could not be checked always does.
+    /// Minimum severity that fails the command. A check that cannot be run always fails it.
     #[arg(long, value_enum, default_value = "warning", value_name = "SEVERITY")]
     fail_on: FailOn,
-    /// Go on until q or Ctrl-C: drawn again in place on a terminal, else a line for each change,
-    /// with `--format json` a report on one line each time.
+    /// Repeat until you press q or Ctrl-C. A terminal is redrawn in place; otherwise, each change prints one line.
+    /// With `--format json`, each run prints the full report on one line.
     #[arg(long, short)]
     watch: bool,
-    /// How often the cluster is read with --watch.
+    /// Refresh interval for --watch.
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration, requires = "watch")]
     interval: Duration,
     #[command(flatten)]
     looking: Looking,
 }
 
-/// How it is looked at a cluster.
+/// Options for reading a cluster.
 #[derive(Args)]
 pub(crate) struct Looking {
-    /// Leave addresses and host names out.
+    /// Redact IP addresses and host names.
     #[arg(long)]
     redact: bool,
-    /// File with thresholds, in its section `health`; by default `.nico.yaml` where it is there.
+    /// Configuration file with thresholds in its `health` section. Defaults to `.nico.yaml`, if it exists.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// How long the API server may be silent before it answers, or in the middle of an answer.
+    /// How long to wait for the API server to start or continue a response.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration)]
     pub(crate) timeout: Duration,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// The same, not fitted to the terminal.
+    /// Text that is not fitted to the terminal width.
     Wide,
-    /// For programs: one object.
+    /// A single JSON object.
     Json,
     /// The same object as YAML.
     Yaml,
-    /// For Prometheus: its text format.
+    /// The Prometheus text format.
     Prometheus,
 }
 
@@ -119,7 +121,7 @@ struct Question {
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let answer = tokio::runtime::Runtime::new()
-        .context("cannot start")
+        .context("cannot start the async runtime")
         .and_then(|runtime| runtime.block_on(answer(arguments)));
     match answer {
         Ok(code) => ExitCode::from(code),
@@ -253,6 +255,6 @@ fn layer(text: &str) -> Result<Layer, String> {
     let mut layers = Layer::ALL.into_iter();
     layers.find(|layer| layer.name() == text).ok_or_else(|| {
         let names: Vec<&str> = Layer::ALL.into_iter().map(Layer::name).collect();
-        format!("there are {}", names.join(", "))
+        format!("expected one of {}", names.join(", "))
     })
 }

@@ -10,29 +10,30 @@ use nico_enrolment::init::{self, DISKO, NIXPKGS, Options};
 use crate::connection::Connection;
 use crate::output::Screen;
 
-/// Write a flake repository for a k3s cluster of the accepted machines.
+/// Create a flake repository for a k3s cluster.
 ///
-/// It has a file for each machine, NICO's key and yours (`~/.ssh/id_*.pub`), the manifests, a lock file and a
-/// first commit. No file that exists is changed, and no machine.
+/// The repository contains a file for each accepted machine, NICO's SSH key and yours (`~/.ssh/id_*.pub`), the
+/// manifests, a lock file and an initial commit. Existing files are not overwritten, and no machine is changed.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Folder of the repository; made if it is missing.
+    /// Directory of the repository. It is created if it does not exist.
     #[arg(value_name = "DIR", default_value = ".")]
     folder: PathBuf,
-    /// Where you will push it, and NICO will read it. By default NICO reads the folder itself, for which it
-    /// must run on this computer with `--allow-file-urls true`.
+    /// Git URL that you will push to and that NICO will fetch from. By default, NICO reads the directory itself,
+    /// which requires the operator to run on this host with `--allow-file-urls true`.
     #[arg(long, value_name = "URL")]
     repository: Option<GitUrl>,
     /// Name of the cluster.
     #[arg(long, value_name = "NAME", default_value = "home", value_parser = cluster_name)]
     cluster: String,
-    /// The control planes. By default the machines with the label `role=control-plane`, else the first three.
+    /// Machines to use as control plane nodes. Defaults to those labeled `role=control-plane`, or else the first
+    /// three.
     #[arg(long, value_name = "MACHINE", value_delimiter = ',')]
     control_plane: Vec<String>,
-    /// The input nixpkgs.
+    /// Flake reference of the nixpkgs input.
     #[arg(long, value_name = "FLAKE", default_value = NIXPKGS)]
     nixpkgs: String,
-    /// The input disko.
+    /// Flake reference of the disko input.
     #[arg(long, value_name = "FLAKE", default_value = DISKO)]
     disko: String,
     #[command(flatten)]
@@ -47,7 +48,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             format!("file://{}", folder.display())
                 .replace('%', "%25")
                 .replace(' ', "%20"),
-            "# NICO reads this folder: it must run with --allow-file-urls true",
+            "# NICO reads this directory, so it must run with --allow-file-urls true",
         ),
     };
     let options = Options {
@@ -63,11 +64,12 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         screen.say(&note)?;
     }
     if options.authorized_keys.is_empty() {
-        screen
-            .say("TO DO: add a public key of yours to authorized_keys, or only NICO can log in")?;
+        screen.say(
+            "TO DO: add your public SSH key to authorized_keys; otherwise only NICO can log in",
+        )?;
     }
     screen.say(&format!(
-        "\nRead hosts/ and manifests/cluster.yaml. Then, in {}:\n  nico preflight\n  {publish}\n  \
+        "\nReview hosts/ and manifests/cluster.yaml. Then run, in {}:\n  nico preflight\n  {publish}\n  \
          nico apply manifests\n  nico status --watch",
         folder.display()
     ))?;
@@ -78,7 +80,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
 fn cluster_name(text: &str) -> Result<String, &'static str> {
     let name = text
         .parse::<MachineName>()
-        .map_err(|_| "allowed are lower-case letters, digits, '-' and '.'")?;
+        .map_err(|_| "expected lowercase letters, digits, '-' and '.'")?;
     Ok(name.to_string())
 }
 

@@ -56,7 +56,7 @@ fn name_the_variable(command: &mut Command, mut error: clap::Error) -> clap::Err
         .find(|variable| std::env::var_os(variable).is_some());
     if let Some(variable) = variable {
         let tip = format!(
-            "the environment variable {} has this value",
+            "the value comes from the environment variable {}",
             variable.display()
         );
         error.insert(
@@ -74,6 +74,6 @@ pub(crate) fn report(error: &anyhow::Error) {
     let (what, why) = causes.split_first().expect("an error says something");
     eprintln!("{}: {what}", program());
     for cause in why {
-        eprintln!("  because: {cause}");
+        eprintln!("  caused by: {cause}");
     }
 }

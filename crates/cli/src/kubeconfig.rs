@@ -13,21 +13,22 @@ use nico_runtime::files::write_private;
 use crate::connection::{Connection, Management, cluster_name};
 use crate::output::Screen;
 
-/// Merge the administrator's kubeconfig of a cluster into `~/.kube/config`, with mode 0600.
+/// Fetch the admin kubeconfig of a workload cluster.
 ///
-/// The current context stays, if there is one.
+/// The kubeconfig is merged into `~/.kube/config`, which is written with mode 0600. If a current context is
+/// set, it is not changed.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: String,
-    /// Another file to merge it into, or `-` to print it.
+    /// Merge into this file instead, or print the kubeconfig with `-`.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Name of the new context; by default that of the cluster.
+    /// Name of the new context. Defaults to the name of the cluster.
     #[arg(long)]
     name: Option<String>,
-    /// Replace another cluster of that name.
+    /// Replace an existing entry of the same name that belongs to another cluster.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -52,7 +53,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         }
         Some(file) => file,
         None => std::env::home_dir()
-            .context("there is no home folder: give --file")?
+            .context("cannot find the home directory; use --file")?
             .join(".kube/config"),
     };
     let merge = || {
@@ -67,6 +68,6 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let file = file.display();
     merge().with_context(|| format!("cannot merge into {file}"))?;
     Ok(Screen::new().say(&format!(
-        "Merged. Try it:\n  kubectl --kubeconfig {file} --context {name} get nodes"
+        "Merged the kubeconfig. To use it:\n  kubectl --kubeconfig {file} --context {name} get nodes"
     ))?)
 }

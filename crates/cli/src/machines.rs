@@ -17,10 +17,12 @@ use crate::connection::Connection;
 use crate::invocation::report;
 use crate::output::Screen;
 
-/// List machines with their state and its reason, add them, log in to them.
+/// List, add and access machines.
 ///
-/// The list ends with 0 when every machine that is shown is ready, with 3 when one is not, and with 1 when
-/// the machines cannot be read.
+/// Without a subcommand, lists the machines with their state and the reason for it.
+///
+/// Exit codes of the list: 0 all listed machines are ready, 3 at least one is not, 1 the machines could not be
+/// read.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Arguments {
@@ -34,49 +36,52 @@ pub(crate) struct Arguments {
 enum Command {
     Add(Add),
     Accept(Accept),
-    /// Read the disks of a machine for ten seconds, so that their light shows which box it is.
+    /// Identify a machine by blinking its disk activity light.
+    ///
+    /// Reads from the machine's disks for ten seconds.
     Blink(remote::Target),
-    /// Print the public key with which NICO logs in to machines that were added.
+    /// Print the public SSH key that NICO uses for added machines.
     Key(Connection),
     #[command(flatten)]
     Remote(remote::Command),
 }
 
-/// Add computers over SSH, as Machines that wait to be accepted, and print these for Git.
+/// Enroll hosts over SSH as pending Machines.
 ///
-/// Where NICO's own key is not accepted yet, your `ssh` logs in, with your keys or a password, and appends it
-/// to the authorized keys of root. Another user than root needs sudo without a password.
+/// Prints the manifest of each Machine so that you can commit it to Git. If a host does not accept NICO's SSH
+/// key yet, your own `ssh` logs in, with your keys or a password, and adds NICO's key to root's authorized
+/// keys. Users other than root need passwordless sudo.
 #[derive(Args)]
 struct Add {
-    /// Address or host name, also as `user@host` and `host:port`.
+    /// IP address or host name. The forms `user@host` and `host:port` are also accepted.
     #[arg(required = true, value_name = "ADDRESS")]
     destinations: Vec<Destination>,
-    /// Name of the Machine; by default its host name, or one made of its address.
+    /// Name of the Machine. Defaults to the host name, or to a name derived from the address.
     #[arg(long)]
     name: Option<MachineName>,
-    /// Option for your `ssh`, such as `IdentityFile=~/.ssh/lab`. May be repeated.
+    /// Option to pass to your `ssh`, such as `IdentityFile=~/.ssh/lab`. Can be repeated.
     #[arg(long, value_name = "OPTION")]
     ssh_option: Vec<String>,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// Accept machines that were added, so that clusters may select them.
+/// Accept pending machines so that clusters can select them.
 #[derive(Args)]
 struct Accept {
     /// Name of a pending Machine.
     #[arg(required = true, value_name = "MACHINE")]
     machines: Vec<MachineName>,
-    /// Its name from now on, which is also that of its flake output and its Node.
+    /// Rename the Machine. The name is also used for its flake output and its Node.
     #[arg(long)]
     name: Option<MachineName>,
-    /// A label, such as `role=control-plane`. May be repeated.
+    /// Label to set, such as `role=control-plane`. Can be repeated.
     #[arg(long, value_name = "NAME=VALUE")]
     label: Vec<String>,
-    /// Change nothing, and print the object for Git.
+    /// Print the resulting manifest without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Print the object for Git.
+    /// Print the resulting manifest in this format.
     #[arg(long, short, visible_alias = "format", value_name = "FORMAT")]
     output: Option<Manifest>,
     #[command(flatten)]
@@ -100,7 +105,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         })) => {
             let fleet = connection.fleet().await?;
             Screen::remark(&format!(
-                "Watch for the disk light of {machine} for ten seconds."
+                "Blinking the disk activity light of {machine} for ten seconds."
             ));
             fleet.blink(machine.as_str()).await?;
         }
@@ -118,7 +123,7 @@ async fn add(arguments: &Add) -> anyhow::Result<ExitCode> {
     } = arguments;
     ensure!(
         name.is_none() || destinations.len() == 1,
-        "--name is for one machine"
+        "--name can only be used with a single machine"
     );
     let fleet = arguments.connection.fleet().await?;
     let options = Vec::from_iter(
@@ -138,12 +143,15 @@ async fn add(arguments: &Add) -> anyhow::Result<ExitCode> {
                 print(&Fleet::accepted(&machine, None, &LabelChanges::new()))?;
                 let name = machine.name_any();
                 Screen::remark(&format!(
-                    "{host} waits: accept it on the page, or with `nico machines accept {name}`"
+                    "{host} is pending: accept it in the web UI or with `nico machines accept {name}`"
                 ));
             }
             Ok(machine) => {
                 print(&machine)?;
-                Screen::remark(&format!("{host} is Machine {} already", machine.name_any()));
+                Screen::remark(&format!(
+                    "{host} is already enrolled as Machine {}",
+                    machine.name_any()
+                ));
             }
             Err(error) => {
                 report(&error);
@@ -161,7 +169,7 @@ async fn accept(arguments: &Accept) -> anyhow::Result<()> {
     );
     ensure!(
         name.is_none() || arguments.machines.len() == 1,
-        "--name is for one machine"
+        "--name can only be used with a single machine"
     );
     let fleet = arguments.connection.fleet().await?;
     for pending in arguments.machines.iter().map(MachineName::as_str) {
@@ -171,7 +179,7 @@ async fn accept(arguments: &Accept) -> anyhow::Result<()> {
         };
         match arguments.dry_run || arguments.output.is_some() {
             true => print(&machine)?,
-            false => Screen::new().say(&format!("{} is accepted", machine.name_any()))?,
+            false => Screen::new().say(&format!("{} accepted", machine.name_any()))?,
         }
     }
     Ok(())

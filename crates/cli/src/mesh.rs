@@ -37,14 +37,15 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Keep the egress rules of this cluster.
+    /// Run the controller that reconciles this cluster's egress rules.
     Run(Box<Run>),
-    /// Show what would change, and change nothing.
+    /// Show the pending changes without applying them.
     Plan(Box<Look>),
-    /// Show every egress rule of this cluster.
+    /// List this cluster's egress rules.
     List(Box<Look>),
-    /// Remove every egress rule of this cluster. Stop `nico mesh run` before, which would make
-    /// them again.
+    /// Remove all of this cluster's egress rules.
+    ///
+    /// Stop `nico mesh run` first, or it will recreate them.
     Cleanup(Box<Cleanup>),
 }
 
@@ -62,7 +63,7 @@ struct Cleanup {
     common: Common,
     #[command(flatten)]
     dry_run: DryRun,
-    /// Ask nothing.
+    /// Skip the confirmation prompt.
     #[arg(long)]
     yes: bool,
 }
@@ -141,12 +142,12 @@ async fn keep(arguments: Run) -> anyhow::Result<()> {
     let lost = leadership.lost();
     tokio::select! {
         // Somebody else leads now: whatever is in hand must end at once.
-        () = lost.cancelled() => bail!("the lease {} was lost", election.id),
+        () = lost.cancelled() => bail!("lost the Lease {}", election.id),
         result = nico_mesh::run(context, parts) => result?,
     }
     leadership.release().await;
     metrics.leads(false);
-    info!("ended");
+    info!("stopped");
     Ok(())
 }
 
@@ -182,11 +183,11 @@ async fn cleanup(arguments: &Cleanup) -> anyhow::Result<()> {
         return Ok(());
     }
     if arguments.dry_run.is_wanted {
-        screen.say("dry run: nothing is removed")?;
+        screen.say("dry run: nothing was removed")?;
         return Ok(());
     }
-    if !arguments.yes && !is_meant("Remove them?")? {
-        bail!("nothing was removed");
+    if !arguments.yes && !is_meant("Remove these rules?")? {
+        bail!("canceled; nothing was removed");
     }
     let removed = mesh.remove(rules).await;
     table::print_removed(&screen, &removed)?;
@@ -197,7 +198,7 @@ async fn cleanup(arguments: &Cleanup) -> anyhow::Result<()> {
 }
 
 fn netmaker(common: &Common, metrics: Metrics) -> anyhow::Result<Netmaker> {
-    Netmaker::new(&common.client()?, metrics).context("cannot make a client of Netmaker")
+    Netmaker::new(&common.client()?, metrics).context("cannot create the Netmaker client")
 }
 
 /// Asks the API server whether it understands the selector: who waits for Nodes that no list gives
@@ -210,7 +211,7 @@ async fn check_selector(client: &Client, selector: Option<&str>) -> anyhow::Resu
     let one = ListParams::default().labels(selector).limit(1);
     match nodes.list_metadata(&one).await {
         Err(kube::Error::Api(status)) if status.code == 400 => {
-            bail!("MESH_NODE_SELECTOR cannot be used: {}", status.message)
+            bail!("invalid MESH_NODE_SELECTOR: {}", status.message)
         }
         _ => Ok(()),
     }
@@ -223,7 +224,7 @@ async fn kubernetes() -> anyhow::Result<Client> {
         Ok(config) if !is_set => config,
         _ => Config::from_kubeconfig(&kube::config::KubeConfigOptions::default())
             .await
-            .context("cannot find a Kubernetes API: set KUBECONFIG, or run in a cluster")?,
+            .context("cannot find a Kubernetes API server; set KUBECONFIG or run in a cluster")?,
     };
     connection::client(config)
 }

@@ -42,7 +42,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     arguments.process.start_log()?;
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
     let config = Config::infer().await.context(
-        "cannot find a Kubernetes API: set KUBECONFIG, or run `nico server`, which has its own",
+        "cannot find a Kubernetes API server; set KUBECONFIG, or run `nico server`, which includes one",
     )?;
     info!(version = version::BUILD, api = %config.cluster_url, "connecting");
     let operator = Operator::start(arguments, connection::client(config)?, stop).await?;
@@ -73,11 +73,11 @@ impl Operator {
         let (process, readiness) = (&arguments.process, Readiness::default());
         let metrics_address = server::serve_metrics(process.metrics_port, registry, stop.clone())
             .await
-            .context("choose another --metrics-port")?;
+            .context("cannot serve metrics; choose another --metrics-port")?;
         let probes_address =
             server::serve_probes(process.health_check_port, readiness.clone(), stop.clone())
                 .await
-                .context("choose another --health-check-port")?;
+                .context("cannot serve health probes; choose another --health-check-port")?;
         info!(%metrics_address, %probes_address, namespace, "started");
         readiness.set(true);
         let settings = arguments.machines().configurations;
@@ -125,11 +125,11 @@ impl Operator {
             match ended {
                 Some(result) => result?,
                 None => warn!(
-                    "the lease {LEASE} was lost; the controllers rest until this process leads again"
+                    "lost the Lease {LEASE}; the controllers are stopped until this process is re-elected"
                 ),
             }
         }
-        info!("ended");
+        info!("stopped");
         Ok(())
     }
 }
@@ -148,8 +148,8 @@ async fn control(context: Context, arguments: &Arguments, metrics: Metrics) -> a
     let machines = nico_machines::run(context.clone(), arguments.machines(), metrics.machines);
     let clusters = nico_clusters::run(context, arguments.clusters(), metrics.clusters);
     tokio::try_join!(
-        async { machines.await.context("the machine controllers ended") },
-        async { clusters.await.context("the cluster controller ended") },
+        async { machines.await.context("the machine controllers failed") },
+        async { clusters.await.context("the cluster controller failed") },
     )?;
     Ok(())
 }

@@ -148,12 +148,12 @@ impl View {
     fn words(self) -> String {
         match self.lines > self.rows {
             true => format!(
-                "lines {}–{} of {}   ↑ ↓ PgUp PgDn scroll   q ends",
+                "lines {}–{} of {}   ↑ ↓ PgUp PgDn scroll   q quit",
                 self.first + 1,
                 self.end(),
                 self.lines
             ),
-            false => "q ends".to_owned(),
+            false => "q quit".to_owned(),
         }
     }
 }
@@ -235,6 +235,6 @@ mod tests {
     fn the_last_row_says_where_one_is_when_not_all_is_seen() {
         let words = TALL.after(Move::Lines(3)).words();
         assert!(words.starts_with("lines 4–13 of 25"), "{words}");
-        assert_eq!(TALL.of(10, 10).words(), "q ends");
+        assert_eq!(TALL.of(10, 10).words(), "q quit");
     }
 }

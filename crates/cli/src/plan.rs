@@ -16,26 +16,28 @@ use crate::NOT_THERE_YET;
 use crate::connection::{Connection, Management, cluster_name};
 use crate::format::Output;
 
-/// Show what the operator would do next about a cluster, and why, without doing it.
+/// Show what the operator would do next, and why.
 ///
-/// It reads what the operator reads (also the Secrets of the cluster, the Git repository and the
-/// new cluster's API), decides by the same code, and writes nothing. No machine is reached. Ends
-/// with 0 when there is nothing to do or to wait for, with 3 when there is, with 1 when something
-/// cannot be read or the cluster does not exist, and with 2 when an argument is wrong.
+/// This is a dry run of the operator's own logic. It reads the same inputs, including the cluster's Secrets,
+/// the Git repository and the API of the workload cluster. It changes nothing and does not connect to machines
+/// over SSH.
+///
+/// Exit codes: 0 nothing to do or wait for, 3 work is pending, 1 an input could not be read or the cluster does
+/// not exist, 2 invalid arguments.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Name of the cluster.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name, required_unless_present = "all_namespaces")]
     cluster: Option<String>,
-    /// All clusters of all namespaces; as JSON or YAML, a list of plans.
+    /// Plan all clusters in all namespaces. JSON and YAML output is then a list of plans.
     #[arg(long, short = 'A', conflicts_with_all = ["cluster", "namespace"])]
     all_namespaces: bool,
     #[command(flatten)]
     output: Output,
-    /// Repository of clusters that name none, as the operator has it.
+    /// Git repository for clusters that do not specify one. Use the same value as the operator.
     #[arg(long, env = "NICO_DEFAULT_GIT_REPO", value_name = "URL")]
     default_git_repo: Option<String>,
-    /// Whether `file` URLs may be used, as the operator has it. They are read here.
+    /// Allow `file` URLs, which are read on this host. Use the same value as the operator.
     #[arg(long, env = "NIO_ALLOW_FILE_URLS", value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     allow_file_urls: bool,
     #[command(flatten)]
@@ -75,9 +77,9 @@ async fn show(arguments: Arguments) -> anyhow::Result<ExitCode> {
         let observed = read::read(&client, &settings, namespace, name, now)
             .await
             .with_context(|| {
-                format!("cannot see what the operator sees of {namespace}/{name} at {url}")
+                format!("cannot read the state of cluster {namespace}/{name} at {url}")
             })?
-            .with_context(|| format!("there is no KubernetesCluster {namespace}/{name}"))?;
+            .with_context(|| format!("KubernetesCluster {namespace}/{name} not found"))?;
         plans.push(plan_report::of(&observed, &settings.intervals, now));
     }
     let lines =

@@ -16,20 +16,21 @@ use crate::connection::{Connection, Management, cluster_name};
 use crate::format::Output;
 use crate::output::Screen;
 
-/// Check before the first try that a flake fits its cluster.
+/// Validate a flake before you apply it.
 ///
-/// Evaluates the last commit: an output for each machine and for its removal (`minimal`), NICO's key in each,
-/// locked inputs. Nothing is built. Ends with 0 when it fits, with 3 when it does not, and with 1 when that
-/// cannot be told.
+/// Evaluates the latest commit and checks that each machine has a configuration and a reset configuration (the
+/// flake output `minimal`), that both accept NICO's SSH key, and that the inputs are locked. Nothing is built.
+///
+/// Exit codes: 0 all checks passed, 3 a check failed, 1 the checks could not be run.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The Git repository with the flake.
+    /// Git repository that contains the flake.
     #[arg(value_name = "DIR", default_value = ".")]
     folder: PathBuf,
-    /// File or folder with the KubernetesCluster; by default `manifests` in the repository.
+    /// File or directory that contains the KubernetesCluster. Defaults to `manifests` in the repository.
     #[arg(long, short, value_name = "PATH")]
     filename: Option<PathBuf>,
-    /// A cluster that is applied already, instead of one in a file.
+    /// Use a KubernetesCluster that is already applied, instead of one from a file.
     #[arg(long, value_name = "NAME", value_parser = cluster_name, conflicts_with = "filename")]
     cluster: Option<String>,
     #[command(flatten)]
@@ -49,7 +50,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
                 .await?,
         ],
         None => {
-            in_files(&arguments).context("cannot find the cluster: give --filename or --cluster")?
+            in_files(&arguments).context("cannot find the cluster; use --filename or --cluster")?
         }
     };
     let (format, mut findings) = (arguments.output.format, Vec::new());
@@ -96,7 +97,7 @@ fn in_files(arguments: &Arguments) -> anyhow::Result<Vec<KubernetesCluster>> {
     });
     anyhow::ensure!(
         !objects.is_empty(),
-        "there is no KubernetesCluster in {}",
+        "no KubernetesCluster found in {}",
         path.display()
     );
     objects

@@ -6,7 +6,7 @@ use nico_runtime::telemetry;
 
 #[derive(Args)]
 pub(crate) struct Process {
-    /// Port of `/metrics`; 0 picks a free one.
+    /// Port for `/metrics`. Use 0 to pick a free port.
     #[arg(
         long,
         env = "METRICS_PORT",
@@ -15,7 +15,7 @@ pub(crate) struct Process {
         value_parser = port
     )]
     pub(crate) metrics_port: u16,
-    /// Port of `/healthz`, `/livez` and `/readyz`; 0 picks a free one.
+    /// Port for `/healthz`, `/livez` and `/readyz`. Use 0 to pick a free port.
     #[arg(
         long,
         env = "HEALTH_CHECK_PORT",
@@ -24,7 +24,7 @@ pub(crate) struct Process {
         value_parser = port
     )]
     pub(crate) health_check_port: u16,
-    /// How log lines look. `RUST_LOG` filters them.
+    /// Log format. Set `RUST_LOG` to filter the log.
     #[arg(
         long,
         env = "NICO_LOG_FORMAT",
@@ -32,9 +32,9 @@ pub(crate) struct Process {
         default_value = "text"
     )]
     log_format: LogFormat,
-    /// Name of this process among those that want to lead, such as that of its Pod. One that
-    /// was killed and starts again under the same name need not wait for its Lease to run out.
-    /// No two that run at once may have the same. By default, a new one at each start.
+    /// Identity for leader election, such as the Pod name. It must be unique among running processes. A process
+    /// that is killed and restarts with the same identity does not wait for its Lease to expire. Defaults to a new
+    /// identity at each start.
     #[arg(long, env = "NICO_IDENTITY", value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) identity: Option<String>,
 }
@@ -75,5 +75,5 @@ impl Process {
 
 fn port(text: &str) -> Result<u16, String> {
     text.parse()
-        .map_err(|_| "allowed are 0 to 65535".to_owned())
+        .map_err(|_| "expected a port from 0 to 65535".to_owned())
 }

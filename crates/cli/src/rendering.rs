@@ -13,13 +13,13 @@ use crate::tree::canonical;
 
 #[derive(Args)]
 pub(crate) struct Charts {
-    /// Render the charts that are in the repository or in a cache, with the `helm` on the path.
+    /// Render the Helm charts that are in the repository or a cache, using `helm` from the PATH.
     #[arg(long)]
     helm: bool,
-    /// A folder with more charts, as `helm pull` writes them. Implies `--helm`.
+    /// Directory with additional charts, as written by `helm pull`. Implies `--helm`.
     #[arg(long = "charts", value_name = "DIR")]
     folders: Vec<PathBuf>,
-    /// Fetch missing charts from their registries, into `~/.cache/nico/charts`. Implies `--helm`.
+    /// Download missing charts from their registries to `~/.cache/nico/charts`. Implies `--helm`.
     #[arg(long)]
     pull: bool,
 }
@@ -36,7 +36,8 @@ impl Charts {
                 .map(PathBuf::from)
         };
         let caches = folder("XDG_CACHE_HOME").or_else(|| Some(env::home_dir()?.join(".cache")));
-        let caches = caches.context("there is no folder for charts: set XDG_CACHE_HOME")?;
+        let caches =
+            caches.context("cannot find a cache directory for charts; set XDG_CACHE_HOME")?;
         let of_helm = folder("HELM_CACHE_HOME").unwrap_or_else(|| caches.join("helm"));
         let mut helm = Helm::default();
         helm.folders = self

@@ -22,51 +22,52 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Form a cluster on five hosts, roll out a good and a bad commit, and delete the cluster.
+    /// Create a five-node cluster, roll out changes and delete it.
     ///
-    /// Uses real Kubernetes if its binaries are in the PATH and this machine can run containers.
-    /// Otherwise it says why, and forms and deletes a cluster of simulated k3s.
+    /// The demo rolls out one working and one broken commit. It uses real Kubernetes if its binaries are in the
+    /// PATH and this host can run containers. Otherwise, it prints the reason, and creates and deletes a cluster of
+    /// simulated k3s nodes.
     Demo(Demo),
-    /// Make five hosts and a management cluster, and keep them until Ctrl-C.
+    /// Start five hosts and a management cluster until you press Ctrl-C.
     Up(Up),
-    /// Remove what a sandbox left that was killed.
+    /// Remove the leftovers of a sandbox that was killed.
     Clean,
-    /// Serve a stand-in for a Netmaker server, in memory.
+    /// Run a simulated, in-memory Netmaker server.
     #[cfg(feature = "mesh")]
     Netmaker(netmaker::Arguments),
-    /// Serve a stand-in for a cluster of Talos, and write a repository that describes it.
+    /// Run a simulated Talos cluster and create a repository for it.
     #[cfg(feature = "talos")]
     Talos(talos::Arguments),
-    /// Run a stand-in for k3s.
+    /// Run a simulated k3s.
     #[command(hide = true, name = "k3s")]
     K3s(K3s),
-    /// Run the load balancer in front of the API servers of a sandbox.
+    /// Run the load balancer for the API servers of a sandbox.
     #[command(hide = true)]
     LoadBalancer(LoadBalancer),
 }
 
 #[derive(Args)]
 struct Demo {
-    /// Stay up with the cluster instead of deleting it, until Ctrl-C.
+    /// Keep the cluster running until you press Ctrl-C, instead of deleting it.
     #[arg(long)]
     keep: bool,
-    /// Ask nothing.
+    /// Skip the confirmation prompt.
     #[arg(long)]
     yes: bool,
     /// Use the simulated k3s instead of real Kubernetes.
     #[arg(long)]
     simulated: bool,
-    /// Use the real k3s: the binary of a release.
+    /// Use real k3s, from this release binary.
     #[arg(long, value_name = "PATH", conflicts_with = "simulated")]
     k3s: Option<PathBuf>,
 }
 
 #[derive(Args)]
 struct Up {
-    /// The Kubernetes that the flake installs on the hosts.
+    /// Kubernetes distribution that the flake installs on the hosts.
     #[arg(long, value_name = "KIND", default_value = "simulated")]
     kubernetes: KubernetesKind,
-    /// Install the real k3s instead: the binary of a release.
+    /// Install real k3s instead, from this release binary.
     #[arg(long, value_name = "PATH", conflicts_with = "kubernetes")]
     k3s: Option<PathBuf>,
 }
@@ -84,17 +85,17 @@ struct LoadBalancer {
     /// Address and port to listen on.
     #[arg(long, value_name = "ADDR:PORT")]
     listen: SocketAddr,
-    /// The API servers.
+    /// Addresses of the API servers.
     #[arg(value_name = "ADDR:PORT")]
     servers: Vec<SocketAddr>,
 }
 
 #[derive(Args)]
 struct K3s {
-    /// The version that it says it has.
+    /// Version to report.
     #[arg(long)]
     release: String,
-    /// What k3s is given.
+    /// Arguments for k3s.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
@@ -133,7 +134,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 fn real_k3s(path: &Path) -> anyhow::Result<RealK3s> {
     tools::check(tools::FOR_CLUSTERS)?;
-    RealK3s::detect(path).context("the real k3s cannot run here")
+    RealK3s::detect(path).context("cannot run real k3s on this host")
 }
 
 async fn up(arguments: &Up) -> anyhow::Result<()> {
@@ -142,9 +143,9 @@ async fn up(arguments: &Up) -> anyhow::Result<()> {
     let kubernetes = match (&arguments.k3s, arguments.kubernetes) {
         (Some(path), _) => Kubernetes::K3s(real_k3s(path)?),
         (None, KubernetesKind::Simulated) => Kubernetes::Simulated,
-        (None, KubernetesKind::Kubeadm) => {
-            Kubernetes::Kubeadm(Kubeadm::detect().context("real Kubernetes cannot run here")?)
-        }
+        (None, KubernetesKind::Kubeadm) => Kubernetes::Kubeadm(
+            Kubeadm::detect().context("cannot run real Kubernetes on this host")?,
+        ),
     };
     let nico = this_program()?;
     Ok(nico_sandbox::up(UpOptions { nico, kubernetes }).await?)
@@ -154,7 +155,7 @@ async fn up(arguments: &Up) -> anyhow::Result<()> {
 fn clean() -> anyhow::Result<()> {
     let removed = nico_sandbox::clean()?;
     if removed.is_empty() {
-        println!("nothing was left behind");
+        println!("nothing to clean up");
     }
     for sandbox in removed {
         println!("removed sandbox {sandbox}");
@@ -171,5 +172,5 @@ async fn k3s(release: &str, arguments: &[String]) -> anyhow::Result<()> {
 }
 
 fn this_program() -> anyhow::Result<PathBuf> {
-    std::env::current_exe().context("cannot tell where the nico binary is")
+    std::env::current_exe().context("cannot locate the nico binary")
 }

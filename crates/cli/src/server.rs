@@ -21,7 +21,10 @@ use crate::connection::Connection;
 use crate::operator::{self, Operator};
 use crate::output::Screen;
 
-/// Run NICO without a cluster: API server, operator and web page in one process, on a data folder.
+/// Run the NICO server: API server, operator and web UI.
+///
+/// All three run in one process and keep their state in a data directory, so you do not need a management
+/// cluster.
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 #[group(skip)]
@@ -30,46 +33,48 @@ pub(crate) struct Arguments {
     command: Option<Command>,
     #[command(flatten)]
     data: Data,
-    /// Address and port of API and page.
+    /// Address and port of the API server and the web UI.
     #[arg(long, value_name = "ADDR:PORT", default_value = "0.0.0.0:6443")]
     listen: SocketAddr,
-    /// Name or address by which others reach this computer. May be repeated; the first is in the kubeconfig
-    /// and in links. By default its address and its host name.
+    /// Host name or IP address that clients use to reach the server. Can be repeated; the first is used in the
+    /// kubeconfig and in login links. Defaults to the IP address and host name of this host.
     #[arg(long, value_name = "NAME", value_parser = names::parse)]
     advertise_name: Vec<String>,
-    /// A certificate chain that browsers trust, in PEM. Read at the start.
+    /// PEM file with a certificate chain that browsers trust. It is read at startup.
     #[arg(long, value_name = "FILE", requires = "tls_key_file")]
     tls_cert_file: Option<PathBuf>,
-    /// The key of that certificate.
+    /// PEM file with the private key for --tls-cert-file.
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
     tls_key_file: Option<PathBuf>,
-    /// Print no login link at the start, where the output goes into a log.
+    /// Do not print a login link at startup. Use this if the output goes to a log.
     #[arg(long)]
     no_login_link: bool,
-    #[command(flatten, next_help_heading = "Options of the operator")]
+    #[command(flatten, next_help_heading = "Operator options")]
     operator: operator::Arguments,
 }
 
 #[derive(Args)]
 pub(crate) struct Data {
-    /// The data folder. By default /var/lib/nico/server for root, else `~/.local/share/nico/server`.
+    /// Data directory. Defaults to /var/lib/nico/server for root and `~/.local/share/nico/server` for other users.
     #[arg(long, env = "NICO_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Print a link to the page. It is good once, for 15 minutes.
+    /// Print a login link for the web UI.
+    ///
+    /// The link can be used once and expires after 15 minutes.
     Login {
-        /// For a guest, who can change nothing and gets no kubeconfig.
+        /// Grant read-only access, without access to kubeconfigs.
         #[arg(long)]
         view: bool,
         #[command(flatten)]
         connection: Connection,
     },
-    /// End all sessions of the page, and all links.
+    /// Revoke all web UI sessions and login links.
     Logout(Connection),
-    /// Let a server that was restored from a backup act.
+    /// Resume the operator after a restore from a backup.
     Resume(Connection),
 }
 
@@ -92,20 +97,21 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             let link = Logins::new(management.client)
                 .link(&management.url, role)
                 .await;
-            link.with_context(|| format!("cannot make a link at {}", management.url))?
+            link.with_context(|| format!("cannot create a login link at {}", management.url))?
         }
         Some(Command::Logout(connection)) => {
             Logins::new(connection.open().await?.client)
                 .revoke_all()
                 .await?;
-            "Everybody is logged out.".to_owned()
+            "Revoked all sessions and login links.".to_owned()
         }
-        Some(Command::Resume(connection)) => match hold::resume(&connection.open().await?.client)
-            .await?
-        {
-            true => "The operator resumes; `nico status --watch` shows what it does.".to_owned(),
-            false => "The operator is not held.".to_owned(),
-        },
+        Some(Command::Resume(connection)) => {
+            match hold::resume(&connection.open().await?.client).await? {
+                true => "Resumed the operator. Follow its progress with `nico status --watch`."
+                    .to_owned(),
+                false => "The operator is not paused.".to_owned(),
+            }
+        }
     };
     Ok(Screen::new().say(&answer)?)
 }
@@ -146,7 +152,10 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         prepare_namespace(&server, settings.namespace.as_deref().unwrap_or("default")).await?;
     let operator = Operator::start(settings, server.client(), stop).await?;
     let link = match arguments.no_login_link {
-        true => format!("{}/ui/ (`nico server login` prints a link)", server.url()),
+        true => format!(
+            "{}/ui/ (run `nico server login` for a login link)",
+            server.url()
+        ),
         false => {
             Logins::new(server.client())
                 .link(server.url(), Role::Admin)
@@ -182,7 +191,7 @@ async fn prepare_namespace(server: &Server, namespace: &str) -> anyhow::Result<b
     if let Some(other) = held.first() {
         ensure!(
             held.iter().any(|it| it == namespace),
-            "the backup is of another namespace: start with --namespace {other}"
+            "the backup belongs to another namespace; start the server with --namespace {other}"
         );
     }
     let mut wanted = Namespace::default();
@@ -200,20 +209,20 @@ async fn prepare_namespace(server: &Server, namespace: &str) -> anyhow::Result<b
 
 fn greeting(link: &str, fingerprint: Option<&str>, kubeconfig: &Path, is_held: bool) -> String {
     let warning = fingerprint.map(|it| {
-        format!("Your browser warns once of the certificate. Its SHA-256 fingerprint:\n  {it}\n")
+        format!("The certificate is self-signed, so your browser will show a warning. SHA-256 fingerprint:\n  {it}\n")
     });
     let steps: &[&str] = match is_held {
         true => &[
-            "nico status                 # restored from a backup, and held: nothing is changed",
-            "nico server resume          # when the old server is off",
+            "nico status                 # the operator is paused after a restore and changes nothing",
+            "nico server resume          # once the old server is shut down",
         ],
         false => &[
-            "nico machines add ADDRESS   # for each machine; then accept them on the page",
-            "nico init clusters          # writes the flake for them, and says how to go on",
+            "nico machines add ADDRESS   # for each machine; then accept them in the web UI",
+            "nico init clusters          # create a flake for them and print the next steps",
         ],
     };
     format!(
-        "\nThe page (a login link is good once, for 15 minutes):\n  {link}\n{}\n\
+        "\nWeb UI (a login link works once and expires after 15 minutes):\n  {link}\n{}\n\
          Next, in another terminal:\n  export KUBECONFIG={}\n  {}\n",
         warning.unwrap_or_default(),
         kubeconfig.display(),

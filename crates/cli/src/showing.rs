@@ -18,7 +18,7 @@ use crate::output::Screen;
 pub(crate) struct Showing {
     #[command(flatten)]
     pub(crate) output: Output,
-    /// Leave addresses and host names out.
+    /// Redact IP addresses and host names.
     #[arg(long)]
     redact: bool,
 }
@@ -83,13 +83,13 @@ impl Showing {
     pub(crate) fn stopped(&self, stopped: &Stop) -> ExitCode {
         let remark = |text: &str| Screen::remark(&printable(&self.rewrite(text)));
         if !stopped.messages.is_empty() {
-            remark("The last messages of the node:");
+            remark("Last log messages of the node:");
         }
         for message in &stopped.messages {
             remark(&format!("  {message}"));
         }
         let (verdict, code) = match stopped.is_late {
-            true => ("not done in time", ExitCode::from(NOT_THERE_YET)),
+            true => ("timed out", ExitCode::from(NOT_THERE_YET)),
             false => ("stopped", ExitCode::FAILURE),
         };
         match stopped.reason.contains('\n') {
@@ -99,7 +99,7 @@ impl Showing {
                 (stopped.reason.lines()).for_each(|line| remark(&format!("  {line}")));
             }
         }
-        remark("The same command goes on from here.");
+        remark("Run the same command again to resume.");
         code
     }
 

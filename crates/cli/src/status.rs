@@ -16,21 +16,23 @@ use crate::follow::{Followed, follow};
 use crate::format::{Format, Output};
 use crate::output::Screen;
 
-/// Show clusters with their machines and configurations, and what they wait for.
+/// Show the status of clusters and their machines.
 ///
-/// Ends with 0 when every cluster that is shown is Ready, with 3 when one is not, with 1 when
-/// the clusters cannot be read or the named one does not exist, and with 2 when an argument is
-/// wrong. With --watch: with 0 on q or Ctrl-C. What may not be read is named and left out.
+/// Shows each cluster with its machines and configurations, and what they are waiting for. Resources that you
+/// are not allowed to read are reported and omitted.
+///
+/// Exit codes: 0 all listed clusters are Ready, 3 at least one is not, 1 the clusters could not be read or the
+/// named cluster does not exist, 2 invalid arguments. With --watch, q and Ctrl-C exit with code 0.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Name of a cluster; all clusters of the namespace without it.
+    /// Name of a cluster. Defaults to all clusters in the namespace.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: Option<String>,
-    /// Show the clusters of all namespaces.
+    /// Show clusters in all namespaces.
     #[arg(long, short = 'A', conflicts_with_all = ["cluster", "namespace"])]
     all_namespaces: bool,
-    /// Go on until q or Ctrl-C: drawn again in place on a terminal, else a line for each change, with
-    /// `--output json` a report on one line after each change.
+    /// Watch for changes until you press q or Ctrl-C. A terminal is redrawn in place; otherwise, each change prints
+    /// one line. With `--output json`, each change prints the full report on one line.
     #[arg(long, short)]
     watch: bool,
     #[command(flatten)]
@@ -72,13 +74,13 @@ async fn once(management: &Management, scope: &Scope, format: Format) -> anyhow:
         && report.unread.iter().all(|what| !what.contains(name))
     {
         let namespace = scope.namespace.as_deref().unwrap_or_default();
-        bail!("there is no KubernetesCluster {namespace}/{name}");
+        bail!("KubernetesCluster {namespace}/{name} not found");
     }
     if format.is_text() && report.clusters.is_empty() && report.unread.is_empty() {
         let screen = Screen::new();
-        screen.say("There are no clusters.")?;
+        screen.say("No clusters found.")?;
         if snapshot.machines.iter().next().is_some() {
-            screen.say("`nico machines` shows the machines.")?;
+            screen.say("Run `nico machines` to list the machines.")?;
         }
     }
     format.print(&report, |width| text::of_status(&report, width))?;

@@ -7,11 +7,10 @@ use nico_talos_api::{Context, TalosconfigError};
 
 #[derive(Args, Clone, Default)]
 pub(crate) struct Talosconfig {
-    /// Talosconfig; by default that of `TALOSCONFIG`, else `~/.talos/config`, else that of the
-    /// Talos ServiceAccount.
+    /// Path to the talosconfig. Defaults to `TALOSCONFIG`, then `~/.talos/config`, then the Talos ServiceAccount.
     #[arg(long, value_name = "FILE")]
     pub(crate) talosconfig: Option<PathBuf>,
-    /// Context of the talosconfig; by default the current one.
+    /// Talosconfig context to use. Defaults to the current context.
     #[arg(long, value_name = "NAME")]
     pub(crate) talos_context: Option<String>,
 }

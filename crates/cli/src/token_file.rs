@@ -78,7 +78,7 @@ fn read(path: &Path) -> anyhow::Result<HeaderValue> {
     }
     let mut header = HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| {
         anyhow::anyhow!(
-            "the tokenFile {shown} of the kubeconfig has more than one line, or is no text"
+            "the tokenFile {shown} of the kubeconfig must contain a single line of text"
         )
     })?;
     header.set_sensitive(true);

@@ -28,7 +28,7 @@ impl Tree {
         }
         let advice = || {
             let folder = folder.display();
-            format!("cannot check {folder}: name the root of a repository")
+            format!("cannot check {folder}; specify the root of a repository")
         };
         let is_git = |folder: &&Path| folder.join(".git").exists();
         let git = path.ancestors().find(is_git);
@@ -65,7 +65,7 @@ impl Tree {
 fn not_empty(repository: Repository, root: &Path) -> anyhow::Result<Repository> {
     ensure!(
         !repository.sources.is_empty(),
-        "there is no YAML file below {}",
+        "no YAML files found in {}",
         root.display()
     );
     Ok(repository)
@@ -80,8 +80,8 @@ pub(crate) fn canonical(path: &Path) -> anyhow::Result<PathBuf> {
 /// The way to a folder from one around it; `.` where they are the same.
 pub(crate) fn way_to(folder: &Path, root: &Path) -> anyhow::Result<String> {
     let Ok(way) = folder.strip_prefix(root) else {
-        bail!("{} is not below {}", folder.display(), root.display());
+        bail!("{} is not inside {}", folder.display(), root.display());
     };
-    let way = way.to_str().context("the path is not UTF-8")?;
+    let way = way.to_str().context("the path is not valid UTF-8")?;
     Ok(if way.is_empty() { "." } else { way }.to_owned())
 }

@@ -19,12 +19,13 @@ pub(crate) const BUILD: &str = concat!(env!("CARGO_PKG_VERSION"), "+", env!("NIC
 
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Print version and commit of this program and of the operator, and the version of the API server.
+/// Print the client, API server and operator versions.
 ///
-/// Ends with 1 when the API server cannot be asked.
+/// The versions of the client and the operator include the Git commit. Exits with code 1 if the API server
+/// cannot be queried.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Ask no server.
+    /// Print only the client version, without contacting the server.
     #[arg(long)]
     client: bool,
     #[command(flatten)]
@@ -55,14 +56,14 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     arguments.output.format.print_with(&versions, |screen| {
         screen.say(&format!("Client:   {BUILD}"))?;
         if let Some(server) = &versions.server {
-            let operator = versions.operator.as_deref().unwrap_or("none was found");
+            let operator = versions.operator.as_deref().unwrap_or("not found");
             screen.say(&format!(
                 "Server:   Kubernetes {server}\nOperator: {operator}"
             ))?;
         }
         Ok(())
     })?;
-    asked.context("the API server does not answer")?
+    asked.context("the API server did not respond")?
 }
 
 async fn ask(connection: &Connection, versions: &mut Versions) -> anyhow::Result<()> {
@@ -70,13 +71,13 @@ async fn ask(connection: &Connection, versions: &mut Versions) -> anyhow::Result
     let server = client
         .apiserver_version()
         .await
-        .with_context(|| format!("cannot ask {url}"))?;
+        .with_context(|| format!("cannot get the version of {url}"))?;
     versions.server = Some(server.git_version);
     let by_name = ListParams::default().fields(&format!("metadata.name={}", operator::LEASE));
     let leases = Api::<Lease>::all(client)
         .list(&by_name)
         .await
-        .context("cannot read the Lease of the operator")?;
+        .context("cannot read the operator's Lease")?;
     let leading = leases
         .iter()
         .find(|lease| operator::absence([*lease], Timestamp::now()).is_none());

@@ -59,7 +59,7 @@ pub(crate) async fn follow<W: Watched>(
         false => None,
     };
     if let Some(live) = &mut live {
-        live.show(vec![Line(vec![Span::from("looking …")])])?;
+        live.show(vec![Line(vec![Span::from("loading …")])])?;
     }
     let mut ticks = tokio::time::interval(interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

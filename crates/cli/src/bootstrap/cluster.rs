@@ -21,34 +21,34 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[derive(Args, Default, PartialEq)]
 #[group(requires = "cluster")]
 pub(super) struct Options {
-    /// The Git repository that Flux follows.
+    /// Git repository that Flux syncs from.
     #[arg(long, value_name = "URL")]
     git_repo: Option<String>,
-    /// Its branch, or a full name such as refs/tags/v1.
+    /// Branch to sync, or a full reference such as refs/tags/v1.
     #[arg(long = "ref", value_name = "NAME")]
     reference: Option<String>,
-    /// Its folder with the first applications.
+    /// Directory in the repository that Flux applies first.
     #[arg(long, value_name = "DIR")]
     path: Option<String>,
-    /// The version of Flux, or a range.
+    /// Flux version or version range.
     #[arg(long, value_name = "VERSION")]
     flux_version: Option<String>,
-    /// A private SSH key that may read the repository.
+    /// File with a private SSH key that has read access to the repository.
     #[arg(long, value_name = "FILE", conflicts_with = "token_file")]
     deploy_key: Option<PathBuf>,
-    /// The host keys of the Git server.
+    /// File with the SSH host keys of the Git server.
     #[arg(long, value_name = "FILE")]
     known_hosts: Option<PathBuf>,
-    /// A token that may read the repository.
+    /// File with a token that has read access to the repository.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// The age key with which Flux decrypts.
+    /// File with the age key that Flux uses for decryption.
     #[arg(long, value_name = "FILE")]
     age_key: Option<PathBuf>,
-    /// A registry with the charts flux-operator and flux-instance: oci://HOST/PATH.
+    /// Registry that mirrors the flux-operator and flux-instance charts: oci://HOST/PATH.
     #[arg(long, value_name = "URL")]
     chart_mirror: Option<String>,
-    /// That registry has no TLS.
+    /// Connect to the chart mirror without TLS.
     #[arg(long, requires = "chart_mirror")]
     plain_http: bool,
 }

@@ -22,11 +22,11 @@ pub(super) fn initialise(progress: &mut Progress<'_>, root: &Path) -> anyhow::Re
     let (template, others): (Vec<_>, Vec<_>) =
         (made.created.iter()).partition(|path| path.starts_with("template"));
     if !others.is_empty() {
-        progress.tell(&format!("made {}", names(others)));
+        progress.tell(&format!("created {}", names(others)));
     }
     if !template.is_empty() {
         progress.tell(&format!(
-            "made {} in template/",
+            "created {} in template/",
             count(template.len(), "file")
         ));
     }
@@ -34,11 +34,11 @@ pub(super) fn initialise(progress: &mut Progress<'_>, root: &Path) -> anyhow::Re
         progress.tell("added the keys to .gitignore");
     }
     if made.created.iter().any(|path| path.ends_with("age.key")) {
-        progress.tell("Keep a copy of age.key: it alone opens the secrets of this cluster.");
+        progress.tell("Back up age.key: it is the only key that decrypts this cluster's secrets.");
     }
     let state = State::of(!made.created.is_empty());
     if made.needs_editing.is_empty() {
-        progress.end(state, "keys and inputs are there");
+        progress.end(state, "keys and inputs exist");
         return Ok(());
     }
     let task = format!(
@@ -67,9 +67,12 @@ pub(super) fn configure(
         let told = match file.status {
             Status::Same | Status::Kept => continue,
             Status::New => format!("new: {path}"),
-            Status::Outdated => format!("changes: {path}\n{}", file.diff),
-            Status::Edited => format!("was edited, and would change: {path}\n{}", file.diff),
-            Status::NoLongerRendered => format!("is no longer rendered, and stays: {path}"),
+            Status::Outdated => format!("changed: {path}\n{}", file.diff),
+            Status::Edited => format!(
+                "edited locally, would be overwritten: {path}\n{}",
+                file.diff
+            ),
+            Status::NoLongerRendered => format!("no longer rendered, left in place: {path}"),
         };
         progress.tell(&told);
     }
@@ -77,11 +80,16 @@ pub(super) fn configure(
     let overwrites = !edited.is_empty() && progress.may_overwrite(&names(edited.clone()))?;
     let written = plan.write(overwrites)?;
     if !edited.is_empty() && !overwrites {
-        progress.tell("Kept as edited, without these changes. To get them later, remove the file.");
+        progress.tell(
+            "Kept your edits and skipped these changes. To apply them later, delete the file.",
+        );
     }
     let kept = plan.with(Status::Kept).count() + if overwrites { 0 } else { edited.len() };
     let rendered = plan.files.len() - plan.with(Status::NoLongerRendered).count();
-    let mut summary = format!("{} as the template says", count(rendered - kept, "file"));
+    let mut summary = format!(
+        "{} up to date with the template",
+        count(rendered - kept, "file")
+    );
     if kept > 0 {
         summary += &format!(", {kept} with your edits");
     }

@@ -50,7 +50,7 @@ pub(super) async fn install(
     }
     let state = |outcome| State::of(outcome == Outcome::Done);
     let outcome = flux::secrets(installation, &target, &mut |it| progress.tell(it)).await?;
-    progress.end(state(outcome), "Namespaces and Secrets are there");
+    progress.end(state(outcome), "Namespaces and Secrets exist");
     if progress.begins(Step::Charts) {
         let (options, tell) = (Options { timeout }, &mut |it: &str| progress.tell(it));
         let outcome = flux::charts(installation, &target, &options, tell).await?;
@@ -59,14 +59,14 @@ pub(super) async fn install(
     if progress.begins(Step::Flux) {
         let tell = &mut |it: &str| progress.tell(it);
         let outcome = flux::ready(installation, &target, timeout, tell).await?;
-        progress.end(state(outcome), "Flux has everything ready");
+        progress.end(state(outcome), "all Flux resources are ready");
     }
     Ok(())
 }
 
 async fn client(kubeconfig: &str) -> anyhow::Result<kube::Client> {
     // The parser's message may quote a key.
-    let unusable = |_: KubeconfigError| anyhow!("the kubeconfig of the cluster cannot be used");
+    let unusable = |_: KubeconfigError| anyhow!("cannot use the kubeconfig of the cluster");
     let kubeconfig = Kubeconfig::from_yaml(kubeconfig).map_err(unusable)?;
     let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await;
     connection::client(config.map_err(unusable)?)

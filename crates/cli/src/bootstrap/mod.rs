@@ -44,45 +44,50 @@ const MANAGED: &[Step] = &[
     Step::Flux,
 ];
 
-/// Take an empty folder and machines in maintenance mode to a Talos cluster with a ready Flux.
+/// Bootstrap a Talos cluster with Flux, or Flux on a NICO cluster.
 ///
-/// Each step first looks whether it is done, so the same command goes on where it ended. Disks and
-/// clusters are changed only after a question. With CLUSTER, it puts Flux onto a KubernetesCluster.
-/// Exit codes: 0 done, 1 stopped, 3 not done in time.
+/// Starts from an empty directory and machines in maintenance mode, and finishes with a Talos cluster on which
+/// Flux is ready. With CLUSTER, installs Flux on that KubernetesCluster instead.
+///
+/// Completed steps are skipped, so you can run the same command again to resume. You are asked for confirmation
+/// before disks or clusters are changed.
+///
+/// Exit codes: 0 done, 1 stopped, 3 timed out.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A KubernetesCluster, instead of Talos.
+    /// Install Flux on this KubernetesCluster instead of bootstrapping Talos.
     #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
     cluster: Option<String>,
-    /// The last step to do.
+    /// Stop after this step.
     #[arg(long, value_name = "STEP", default_value = "flux", ignore_case = true)]
     until: Step,
-    /// The top folder of the repository; by default the working directory, and for CLUSTER none.
+    /// Repository root. Defaults to the current directory. With CLUSTER, no repository is used by default.
     #[arg(long, value_name = "DIR")]
     repository: Option<PathBuf>,
-    /// Do not ask before disks and clusters are changed.
+    /// Skip the confirmation before disks and clusters are changed.
     #[arg(long, short)]
     yes: bool,
-    /// The answer about files that were edited or belong to another cluster.
+    /// What to do with files that were edited or belong to another cluster.
     #[arg(long, value_name = "ANSWER", ignore_case = true)]
     edited: Option<Edited>,
-    /// Findings of `nico check` that may stay.
+    /// Baseline file with `nico check` findings to suppress.
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
-    /// Begin etcd with this snapshot, which may be encrypted with age.
+    /// Restore etcd from this snapshot, which can be encrypted with age.
     #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
     #[cfg(feature = "talos")]
     snapshot: Option<PathBuf>,
-    /// End with 3 when the command is not done after so long; by default only its steps have limits.
+    /// Timeout for the whole command, after which it exits with code 3. By default, only individual steps have
+    /// timeouts.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     wait: Option<Duration>,
-    /// How long a machine may take to answer, to boot, and to join.
+    /// How long to wait for a machine to respond, to boot and to join.
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration)]
     reboot_timeout: Duration,
-    /// How long each chart, and then Flux, may take to be ready.
+    /// How long to wait for each chart, and then for Flux, to become ready.
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     ready_timeout: Duration,
-    /// How long all control planes must be without data before etcd is bootstrapped.
+    /// How long all control plane nodes must report no etcd data before etcd is bootstrapped.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
     #[cfg(feature = "talos")]
     settle: Duration,
@@ -90,13 +95,10 @@ pub(crate) struct Arguments {
     showing: Showing,
     #[command(
         flatten,
-        next_help_heading = "For CLUSTER: the cluster of the operator"
+        next_help_heading = "Management cluster options (with CLUSTER)"
     )]
     connection: Connection,
-    #[command(
-        flatten,
-        next_help_heading = "For CLUSTER, in the place of its spec.flux"
-    )]
+    #[command(flatten, next_help_heading = "Overrides for spec.flux (with CLUSTER)")]
     flux: cluster::Options,
 }
 
@@ -108,9 +110,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let until = arguments.until;
     let mistake = match arguments.cluster {
         None if arguments.connection.is_named() => {
-            Some("--kubeconfig, --context and --namespace need CLUSTER".to_owned())
+            Some("--kubeconfig, --context and --namespace require CLUSTER".to_owned())
         }
-        _ => (!steps.contains(&until)).then(|| format!("CLUSTER has no step {until}")),
+        _ => {
+            (!steps.contains(&until)).then(|| format!("the step {until} does not apply to CLUSTER"))
+        }
     };
     if let Some(mistake) = mistake {
         Screen::remark(&format!("nico: {mistake}"));
@@ -120,7 +124,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         && Step::from_str(name, true).is_ok()
     {
         Screen::remark(&format!(
-            "nico: {name} is taken as a KubernetesCluster; for the step, say --until {name}"
+            "nico: treating {name} as the name of a KubernetesCluster; if you meant the step, use --until {name}"
         ));
     }
     let answers = Answers {
@@ -165,12 +169,12 @@ impl Arguments {
             };
             ensure!(
                 of_helmfile.is_none() || self.flux == cluster::Options::default(),
-                "the helmfile of the repository says how Flux is installed: leave out --repository, or \
-                 the options for Flux"
+                "the repository's helmfile defines how Flux is installed; omit either --repository or \
+                 the Flux options"
             );
             progress.end(State::AlreadyDone, verdict);
         } else {
-            progress.end(State::Skipped, "no --repository is given");
+            progress.end(State::Skipped, "--repository is not set");
         }
         if !progress.begins(Step::Wait) {
             return Ok(());

@@ -133,7 +133,7 @@ impl<'a> Progress<'a> {
 
     /// The latest detail, which is the reason for waiting when the time is over.
     pub(super) fn latest(&self) -> &str {
-        self.current.1.as_deref().unwrap_or("no answer")
+        self.current.1.as_deref().unwrap_or("no response")
     }
 
     /// Ends the step in hand, with what is true now.
@@ -173,8 +173,8 @@ impl<'a> Progress<'a> {
         for change in self.ahead.take().unwrap_or_default() {
             self.tell(&change);
         }
-        let is_meant = self.answers.yes || confirm::is_meant(&format!("{INDENT}Go on?"))?;
-        ensure!(is_meant, "the cluster was not changed");
+        let is_meant = self.answers.yes || confirm::is_meant(&format!("{INDENT}Continue?"))?;
+        ensure!(is_meant, "canceled; the cluster was not changed");
         Ok(())
     }
 
@@ -186,7 +186,7 @@ impl<'a> Progress<'a> {
                 confirm::is_meant(&format!("{INDENT}Overwrite {}?", printable(files)))
             }
             None => bail!(
-                "there is no terminal to ask about {files}: say --edited keep or --edited overwrite"
+                "cannot ask about {files} without a terminal; use --edited keep or --edited overwrite"
             ),
         }
     }

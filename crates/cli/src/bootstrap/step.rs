@@ -7,28 +7,28 @@ use serde::{Serialize, Serializer};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Step {
-    /// Make keys and sample inputs; in an empty folder, a template too.
+    /// Create keys and sample inputs, and a template if the directory is empty.
     Init,
-    /// Validate the inputs, render the template, encrypt.
+    /// Validate the inputs, render the template and encrypt the secrets.
     Configure,
     /// Run `nico check`.
     Check,
-    /// Dial every node.
+    /// Connect to every node.
     Look,
-    /// Make the secrets of Talos.
+    /// Generate the Talos secrets.
     Secrets,
-    /// Install the nodes that are in maintenance mode.
+    /// Install Talos on the nodes that are in maintenance mode.
     Install,
-    /// Bootstrap etcd, on one node.
+    /// Bootstrap etcd on one node.
     Etcd,
-    /// Wait for all members and Nodes, and write talosconfig and kubeconfig. Also `talos`.
+    /// Wait for all etcd members and Nodes, and write the talosconfig and kubeconfig. Alias: `talos`.
     #[value(alias = "talos")]
     Wait,
-    /// Apply the Namespaces, and the Secrets of Flux.
+    /// Apply the Namespaces and the Secrets that Flux needs.
     FluxSecrets,
-    /// Apply CRDs, and install the charts up to Flux.
+    /// Apply the CRDs and install the charts, up to and including Flux.
     Charts,
-    /// Wait until Flux has everything ready. Also `apps`.
+    /// Wait until all Flux resources are ready. Alias: `apps`.
     #[value(alias = "apps")]
     Flux,
 }

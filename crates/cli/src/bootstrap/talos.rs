@@ -97,7 +97,7 @@ async fn form(
     let recovery = snapshot.map(|path| {
         ensure!(
             repository.secrets().is_some(),
-            "a snapshot needs the secrets of its cluster, and the repository has no secrets file"
+            "restoring a snapshot requires the secrets of its cluster, but the repository has no secrets file"
         );
         let read = snapshot::read(path, keys);
         read.with_context(|| format!("cannot use the snapshot {}", path.display()))
@@ -156,14 +156,14 @@ impl Machines<'_, '_> {
                 Machine::Maintenance { disk: Ok(_) } => empty += 1,
                 Machine::Maintenance { disk: Err(reason) } => bail!("{}: {reason}", node.name),
                 Machine::Off(reason) => self.progress.tell(&format!(
-                    "{} waits for the next run, since it does not answer: {reason}",
+                    "{} is unreachable and is skipped until the next run: {reason}",
                     node.name
                 )),
                 Machine::Foreign => {}
             }
         }
         let (ours, empty) = (count(ours, "node"), count(empty, "machine"));
-        let summary = format!("{ours} of this cluster, {empty} in maintenance mode");
+        let summary = format!("{ours} in this cluster, {empty} in maintenance mode");
         self.progress.end(State::AlreadyDone, summary);
         Ok(())
     }
@@ -173,11 +173,12 @@ impl Machines<'_, '_> {
         if is_new {
             self.observer.repository().create_secrets(keys)?;
             let repository = Repository::read(root, keys)?;
-            let dialer = dialer_of(&repository).context("the new secrets are gone")??;
+            let dialer =
+                dialer_of(&repository).context("cannot find the newly created secrets")??;
             let is_same = self.observer.follow(repository, dialer);
             ensure!(
                 is_same,
-                "the nodes of the repository were changed meanwhile"
+                "the nodes in the repository changed during the run"
             );
             self.cluster = self.observer.observe().await;
         }
@@ -188,8 +189,8 @@ impl Machines<'_, '_> {
             .unwrap_or(file)
             .display();
         let summary = match is_new {
-            true => format!("made {file}, encrypted: commit it"),
-            false => format!("{file} is there"),
+            true => format!("created {file} (encrypted); commit it"),
+            false => format!("{file} exists"),
         };
         self.progress.end(State::of(is_new), summary);
         Ok(())
@@ -209,7 +210,7 @@ impl Machines<'_, '_> {
         self.reach(Stage::Installed, self.request.patience.boot)
             .await?;
         let nodes = self.cluster.nodes.iter().filter(|it| it.host().is_some());
-        let summary = format!("Talos is on {}", count(nodes.count(), "node"));
+        let summary = format!("Talos is installed on {}", count(nodes.count(), "node"));
         self.progress.end(State::of(installs), summary);
         Ok(())
     }
@@ -232,9 +233,9 @@ impl Machines<'_, '_> {
         self.reach(Stage::Founded, self.request.patience.boot)
             .await?;
         let summary = match (self.request.recovers, founds) {
-            (true, true) => "etcd runs, with the data of the snapshot",
-            (true, false) => "etcd runs already, so the snapshot was not used now",
-            (false, _) => "etcd runs",
+            (true, true) => "etcd is running, restored from the snapshot",
+            (true, false) => "etcd was already running, so the snapshot was not used",
+            (false, _) => "etcd is running",
         };
         self.progress.end(State::of(founds), summary);
         Ok(())
@@ -248,10 +249,10 @@ impl Machines<'_, '_> {
         self.reach(Stage::Joined, self.request.patience.boot)
             .await?;
         let nodes = self.cluster.nodes.iter().filter(|it| it.object.is_some());
-        let voters = count(self.cluster.members().len(), "member");
-        let summary = format!("{voters} of etcd, {}", count(nodes.count(), "Node"));
+        let voters = count(self.cluster.members().len(), "etcd member");
+        let summary = format!("{voters}, {}", count(nodes.count(), "Node"));
         let direct = logins::at_control_plane(&self.observer, &kubeconfig.text);
-        let direct = direct.context("Talos' kubeconfig cannot be used")?;
+        let direct = direct.context("cannot use the kubeconfig from Talos")?;
         self.progress.end(State::of(has_written), summary);
         Ok(direct)
     }
@@ -261,7 +262,9 @@ impl Machines<'_, '_> {
         let (path, root) = (&login.path, &self.observer.repository().root);
         let name = path.strip_prefix(root).unwrap_or(path).to_string_lossy();
         if login.found == Found::Other {
-            (self.progress).tell(&format!("{name} is there, and does not open this cluster"));
+            (self.progress).tell(&format!(
+                "{name} exists, but does not grant access to this cluster"
+            ));
         }
         let writes = match login.found {
             Found::Nothing => true,
@@ -285,7 +288,7 @@ impl Machines<'_, '_> {
     /// Shows a plan, and asks.
     fn agree(&mut self, plan: &Plan) -> anyhow::Result<()> {
         (self.progress).show(|width| report::plan::lines(plan, width));
-        ensure!(plan.refusals.is_empty(), "the plan is refused");
+        ensure!(plan.refusals.is_empty(), "the plan has blockers");
         self.progress.confirm()?;
         self.may_found = plan.has(Kind::Bootstrap);
         Ok(())

@@ -10,27 +10,27 @@ use nico_gitops::report::{self, Report};
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Format {
-    /// For people: the lines in question, with a caret.
+    /// Human-readable text with annotated source lines.
     Text,
-    /// For programs: one object.
+    /// A single JSON object.
     Json,
-    /// For code scanning: SARIF 2.1.0.
+    /// SARIF 2.1.0, for code scanning.
     Sarif,
-    /// For CI systems: JUnit XML, with a suite for each rule.
+    /// JUnit XML with one test suite per rule, for CI systems.
     Junit,
-    /// For GitHub workflows: annotations.
+    /// Annotations for GitHub Actions.
     Github,
-    /// For a comment on a pull request.
+    /// Markdown, for a pull request comment.
     Markdown,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum GraphFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For Graphviz.
+    /// The DOT language of Graphviz.
     Dot,
-    /// For programs.
+    /// JSON, for scripts.
     Json,
 }
 

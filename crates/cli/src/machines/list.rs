@@ -18,19 +18,19 @@ use crate::format::{Format, Output};
 
 #[derive(Args)]
 pub(super) struct List {
-    /// Only machines that are not ready.
+    /// Show only machines that are not ready.
     #[arg(long)]
     not_ready: bool,
-    /// Only machines that wait to be accepted.
+    /// Show only machines that are waiting to be accepted.
     #[arg(long)]
     pending: bool,
-    /// Only the machines of this cluster.
+    /// Show only the machines of this cluster.
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
-    /// The machines of all namespaces.
+    /// List machines in all namespaces.
     #[arg(long, short = 'A', conflicts_with = "namespace")]
     all_namespaces: bool,
-    /// Go on until q or Ctrl-C, as `nico status` does.
+    /// Watch for changes until you press q or Ctrl-C, like `nico status --watch`.
     #[arg(long, short)]
     watch: bool,
     #[command(flatten)]

@@ -17,44 +17,46 @@ use crate::output::Screen;
 
 #[derive(Subcommand)]
 pub(super) enum Command {
-    /// Open a shell of root on a machine.
+    /// Open a root shell on a machine.
     Ssh(Target),
-    /// Run a command as root on a machine, and end with its exit code.
+    /// Run a command as root on a machine.
+    ///
+    /// Exits with the exit code of the command.
     Exec {
         #[command(flatten)]
         target: Target,
         /// Pass standard input to the command.
         #[arg(long, short = 'i')]
         stdin: bool,
-        /// The program and its arguments; no shell reads them.
+        /// The command and its arguments. They are not interpreted by a shell.
         #[arg(last = true, required = true)]
         command: Vec<String>,
     },
-    /// Print the journal of a machine since its boot.
+    /// Print a machine's journal for the current boot.
     Logs {
         #[command(flatten)]
         target: Target,
-        /// Only this systemd unit. May be repeated.
+        /// Show only this systemd unit. Can be repeated.
         #[arg(long, short)]
         unit: Vec<String>,
-        /// Go on until Ctrl-C.
+        /// Stream new entries until you press Ctrl-C.
         #[arg(long, short)]
         follow: bool,
-        /// The boot before this one.
+        /// Show the journal of the previous boot.
         #[arg(long, short, conflicts_with = "follow")]
         previous: bool,
-        /// Only the last lines.
+        /// Show only this many of the most recent lines.
         #[arg(long, value_name = "NUMBER")]
         tail: Option<u32>,
     },
-    /// Reboot a machine. Its Node is not drained.
+    /// Reboot a machine without draining its Node.
     Reboot {
         #[command(flatten)]
         target: Target,
-        /// Reboot at once, without asking whether its cluster can spare it.
+        /// Reboot immediately, without checking that the cluster tolerates losing the node.
         #[arg(long)]
         force: bool,
-        /// Ask nothing.
+        /// Skip the confirmation prompt.
         #[arg(long, short)]
         yes: bool,
     },
@@ -117,11 +119,11 @@ pub(super) async fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Reboot { target, force, yes } => {
             let (fleet, name) = (target.connection.fleet().await?, target.machine);
             ensure!(
-                yes || is_meant(&format!("Reboot {name}, without draining it?"))?,
-                "nothing was done"
+                yes || is_meant(&format!("Reboot {name} without draining it?"))?,
+                "canceled; nothing was changed"
             );
             fleet.reboot(name.as_str(), force).await?;
-            Screen::new().say(&format!("{name} reboots"))?;
+            Screen::new().say(&format!("{name} is rebooting"))?;
             Ok(ExitCode::SUCCESS)
         }
     }

@@ -20,41 +20,41 @@ use crate::process::Process;
 const LEASE: &str = "kaput-not";
 const NAMESPACE_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 
-/// What every command of the mesh needs.
+/// Options shared by all mesh commands.
 ///
-/// The password is the environment variable NETMAKER_PASSWORD. In the place of a user name and a
-/// password, NETMAKER_TOKEN or the file of NETMAKER_TOKEN_FILE may hold an access token.
+/// The password is read from the environment variable NETMAKER_PASSWORD. Instead of a user name and password,
+/// you can provide an access token with NETMAKER_TOKEN or NETMAKER_TOKEN_FILE.
 #[derive(Args)]
 pub(super) struct Common {
-    /// Address of Netmaker's API, such as `https://api.netmaker.example.com`.
+    /// URL of the Netmaker API, such as `https://api.netmaker.example.com`.
     #[arg(long, env = "NETMAKER_API_URL", value_name = "URL")]
     netmaker_api_url: Option<String>,
-    /// Name of the account. Its password is the environment variable NETMAKER_PASSWORD.
+    /// Netmaker user name. The password is read from the environment variable NETMAKER_PASSWORD.
     #[arg(long, env = "NETMAKER_USERNAME", value_name = "NAME")]
     netmaker_username: Option<String>,
-    /// File with an access token, in the place of user name and password. It is read anew when
-    /// the token holds no longer. The environment variable NETMAKER_TOKEN may hold the token itself.
+    /// File with an access token to use instead of a user name and password. It is read again when the token is no
+    /// longer valid. Alternatively, set the environment variable NETMAKER_TOKEN to the token itself.
     #[arg(long, env = "NETMAKER_TOKEN_FILE", value_name = "FILE")]
     netmaker_token_file: Option<PathBuf>,
-    /// File with certificates in PEM that are trusted beside those of the system.
+    /// PEM file with CA certificates to trust in addition to those of the system.
     #[arg(long, env = "NETMAKER_CA_FILE", value_name = "FILE")]
     netmaker_ca_file: Option<PathBuf>,
-    /// How long a request of Netmaker may take, with its answer.
+    /// Timeout for each Netmaker request, including its response.
     #[arg(long, env = "NETMAKER_TIMEOUT", value_name = "TIME", default_value = "30s", value_parser = duration)]
     netmaker_timeout: Duration,
-    /// Name of this cluster. Clusters that share a Netmaker server need different names.
+    /// Name of this cluster. It must be unique among the clusters that share a Netmaker server.
     #[arg(long, env = "K8S_CLUSTER_NAME", value_name = "NAME")]
     cluster_name: Option<String>,
-    /// Which Nodes count, as a label selector; all by default.
+    /// Label selector for the Nodes to manage. Defaults to all Nodes.
     #[arg(long, env = "MESH_NODE_SELECTOR", value_name = "SELECTOR")]
     node_selector: Option<String>,
-    /// The only networks that are looked at, separated by commas; all by default.
+    /// Comma-separated Netmaker networks to manage. Defaults to all networks.
     #[arg(long, env = "MESH_NETWORKS", value_name = "NAMES")]
     networks: Option<String>,
-    /// The only ranges in which rules are written, separated by commas; all by default.
+    /// Comma-separated CIDRs within which rules can be written. Defaults to no restriction.
     #[arg(long, env = "MESH_CIDRS", value_name = "CIDRS")]
     cidrs: Option<String>,
-    /// How many of the rules one pass may delete, when there are more than ten.
+    /// Maximum share of the rules that one reconciliation can delete, if there are more than ten.
     #[arg(
         long,
         env = "MESH_MAX_DELETES",
@@ -67,7 +67,7 @@ pub(super) struct Common {
 /// Whether anything is written.
 #[derive(Args)]
 pub(super) struct DryRun {
-    /// Whether to say what would be done, and to write nothing.
+    /// Report the changes without applying them.
     #[arg(long = "dry-run", env = "MESH_DRY_RUN", value_name = "BOOL", default_value = "false", action = clap::ArgAction::Set, value_parser = boolean)]
     pub(super) is_wanted: bool,
 }
@@ -77,16 +77,15 @@ pub(super) struct DryRun {
 pub(crate) struct Run {
     #[command(flatten)]
     pub(super) common: Common,
-    /// Time between two passes over everything.
+    /// Interval between full reconciliations.
     #[arg(long, env = "MESH_RESYNC_PERIOD", value_name = "TIME", default_value = "10m", value_parser = duration)]
     resync_period: Duration,
     #[command(flatten)]
     dry_run: DryRun,
-    /// Whether to wait for a Lease, so that of several processes one writes. By default it is so in a
-    /// Pod.
+    /// Use leader election so that only one replica writes. Enabled by default in a Pod.
     #[arg(long, env = "LEADER_ELECTION_ENABLED", value_name = "BOOL", value_parser = boolean)]
     leader_election_enabled: Option<bool>,
-    /// Namespace of the Lease. By default that of the Pod, or else kube-system.
+    /// Namespace of the Lease. Defaults to the namespace of the Pod, or to kube-system outside a Pod.
     #[arg(long, env = "LEADER_ELECTION_NAMESPACE", value_name = "NAME")]
     leader_election_namespace: Option<String>,
     /// Name of the Lease.
@@ -117,10 +116,10 @@ impl Common {
             .collect::<anyhow::Result<_>>()?;
         let cidrs = items(self.cidrs.as_deref()).map(|text| {
             let cidr = text.parse::<IpNet>();
-            cidr.with_context(|| format!("MESH_CIDRS: {text:?} is no CIDR"))
+            cidr.with_context(|| format!("MESH_CIDRS: {text:?} is not a valid CIDR"))
         });
         Ok(Settings {
-            cluster: Cluster::new(name).context("K8S_CLUSTER_NAME cannot be used")?,
+            cluster: Cluster::new(name).context("invalid K8S_CLUSTER_NAME")?,
             selector: given(self.node_selector.as_deref()).map(ToOwned::to_owned),
             networks: (!networks.is_empty()).then_some(networks),
             cidrs: cidrs.collect::<anyhow::Result<_>>()?,
@@ -134,7 +133,7 @@ impl Common {
         let Some(url) = given(self.netmaker_api_url.as_deref()) else {
             bail!("NETMAKER_API_URL is not set");
         };
-        let url: BaseUrl = url.parse().context("NETMAKER_API_URL cannot be used")?;
+        let url: BaseUrl = url.parse().context("invalid NETMAKER_API_URL")?;
         let authorities = self
             .netmaker_ca_file
             .as_deref()
@@ -160,7 +159,7 @@ impl Common {
         let username = given(self.netmaker_username.as_deref());
         match (secret("NETMAKER_TOKEN"), file, username) {
             (Some(_), Some(_), _) => {
-                bail!("NETMAKER_TOKEN and NETMAKER_TOKEN_FILE are both set; set one")
+                bail!("NETMAKER_TOKEN and NETMAKER_TOKEN_FILE are both set; set only one")
             }
             (Some(token), None, _) => Ok(Credentials::Token(Secret::new(token.trim()))),
             (None, Some(file), _) => Ok(Credentials::TokenFile(file.to_owned())),
@@ -209,7 +208,7 @@ impl Run {
         ] {
             if !is_object_name(name) {
                 bail!(
-                    "{variable}: {name:?} is no name of an object: allowed are small letters, digits, \"-\" and \".\""
+                    "{variable}: {name:?} is not a valid object name; use lowercase letters, digits, \"-\" and \".\""
                 );
             }
         }
@@ -238,7 +237,7 @@ fn network(text: &str) -> anyhow::Result<NetworkName> {
         |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_".contains(&byte);
     if text.len() > 32 || !text.bytes().all(is_allowed) {
         bail!(
-            "MESH_NETWORKS: {text:?} is no name of a network: allowed are up to 32 small letters, digits, \"-\" and \"_\""
+            "MESH_NETWORKS: {text:?} is not a valid network name; use up to 32 lowercase letters, digits, \"-\" and \"_\""
         );
     }
     Ok(text.into())
@@ -259,7 +258,7 @@ fn boolean(text: &str) -> Result<bool, String> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "1" => Ok(true),
         "false" | "0" => Ok(false),
-        _ => Err("allowed are true, 1, false and 0".to_owned()),
+        _ => Err("expected true, false, 1 or 0".to_owned()),
     }
 }
 

@@ -7,7 +7,7 @@ use nico_mesh::{Removed, describe, node_note, withheld_note};
 
 use crate::output::Screen;
 
-const NO_RULES: &str = "there is no egress rule of this cluster";
+const NO_RULES: &str = "no egress rules found for this cluster";
 
 pub(super) fn print_plan(screen: &Screen, plan: &Plan) -> io::Result<()> {
     for action in &plan.actions {
@@ -27,12 +27,12 @@ pub(super) fn print_plan(screen: &Screen, plan: &Plan) -> io::Result<()> {
     }
     for overlap in &plan.overlaps {
         let owner = match overlap.cluster.as_deref() {
-            None => "somebody else".to_owned(),
+            None => "another owner".to_owned(),
             Some("") => "another cluster".to_owned(),
             Some(name) => format!("cluster {name}"),
         };
         screen.say(&format!(
-            "the rule {} {:?} of {owner} in network {} overlaps: {}",
+            "rule {} {:?} of {owner} in network {} has an overlapping range: {}",
             overlap.rule, overlap.name, overlap.network, overlap.range
         ))?;
     }
@@ -41,10 +41,10 @@ pub(super) fn print_plan(screen: &Screen, plan: &Plan) -> io::Result<()> {
         let in_sync = count(RuleState::InSync);
         let held = match count(RuleState::Held) {
             0 => String::new(),
-            held => format!(", and {held} stay as they are"),
+            held => format!(", {held} are left unchanged"),
         };
         screen.say(&format!(
-            "nothing to change: {in_sync} rules are as they should be{held}"
+            "nothing to change: {in_sync} rules are in sync{held}"
         ))?;
     }
     Ok(())
@@ -85,7 +85,7 @@ pub(super) fn print_deletions(screen: &Screen, rules: &[Deletion]) -> io::Result
 pub(super) fn print_removed(screen: &Screen, removed: &Removed) -> io::Result<()> {
     for (rule, network, why) in &removed.failed {
         screen.say(&format!(
-            "the rule {rule} in network {network} is still there: {why}"
+            "cannot remove rule {rule} in network {network}: {why}"
         ))?;
     }
     screen.say(&format!("removed {} rules", removed.gone))

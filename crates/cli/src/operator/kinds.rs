@@ -24,7 +24,7 @@ pub(super) async fn wait_until_installed(client: &Client) {
         if missing != told {
             warn!(
                 kinds = missing.join(", "),
-                "not installed; run: nico crds | kubectl apply -f -"
+                "CRDs are not installed; run: nico crds | kubectl apply -f -"
             );
             told = missing;
         }

@@ -11,47 +11,46 @@ use crate::process::Process;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Namespace of the operator's own objects: the Lease and the pinned host keys. By default
-    /// that of the kubeconfig or of the ServiceAccount.
+    /// Namespace for the operator's Lease and pinned host keys. Defaults to the namespace of the kubeconfig context
+    /// or the ServiceAccount.
     #[arg(long, env = "NICO_NAMESPACE", value_name = "NAME")]
     pub(crate) namespace: Option<String>,
     #[command(flatten)]
     pub(crate) process: Process,
 
-    /// Repository of clusters that name none.
+    /// Git repository for clusters that do not specify one.
     #[arg(long, env = "NICO_DEFAULT_GIT_REPO", value_name = "URL")]
     default_git_repo: Option<String>,
 
-    /// Folder for Git mirrors and for the trees that are evaluated. By default /var/lib/nico; for
-    /// `nico server`, `work` in its data folder.
+    /// Directory for Git mirrors and the source trees that Nix evaluates. Defaults to /var/lib/nico, or to `work`
+    /// in the data directory of `nico server`.
     #[arg(long, env = "NIO_BASE_CONFIG_PATH", value_name = "DIR")]
     pub(crate) base_config_path: Option<PathBuf>,
-    /// Time between two probes of a machine.
+    /// Interval between probes of a machine.
     #[arg(long, env = "NIO_MACHINE_DISCOVERY_INTERVAL", value_name = "TIME", default_value = "60s", value_parser = duration)]
     machine_discovery_interval: Duration,
-    /// Time between two inspections of a machine's hardware.
+    /// Interval between hardware scans of a machine.
     #[arg(long, env = "NIO_HARDWARE_SCAN_INTERVAL", value_name = "TIME", default_value = "300s", value_parser = duration)]
     hardware_scan_interval: Duration,
-    /// Time between two looks at a configuration or a Git reference.
+    /// Interval for reconciling configurations and polling Git references.
     #[arg(long, env = "NIO_CONFIG_RECONCILE_INTERVAL", value_name = "TIME", default_value = "120s", value_parser = duration)]
     config_reconcile_interval: Duration,
-    /// How long a build, a copy or an activation may take.
+    /// Timeout for a build, a copy or an activation.
     #[arg(long, env = "NIO_NIXOS_APPLY_TIMEOUT", value_name = "TIME", default_value = "3600s", value_parser = duration)]
     nixos_apply_timeout: Duration,
-    /// Wait after the first failure; it doubles with each further one.
+    /// Delay before the first retry. It doubles with each consecutive failure.
     #[arg(long, env = "NIO_RETRY_BASE_DELAY", value_name = "TIME", default_value = "5s", value_parser = duration)]
     retry_base_delay: Duration,
-    /// Longest wait after a failure.
+    /// Maximum delay between retries.
     #[arg(long, env = "NIO_RETRY_MAX_DELAY", value_name = "TIME", default_value = "600s", value_parser = duration)]
     retry_max_delay: Duration,
-    /// How long a Git mirror is kept that no configuration uses.
+    /// How long to keep a Git mirror that no configuration uses.
     #[arg(long, env = "NIO_KEEP_UNUSED_MIRRORS", value_name = "TIME", default_value = "24h", value_parser = duration)]
     keep_unused_mirrors: Duration,
-    /// How much memory one evaluation of a flake may have.
+    /// Memory limit for each flake evaluation.
     #[arg(long, env = "NIO_EVAL_MEMORY", value_name = "SIZE", default_value = "4Gi", value_parser = memory)]
     eval_memory: u64,
-    /// Where systems are built: where the operator runs, once for all machines, or on each
-    /// machine.
+    /// Where to build NixOS systems: on the operator's host, once for all machines, or on each target machine.
     #[arg(
         long,
         env = "NIO_BUILD_ON",
@@ -59,14 +58,14 @@ pub(crate) struct Arguments {
         default_value = "operator"
     )]
     build_on: BuildOn,
-    /// How many machines are probed at once.
+    /// Maximum number of machines to probe concurrently.
     #[arg(long, env = "NIO_PROBE_CONCURRENCY", value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     probe_concurrency: u16,
-    /// Whether a Secret of another namespace may be used. It lets everybody who may make
-    /// Machines use every Secret that the operator can read.
+    /// Allow references to Secrets in other namespaces. Anyone who can create Machines can then use every Secret
+    /// that the operator can read.
     #[arg(long, env = "NIO_ALLOW_CROSS_NAMESPACE_SECRETS", value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     allow_cross_namespace_secrets: bool,
-    /// Whether `file` URLs may be used, which read the operator's own file system.
+    /// Allow `file` URLs, which give access to the operator's file system.
     #[arg(long, env = "NIO_ALLOW_FILE_URLS", value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set)]
     allow_file_urls: bool,
 }
@@ -155,7 +154,8 @@ fn memory(text: &str) -> Result<u64, String> {
         .and_then(|number| number.checked_mul(factor))
         .filter(|bytes| *bytes >= LEAST)
         .ok_or_else(|| {
-            "allowed are sizes from 128Mi on, as bytes or with Ki, Mi, Gi, k, M or G".to_owned()
+            "expected a size of at least 128Mi, in bytes or with the suffix Ki, Mi, Gi, k, M or G"
+                .to_owned()
         })
 }
 

@@ -26,13 +26,13 @@ pub(super) async fn check(client: &Client, settings: &Settings) {
     let mut findings = nico_machines::check_tools(&home, &architectures).await;
     if let Err(error) = writable {
         findings.push(format!(
-            "cannot write to {} ({error}): run as root, or set NIO_BASE_CONFIG_PATH to a folder of your own",
+            "cannot write to {}: {error}; run as root, or set NIO_BASE_CONFIG_PATH to a writable directory",
             settings.base_path.display()
         ));
     }
     if !findings.is_empty() {
         tracing::warn!(
-            "the tools of this computer need attention:\n  - {}",
+            "found problems with the operator's tools on this host:\n  - {}",
             findings.join("\n  - ")
         );
     }

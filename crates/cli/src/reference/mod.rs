@@ -14,7 +14,7 @@ use clap::Args;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Folder that the pages are written into.
+    /// Directory to write the pages to.
     #[arg(long, value_name = "DIR")]
     output_dir: PathBuf,
 }

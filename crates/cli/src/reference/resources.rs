@@ -26,7 +26,7 @@ pub(super) fn page() -> anyhow::Result<String> {
             cell(word(&version["schema"]["openAPIV3Schema"]["description"])),
         ));
         for part in ["spec", "status"] {
-            text.push_str("\n| Field | Type | Default | Meaning |\n|---|---|---|---|\n");
+            text.push_str("\n| Field | Type | Default | Description |\n|---|---|---|---|\n");
             fields(
                 &version["schema"]["openAPIV3Schema"]["properties"][part],
                 part,

@@ -10,13 +10,13 @@ use nico_sandbox::netmaker::NetmakerServer;
 
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Address and port to listen on; port 0 picks a free one.
+    /// Address and port to listen on. Use port 0 to pick a free port.
     #[arg(long, value_name = "ADDR:PORT", default_value = "127.0.0.1:8081")]
     listen: SocketAddr,
-    /// An administrator to begin with.
+    /// Initial administrator account.
     #[arg(long, value_name = "NAME:PASSWORD")]
     account: Option<String>,
-    /// A host to begin with, in the network `mesh`. May be repeated.
+    /// Initial host in the network `mesh`. Can be repeated.
     #[arg(long, value_name = "NAME")]
     host: Vec<String>,
 }
@@ -29,7 +29,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(account) = &arguments.account {
         let (name, password) = account
             .split_once(':')
-            .context("--account takes NAME:PASSWORD")?;
+            .context("--account expects NAME:PASSWORD")?;
         server.add_account(name, password);
     }
     if !arguments.host.is_empty() {
@@ -38,7 +38,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     for host in &arguments.host {
         server.add_host(host, &["mesh"]);
     }
-    println!("serving a stand-in for Netmaker on {}", server.url());
+    println!("serving a simulated Netmaker server on {}", server.url());
     stop.cancelled().await;
     Ok(())
 }

@@ -16,35 +16,35 @@ use crate::output::Screen;
 
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Directory for the repository, the talosconfig and the kubeconfig; made if it is missing.
+    /// Directory for the repository, the talosconfig and the kubeconfig. It is created if it does not exist.
     #[arg(long, value_name = "DIR", default_value = "talos-sandbox")]
     directory: PathBuf,
-    /// Version of Talos that the nodes run, from 1.10 to 1.14, with or without its patch.
+    /// Talos version of the nodes, from 1.10 to 1.14. The patch version is optional.
     #[arg(long, value_name = "VERSION", default_value = "1.13")]
     version: String,
-    /// Version of Kubernetes; by default of the last but one minor that this Talos supports.
+    /// Kubernetes version. Defaults to the second-newest minor version that this Talos version supports.
     #[arg(long, value_name = "VERSION")]
     kubernetes: Option<String>,
-    /// Number of control planes.
+    /// Number of control plane nodes.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     control_planes: u8,
     /// Number of workers.
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(..=200))]
     workers: u8,
-    /// Id of the schematic that the nodes run; by default the one without extensions.
+    /// Schematic ID of the nodes. Defaults to the schematic without extensions.
     #[arg(long, value_name = "ID")]
     schematic: Option<String>,
-    /// Begin with empty disks in maintenance mode, instead of as a running cluster.
+    /// Start with empty disks in maintenance mode, instead of with a running cluster.
     #[arg(long)]
     maintenance: bool,
-    /// To try `nico bootstrap`: empty machines, a Git remote, a registry of charts and a stand-in for Flux.
-    /// The directory must be empty, and gets only a cluster.toml. Needs git, helm, flux and sops.
+    /// Set up an environment for `nico bootstrap`: empty machines, a Git remote, a chart registry and a simulated
+    /// Flux. The directory must be empty; only cluster.toml is written to it. Requires git, helm, flux and sops.
     #[arg(long, conflicts_with = "maintenance")]
     bootstrap: bool,
-    /// How long a reboot takes.
+    /// Duration of a simulated reboot.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration)]
     reboot_time: Duration,
-    /// File with rules for faults on purpose, in YAML or JSON. It is read at start and at each SIGHUP.
+    /// YAML or JSON file with fault injection rules. It is read at startup and on SIGHUP.
     #[arg(long, value_name = "FILE")]
     faults: Option<PathBuf>,
 }
@@ -73,7 +73,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     };
     let cluster = Cluster::start(&arguments.directory, options).await?;
     let followed = faults.replace(&FaultFile::default(), &cluster).await;
-    followed.context("cannot use the file of --faults")?;
+    followed.context("cannot use the --faults file")?;
     let flux = match arguments.bootstrap {
         true => Some(prepare_bootstrap(&cluster).await?),
         false => None,
@@ -88,9 +88,9 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 match follow(file, &faults, &cluster).await {
                     Ok(new) => {
                         faults = new;
-                        screen.say("the rules for faults were read anew")?;
+                        screen.say("reloaded the fault rules")?;
                     }
-                    Err(error) => tracing::error!("the rules for faults stay as they are: {error:#}"),
+                    Err(error) => tracing::error!("cannot reload the fault rules, keeping the previous ones: {error:#}"),
                 }
             }
             _ = look.tick() => {
@@ -109,7 +109,7 @@ async fn prepare_bootstrap(cluster: &Cluster) -> anyhow::Result<Flux> {
     let directory = cluster.directory();
     ensure!(
         !std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some()),
-        "{} is not empty, and the machines of each sandbox are new; remove it, or choose another --directory",
+        "{} is not empty, and each sandbox starts with new machines; remove it or choose another --directory",
         directory.display()
     );
     let flux = Flux::start(cluster.direct_kubeconfig(), Default::default()).await?;
@@ -124,7 +124,7 @@ async fn prepare_bootstrap(cluster: &Cluster) -> anyhow::Result<Flux> {
 
 fn read(file: &Path) -> anyhow::Result<FaultFile> {
     let text = std::fs::read_to_string(file)
-        .with_context(|| format!("cannot read the rules for faults in {}", file.display()))?;
+        .with_context(|| format!("cannot read the fault rules in {}", file.display()))?;
     FaultFile::parse(&text).with_context(|| format!("cannot use {}", file.display()))
 }
 
@@ -138,13 +138,17 @@ fn describe(violation: &Violation) -> String {
     match violation {
         Violation::QuorumLost { node } => format!("{node} was stopped, and etcd lost its quorum"),
         Violation::RunningSystemOverwritten { node } => {
-            format!("{node} was installed twice without a reboot: its running system is gone")
+            format!(
+                "{node} was installed twice without a reboot, which overwrote its running system"
+            )
         }
         Violation::RebootWithPods { node, pods } => {
-            format!("{node} was stopped without a drain of {}", pods.join(", "))
+            format!("{node} was stopped without draining {}", pods.join(", "))
         }
         Violation::SecondCluster { node } => {
-            format!("{node} was bootstrapped beside a cluster: now there are two")
+            format!(
+                "{node} was bootstrapped although a cluster exists, which created a second cluster"
+            )
         }
     }
 }
@@ -152,7 +156,7 @@ fn describe(violation: &Violation) -> String {
 fn greeting(cluster: &Cluster, flux: Option<&Flux>, maintenance: bool) -> String {
     let nodes = cluster.nodes();
     let mut text = format!(
-        "serving a stand-in for Talos {}, until Ctrl-C\n\n",
+        "serving a simulated Talos {} cluster; press Ctrl-C to stop\n\n",
         nodes[0].version
     );
     for node in &nodes {
@@ -161,7 +165,7 @@ fn greeting(cluster: &Cluster, flux: Option<&Flux>, maintenance: bool) -> String
     text += &format!("  {:<11} {}\n", "VIP", cluster.vip());
     let directory = cluster.directory().display().to_string();
     let enter = format!(
-        "Try, in another terminal:\n\n  cd '{}'",
+        "Next, in another terminal:\n\n  cd '{}'",
         directory.replace('\'', "'\\''")
     );
     if let Some(flux) = flux {

@@ -11,7 +11,7 @@ pub(super) fn parse(text: &str) -> Result<String, &'static str> {
             .all(|it| it.is_ascii_alphanumeric() || "-._".contains(it));
     (is_name || name.parse::<IpAddr>().is_ok())
         .then_some(name)
-        .ok_or("write a host name or an address, without https:// and port")
+        .ok_or("expected a host name or IP address, without a scheme or port")
 }
 
 /// The address first, for few homes resolve host names.

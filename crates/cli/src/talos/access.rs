@@ -19,10 +19,11 @@ const LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
 
 #[derive(Args)]
 pub(super) struct Source {
-    /// The repository, or its talconfig.yaml or topf.yaml; by default the one around the working directory.
+    /// The repository, or its talconfig.yaml or topf.yaml. Defaults to the repository that contains the current
+    /// directory.
     #[arg(long, value_name = "DIR")]
     repository: Option<PathBuf>,
-    /// A folder of finished machine configurations, one for each node, instead of the repository.
+    /// Use this directory of rendered machine configurations, one per node, instead of a repository.
     #[arg(long, value_name = "DIR", conflicts_with = "repository")]
     rendered: Option<PathBuf>,
     #[command(flatten)]
@@ -92,7 +93,7 @@ impl Source {
             *name = declared(&repository, name).with_context(|| {
                 let names = Vec::from_iter(repository.nodes.iter().map(|it| it.name.as_str()));
                 format!(
-                    "the repository has no node {name}, but {}",
+                    "the repository has no node {name}; its nodes are {}",
                     names.join(", ")
                 )
             })?;
@@ -103,7 +104,7 @@ impl Source {
         let Login { dialer, endpoints } = self.login(Some(&repository))?;
         let is_admin = dialer.is_admin();
         if !is_admin && request.goal != Goal::Plan {
-            bail!("this command needs a talosconfig with the role os:admin");
+            bail!("this command requires a talosconfig with the role os:admin");
         }
         let access = match api {
             None => Access::Skipped,

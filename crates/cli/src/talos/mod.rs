@@ -12,11 +12,14 @@ use nico_talos_plan::{Goal, Request};
 
 use writing::{Disrupting, Selection, Writing};
 
-/// Read, configure, upgrade and reset Talos clusters as their repository says.
+/// Inspect, configure, upgrade and reset Talos clusters.
 ///
-/// Each node is dialled by itself. Commands that write show their plan, ask, and change one node at a
-/// time; the same command goes on where it ended. Exit codes of those that read: 0 nothing to do, 3
-/// something is, 1 cannot read. Of those that write: 0 done, 1 stopped, 3 not done within --wait.
+/// The desired state comes from the cluster's repository, and NICO connects to each node directly. Commands
+/// that make changes show their plan, ask for confirmation and update one node at a time. Run the same command
+/// again to resume.
+///
+/// Exit codes of read-only commands: 0 nothing to do, 3 action is needed, 1 the cluster could not be read. Exit
+/// codes of the other commands: 0 done, 1 stopped, 3 not done within --wait.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
@@ -25,20 +28,22 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Show the nodes: versions, extensions, stage, etcd, staged changes, and what is unmet.
+    /// Show the status of each node.
+    ///
+    /// Lists versions, extensions, boot stage, etcd membership, staged changes and unmet conditions.
     Status(reading::Status),
-    /// Show disks and network cards, as entries for `nodes` of talconfig.yaml.
+    /// Show disks and network interfaces as `nodes` entries for talconfig.yaml.
     ///
-    /// It also reads machines in maintenance mode. It scans nothing.
+    /// Also works with machines in maintenance mode. It does not scan the network.
     Inventory(reading::Inventory),
-    /// Compare the repository with the machines, and change nothing.
+    /// Compare the repository with the nodes without changing anything.
     Plan(reading::Plan),
-    /// Apply the repository's configurations, and install nodes that are in maintenance mode.
+    /// Apply machine configurations and install nodes in maintenance mode.
     ///
-    /// A change of the network is tried first. One that needs a reboot is staged, and the node is
-    /// drained. The versions of Talos and Kubernetes stay.
+    /// Network changes are applied in try mode first. A change that requires a reboot is staged, and the node is
+    /// drained. The Talos and Kubernetes versions are not changed.
     Apply {
-        /// Also make a new etcd, if every control plane answers and none has one.
+        /// Also bootstrap etcd, if all control plane nodes respond and none has etcd data.
         #[arg(long)]
         bootstrap: bool,
         #[command(flatten)]
@@ -50,9 +55,10 @@ enum Command {
         #[command(flatten)]
         writing: Writing,
     },
-    /// Upgrade every node that does not run the repository's version and extensions of Talos.
+    /// Upgrade Talos to the version and extensions in the repository.
     ///
-    /// One worker comes first, then the control planes with the leader last, then the other workers.
+    /// Nodes that are up to date are skipped. One worker is upgraded first, then the control plane nodes with the
+    /// etcd leader last, then the remaining workers.
     Upgrade {
         #[command(flatten)]
         selection: Selection,
@@ -63,17 +69,17 @@ enum Command {
         #[command(flatten)]
         writing: Writing,
     },
-    /// Upgrade Kubernetes to the repository's version.
+    /// Upgrade Kubernetes to the version in the repository.
     UpgradeK8s {
-        /// Begin although `nico health` has critical issues.
+        /// Start even if `nico health` reports critical issues.
         #[arg(long)]
         accept_issues: bool,
         #[command(flatten)]
         writing: Writing,
     },
-    /// Reboot a node into the image that it ran before its last upgrade.
+    /// Reboot a node into the image it ran before its last upgrade.
     Rollback {
-        /// The node.
+        /// Name or address of the node.
         #[arg(value_name = "NODE")]
         node: String,
         #[command(flatten)]
@@ -83,15 +89,17 @@ enum Command {
         #[command(flatten)]
         writing: Writing,
     },
-    /// Take nodes out of the cluster, wipe STATE and EPHEMERAL, and wait for maintenance mode.
+    /// Remove nodes from the cluster and wipe them.
+    ///
+    /// Wipes the STATE and EPHEMERAL partitions and waits for the nodes to enter maintenance mode.
     Reset {
-        /// The nodes.
+        /// Names or addresses of the nodes.
         #[arg(value_name = "NODE", required_unless_present = "cluster")]
         nodes: Vec<String>,
-        /// All nodes at once: the cluster and its data are gone.
+        /// Reset all nodes at once. This destroys the cluster and its data.
         #[arg(long, conflicts_with_all = ["nodes", "rejoin"])]
         cluster: bool,
-        /// Wipe EPHEMERAL alone: the node keeps its configuration, and joins anew.
+        /// Wipe only EPHEMERAL. The node keeps its configuration and rejoins the cluster.
         #[arg(long)]
         rejoin: bool,
         #[command(flatten)]
@@ -106,7 +114,7 @@ enum Command {
 /// For commands that may be needed to bring Kubernetes back.
 #[derive(Args, Default)]
 struct Repairing {
-    /// Do without a Kubernetes API that is down: no Lease and no drain. etcd is checked all the same.
+    /// Proceed while the Kubernetes API is down, without taking the Lease or draining. etcd is still checked.
     #[arg(long, conflicts_with_all = ["kubeconfig", "context"])]
     without_kubernetes: bool,
 }

@@ -33,7 +33,7 @@ pub(super) async fn check(
         let issues = preflight::critical_issues(client, &thresholds)
             .await
             .into_iter();
-        reasons.extend(issues.map(|it| format!("{it}: see `nico health`, or say --accept-issues")));
+        reasons.extend(issues.map(|it| format!("{it}; see `nico health`, or use --accept-issues")));
     }
     if oldest.minor < wanted.minor {
         reasons.extend(preflight::lost_objects(client, wanted).await);

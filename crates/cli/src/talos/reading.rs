@@ -30,7 +30,7 @@ pub(super) struct Status {
 
 #[derive(Args)]
 pub(super) struct Inventory {
-    /// The machines; by default all nodes of the cluster.
+    /// Addresses of the machines. Defaults to all nodes of the cluster.
     #[arg(value_name = "ADDRESS")]
     addresses: Vec<Address>,
     #[command(flatten)]
@@ -75,7 +75,7 @@ impl Status {
             .nodes
             .retain(|node| selected.is_empty() || selected.iter().any(|it| is(node, it)));
         self.showing.print(&status, |width| status.lines(width))?;
-        ensure!(status.has_answer(), "no node can be read");
+        ensure!(status.has_answer(), "cannot read any node");
         Ok(code(status.is_well()))
     }
 }
@@ -120,7 +120,7 @@ impl Inventory {
         let unread = machines.iter().filter(|it| it.error.is_some()).count();
         ensure!(
             unread == 0,
-            "{unread} of {} machines cannot be read",
+            "cannot read {unread} of {} machines",
             machines.len()
         );
         Ok(ExitCode::SUCCESS)
@@ -140,7 +140,10 @@ impl Plan {
             .extend(observer.repository().warnings.iter().cloned());
         self.showing
             .print(&plan, |width| report::plan::lines(&plan, width))?;
-        ensure!(!cluster.nodes.iter().all(Node::is_off), "no node answers");
+        ensure!(
+            !cluster.nodes.iter().all(Node::is_off),
+            "all nodes are unreachable"
+        );
         Ok(code(plan.is_settled()))
     }
 }
@@ -159,7 +162,7 @@ fn addresses(login: &Login, declared: &[(Address, String)]) -> anyhow::Result<Ve
     addresses.dedup();
     ensure!(
         !addresses.is_empty(),
-        "the talosconfig has no endpoints: add one, or give --repository"
+        "the talosconfig has no endpoints; add one or use --repository"
     );
     Ok(addresses)
 }

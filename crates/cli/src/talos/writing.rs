@@ -24,19 +24,19 @@ use crate::showing::Showing;
 
 #[derive(Args)]
 pub(super) struct Selection {
-    /// Only this node, by name or address; can be given more than once.
+    /// Limit the command to this node, by name or address. Can be repeated.
     #[arg(long = "node", value_name = "NAME", value_delimiter = ',')]
     pub(super) nodes: Vec<String>,
 }
 
 #[derive(Args)]
 pub(super) struct Accepting {
-    /// Go on although this node is down, not ready, or cordoned by somebody else.
+    /// Proceed even if this node is down, not ready, or cordoned by someone else.
     ///
-    /// Before a control plane reboots, all others have to be well, whatever is accepted.
+    /// A control plane node is still only rebooted if all other control plane nodes are healthy.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     accept: Vec<String>,
-    /// Let an extension go that the repository's image no longer has.
+    /// Allow removing this extension, which the repository's image no longer includes.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     drop_extension: Vec<String>,
 }
@@ -44,45 +44,46 @@ pub(super) struct Accepting {
 /// For commands that drain and reboot.
 #[derive(Args)]
 pub(super) struct Disrupting {
-    /// Reboot one of two control planes, although etcd has no quorum meanwhile.
+    /// Allow rebooting one of two control plane nodes, although etcd loses quorum during the reboot.
     #[arg(long)]
     accept_outage: bool,
-    /// How long a drain may take.
+    /// Timeout for draining a node.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     drain_timeout: Duration,
-    /// Also evict Pods that no controller owns, after which nothing makes them again.
+    /// Also evict Pods that have no controller. They are not recreated.
     #[arg(long)]
     force_drain: bool,
-    /// Do not evict Pods with `emptyDir` volumes, which then block the drain.
+    /// Do not evict Pods with `emptyDir` volumes. Such Pods then block the drain.
     #[arg(long)]
     keep_emptydir_data: bool,
-    /// How long a node may take to reboot and be ready.
+    /// How long to wait for a node to reboot and become ready.
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = duration)]
     reboot_timeout: Duration,
 }
 
 #[derive(Args)]
 pub(super) struct Snapshot {
-    /// Folder for the encrypted snapshot of etcd; by default `~/.local/state/nico/etcd`.
+    /// Directory for the encrypted etcd snapshot. Defaults to `~/.local/state/nico/etcd`.
     #[arg(long, value_name = "DIR")]
     snapshot_dir: Option<PathBuf>,
-    /// Take no snapshot of etcd before the first node.
+    /// Do not take an etcd snapshot before upgrading the first node.
     #[arg(long, conflicts_with = "snapshot_dir")]
     no_snapshot: bool,
 }
 
 #[derive(Args)]
 pub(super) struct Writing {
-    /// Do not ask.
+    /// Skip the confirmation prompt.
     #[arg(long, short)]
     yes: bool,
-    /// End with 3 when the command is not done after so long; by default only its steps have limits.
+    /// Timeout for the whole command, after which it exits with code 3. By default, only individual steps have
+    /// timeouts.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     wait: Option<Duration>,
-    /// How long a node, etcd or Flux may take to be ready, other than after a reboot.
+    /// How long to wait for a node, etcd or Flux to become ready, except after a reboot.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     ready_timeout: Duration,
-    /// How long a change gets to show its effect, before it is judged.
+    /// How long to let a change take effect before checking the result.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
     settle: Duration,
     #[command(flatten)]
@@ -139,9 +140,9 @@ impl Snapshot {
             .or_else(|| Some(state?.join("nico/etcd")));
         let encryption = repository.encryption();
         Ok(Some(Snapshots {
-            folder: folder.context("there is no home directory: give --snapshot-dir")?,
+            folder: folder.context("cannot find the home directory; use --snapshot-dir")?,
             encryption: encryption
-                .context("cannot encrypt a snapshot of etcd; --no-snapshot does without")?,
+                .context("cannot encrypt the etcd snapshot; use --no-snapshot to skip it")?,
         }))
     }
 }
@@ -179,7 +180,7 @@ impl Writing {
         let snapshots = snapshot.transpose()?.flatten();
         for recipient in snapshots.iter().flat_map(|it| &it.encryption.left_out) {
             self.showing.tell(&format!(
-                "The key {recipient} cannot open the snapshot of etcd."
+                "The key {recipient} cannot decrypt the etcd snapshot."
             ));
         }
         if !plan.nodes.is_empty() {
@@ -206,7 +207,7 @@ impl Writing {
             let rest = Plan::of(&runner.observer.observe().await, &Request::default());
             if !rest.is_settled() {
                 self.showing
-                    .tell("The repository asks for more: see `nico talos plan`.");
+                    .tell("The repository has further pending changes: see `nico talos plan`.");
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -218,12 +219,13 @@ impl Writing {
         let is_meant = match wipes {
             _ if self.yes => true,
             true => {
-                confirm::ask("This deletes data. Type the name of the cluster:")? == plan.cluster
+                confirm::ask("This deletes data. Type the name of the cluster to confirm:")?
+                    == plan.cluster
             }
-            false => confirm::is_meant("Go on?")?,
+            false => confirm::is_meant("Continue?")?,
         };
         if !is_meant {
-            bail!("nothing was changed");
+            bail!("canceled; nothing was changed");
         }
         Ok(())
     }

@@ -214,7 +214,7 @@ async fn each_kind_of_break_is_found_and_a_harmless_change_is_none() {
     for (arguments, part) in [
         ("ap", "the nearest are web/app"),
         ("app --to 9.0.0", "no version 9.0.0"),
-        ("--to 2.0.0", "name its app"),
+        ("--to 2.0.0", "specify the app"),
     ] {
         let (code, text) = site.run(arguments);
         assert!(code == 3 && text.contains(part), "{arguments}: {text}");

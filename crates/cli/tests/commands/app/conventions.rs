@@ -253,7 +253,7 @@ fn the_reference_repository_gets_apps_in_its_own_style() {
             "flux/meta/repos/web.yaml",
             "onepassworditem.yaml",
             "operator.create",
-            "errors before",
+            "pre-existing errors",
         ],
     );
     let applier = home.read("kubernetes/apps/default/web/ks.yaml");

@@ -114,9 +114,9 @@ fn an_app_that_would_bring_an_error_changes_nothing() {
     let baseline = "check --write-baseline ../baseline.yaml --reason old";
     home.run(env!("CARGO_BIN_EXE_nico"), baseline, "", 0);
     let output = home.new_app(&format!("{line} --dry-run --baseline ../baseline.yaml"));
-    lacks(&output, &["error before"]);
-    has(&home.new_app(&line), &["had an error before"]);
-    home.refuses(&line, 0, "nothing is changed");
+    lacks(&output, &["pre-existing error"]);
+    has(&home.new_app(&line), &["1 pre-existing error"]);
+    home.refuses(&line, 0, "nothing was changed");
     home.refuses(
         "shop/web --chart oci://charts.example/other --offline ../charts",
         3,
@@ -211,7 +211,10 @@ fn the_same_command_completes_a_run_that_was_killed() {
     home.write(nico_apps::JOURNAL, journal.to_string());
     let first = "clusters/home/apps/shop/web/app/helmrelease.yaml";
     home.write(first, whole.read(first));
-    home.refuses(&format!("{line} --dry-run"), 3, "not written to its end");
-    has(&home.new_app(&line), &["Completed shop/web"]);
+    home.refuses(&format!("{line} --dry-run"), 3, "was interrupted");
+    has(
+        &home.new_app(&line),
+        &["Completed the interrupted run for shop/web"],
+    );
     assert!(relative(&home) == relative(&whole));
 }

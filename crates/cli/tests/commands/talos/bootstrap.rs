@@ -96,17 +96,17 @@ async fn an_empty_folder_becomes_a_ready_flux_although_the_process_is_killed_aft
 
     let mut known = files(&lab.path(""));
     for end_of_step in [
-        "keys and inputs are there",
-        "as the template says",
+        "keys and inputs exist",
+        "up to date with the template",
         "no errors",
         "4 machines in maintenance mode",
         "talsecret.sops.yaml",
-        "Talos is on 4 nodes",
-        "etcd runs",
-        "3 members of etcd, 4 Nodes",
-        "Namespaces and Secrets are there",
+        "Talos is installed on 4 nodes",
+        "etcd is running",
+        "3 etcd members, 4 Nodes",
+        "Namespaces and Secrets exist",
         "all releases are deployed",
-        "Flux has everything ready",
+        "all Flux resources are ready",
     ] {
         let mut running = lab.spawn("bootstrap", "--yes");
         running.until(end_of_step).await;
@@ -116,7 +116,7 @@ async fn an_empty_folder_becomes_a_ready_flux_although_the_process_is_killed_aft
             assert!(now[path] == *content, "{path:?} changed by {end_of_step:?}");
         }
         known = now;
-        if end_of_step.starts_with("3 members") {
+        if end_of_step.starts_with("3 etcd members") {
             let committed = push(&lab, &flux);
             for secret in ["age.key", "deploy.key", "kubeconfig", "talosconfig"] {
                 assert!(
@@ -177,7 +177,7 @@ async fn a_kill_within_the_calls_to_talos_makes_no_second_cluster() {
         lab.kill(running).await;
         hold.release();
     }
-    (bootstrap(&lab, "--yes --until talos").await).has(0, &["3 members of etcd, 3 Nodes"]);
+    (bootstrap(&lab, "--yes --until talos").await).has(0, &["3 etcd members, 3 Nodes"]);
     let history = lab.talos.history();
     assert_eq!((history.clusters, history.secrets), (1, 1));
     assert_eq!(lab.talos.violations(), []);
@@ -216,7 +216,7 @@ async fn neither_a_disk_nor_a_file_of_a_person_is_overwritten_without_an_answer(
     lab.edit("cluster.toml", ":5a:01:", ":5a:02:");
     (bootstrap(&lab, "--until install").await).has(1, &["enp2s0", "--yes"]);
     lab.edit("cluster.toml", ":5a:02:", ":5a:01:");
-    (bootstrap(&lab, "talos --kubeconfig none").await).has(1, &["say --until talos"]);
+    (bootstrap(&lab, "talos --kubeconfig none").await).has(1, &["use --until talos"]);
     let asked = bootstrap(&lab, "--until talos").await;
     asked.has(
         1,
@@ -225,7 +225,7 @@ async fn neither_a_disk_nor_a_file_of_a_person_is_overwritten_without_an_answer(
             "recognises no data",
             "deletes data",
             "a new, empty etcd",
-            "say --yes",
+            "use --yes",
         ],
     );
     lab.assert_is_untouched();
@@ -243,10 +243,11 @@ async fn neither_a_disk_nor_a_file_of_a_person_is_overwritten_without_an_answer(
     (bootstrap(&lab, "--until check --edited overwrite").await).has(0, &[]);
     lab.edit(talconfig, "9000", "1500");
     lab.edit("cluster.toml", "9000", "8000");
-    (bootstrap(&lab, "--until configure --edited keep").await).has(0, &["remove the file"]);
+    (bootstrap(&lab, "--until configure --edited keep").await).has(0, &["delete the file"]);
 
     lab.write("kubeconfig", "of another cluster");
-    (bootstrap(&lab, "--until talos --yes").await).has(1, &["does not open this cluster"]);
+    (bootstrap(&lab, "--until talos --yes").await)
+        .has(1, &["does not grant access to this cluster"]);
     (bootstrap(&lab, "--until talos --edited keep").await).has(0, &["1 Node"]);
     lab.edit("kubeconfig", "of another cluster", "");
     lab.write(
@@ -260,7 +261,7 @@ async fn neither_a_disk_nor_a_file_of_a_person_is_overwritten_without_an_answer(
 async fn a_worker_that_is_off_waits_and_running_nodes_keep_their_configuration_and_secrets() {
     let lab = declared(1, 1).await;
     lab.talos.power_off("cp-1").await;
-    (bootstrap(&lab, "--until talos --yes --wait 5s").await).has(3, &["not done in time"]);
+    (bootstrap(&lab, "--until talos --yes --wait 5s").await).has(3, &["nico: timed out"]);
     assert!(!lab.path("talos/talsecret.sops.yaml").exists());
     lab.talos.power_on("cp-1");
     lab.talos.power_off("worker-1").await;
@@ -268,8 +269,8 @@ async fn a_worker_that_is_off_waits_and_running_nodes_keep_their_configuration_a
     first.has(
         0,
         &[
-            "worker-1 waits for the next run",
-            "1 member of etcd, 1 Node",
+            "worker-1 is unreachable and is skipped until the next run",
+            "1 etcd member, 1 Node",
         ],
     );
 
@@ -323,7 +324,7 @@ async fn a_repository_without_its_template_gets_its_cluster_back_from_a_snapshot
         0,
         &[
             "skipped: the repository has no template",
-            "etcd runs, with the data of the snapshot",
+            "etcd is running, restored from the snapshot",
         ],
     );
     assert_eq!(lab.talos.history().restored.len(), 1);
@@ -379,13 +380,13 @@ async fn a_kubernetes_cluster_is_waited_for_and_gets_flux_from_its_spec_and_the_
         .patch_status("home", &PatchParams::default(), &status)
         .await
         .unwrap();
-    let question = ["flux-operator", "Flux follows ./apps of", "say --yes"];
+    let question = ["flux-operator", "Flux follows ./apps of", "use --yes"];
     asking.end().await.has(1, &question);
     let wrong = bootstrap(&lab, &format!("{arguments} --age-key apps/first.yaml")).await;
     wrong.has(1, &["cannot use apps/first.yaml: there is no age key"]);
 
     let done = bootstrap(&lab, &format!("{arguments} --yes --wait 2m")).await;
-    done.has(0, &["Flux has everything ready"]);
+    done.has(0, &["all Flux resources are ready"]);
     assert_eq!(ready_kustomizations(client).await, ["flux-system"]);
     bootstrap(&lab, &arguments).await.has(0, &[]).lacks("to do");
 }

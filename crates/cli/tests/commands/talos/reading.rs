@@ -233,12 +233,14 @@ async fn nothing_is_written_unasked_and_wrong_arguments_end_with_2() {
     lab.want_talos("v1.14.1");
     lab.nico("upgrade")
         .await
-        .has(1, &["1.13.9 -> 1.14.1", "say --yes"]);
+        .has(1, &["1.13.9 -> 1.14.1", "use --yes"]);
     lab.nico("reset").await.has(2, &["NODE"]);
     lab.nico("upgrade --yes --node cp-9")
         .await
-        .has(1, &["no node cp-9, but cp-1"]);
+        .has(1, &["no node cp-9; its nodes are cp-1"]);
     lab.assert_is_untouched();
     lab.talos.power_off("cp-1").await;
-    lab.nico("plan").await.has(1, &["no node answers"]);
+    lab.nico("plan")
+        .await
+        .has(1, &["all nodes are unreachable"]);
 }

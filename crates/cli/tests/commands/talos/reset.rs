@@ -62,7 +62,7 @@ async fn the_last_control_plane_goes_only_with_its_cluster() {
     lab.nico("reset cp-1 --yes")
         .await
         .has(1, &["nico talos reset --cluster"]);
-    lab.nico("reset --cluster").await.has(1, &["say --yes"]);
+    lab.nico("reset --cluster").await.has(1, &["use --yes"]);
     lab.assert_is_untouched();
     lab.nico("reset --cluster --yes").await.has(0, &["Done."]);
     assert!(lab.talos.nodes().iter().all(|it| it.stage == "maintenance"));

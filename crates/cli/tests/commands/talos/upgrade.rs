@@ -192,7 +192,7 @@ async fn a_fallback_and_a_full_disk_are_said_and_stop_the_rest() {
     lab.talos.add_defect_once("worker-1", Defect::FallsBack);
     lab.nico("upgrade --yes")
         .await
-        .has(1, &["Talos fell back to 1.13.9", "The last messages"]);
+        .has(1, &["Talos fell back to 1.13.9", "Last log messages"]);
     lab.assert_is_tidy().await;
     lab.talos.add_defect_once("worker-1", Defect::DiskFull);
     lab.nico("upgrade --yes")
@@ -218,7 +218,7 @@ async fn a_node_that_is_ill_after_its_upgrade_is_rolled_back_as_offered() {
         .has(1, &[offer]);
     lab.nico("upgrade --yes --wait 1s")
         .await
-        .has(3, &["not done in time"]);
+        .has(3, &["nico: timed out"]);
     lab.nico("rollback WORKER-1 --yes").await.has(0, &[]);
     assert!(
         lab.talos
