@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use nico_runtime::files::write_private;
-use nico_server::{BACKUP_PATH, Backup, DataFolder, hold};
+use nico_server::{BACKUP_PATH, Backup, DataDirectory, restore};
 
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
@@ -45,7 +45,7 @@ pub(crate) struct RestoreArguments {
 pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
     let backup = match &arguments.data {
         Some(folder) if !folder.exists() => bail!("directory {} does not exist", folder.display()),
-        Some(folder) => DataFolder::open(folder)?.backup().await?,
+        Some(folder) => DataDirectory::open(folder)?.backup().await?,
         None => download(&arguments.connection.open().await?).await?,
     };
     if arguments.file.as_os_str() == "-" {
@@ -86,7 +86,7 @@ pub(crate) fn restore(arguments: &RestoreArguments) -> anyhow::Result<()> {
         arguments.force || !folder.has_objects(),
         "the data directory already contains objects; choose another with --data, or move them to `backups` with --force"
     );
-    hold::prepare(&mut backup);
+    restore::prepare(&mut backup);
     folder.restore(&backup)?;
     Ok(Screen::new().say(&format!(
         "Restored the backup from {:.0}.\nStart `nico server`. The operator stays paused until you run `nico server resume`.",

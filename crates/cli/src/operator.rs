@@ -6,7 +6,7 @@ mod tools;
 
 use anyhow::Context as _;
 use kube::{Client, Config};
-use nico_api::labels::HELD;
+use nico_api::labels::PAUSED_AFTER_RESTORE;
 use nico_api::operator::{LEASE, VERSION};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
@@ -106,7 +106,7 @@ impl Operator {
         } = &self.context;
         let identity = self.arguments.process.identity();
         let candidate = Candidate::new(client.clone(), namespace, LEASE, &identity, timing)
-            .unless_annotated(HELD)
+            .unless_annotated(PAUSED_AFTER_RESTORE)
             .annotating(VERSION, version::BUILD);
         while let Some(leadership) = candidate.clone().lead(shutdown).await {
             let term = Context {

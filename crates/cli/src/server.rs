@@ -15,7 +15,7 @@ use kube::{Api, ResourceExt};
 use nico_runtime::leader::Timing;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_server::login::{Logins, Role};
-use nico_server::{DataFolder, Options, Server, hold};
+use nico_server::{DataDirectory, Options, Server, restore};
 
 use crate::connection::Connection;
 use crate::operator::{self, Operator};
@@ -79,12 +79,12 @@ enum Command {
 }
 
 impl Data {
-    pub(crate) fn open(&self) -> anyhow::Result<DataFolder> {
+    pub(crate) fn open(&self) -> anyhow::Result<DataDirectory> {
         let home = std::env::home_dir().filter(|_| !rustix::process::geteuid().is_root());
         let usual = home
             .map_or_else(|| "/var/lib".into(), |home| home.join(".local/share"))
             .join("nico/server");
-        Ok(DataFolder::open(self.data.as_ref().unwrap_or(&usual))?)
+        Ok(DataDirectory::open(self.data.as_ref().unwrap_or(&usual))?)
     }
 }
 
@@ -106,7 +106,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             "Revoked all sessions and login links.".to_owned()
         }
         Some(Command::Resume(connection)) => {
-            match hold::resume(&connection.open().await?.client).await? {
+            match restore::resume(&connection.open().await?.client).await? {
                 true => "Resumed the operator. Follow its progress with `nico status --watch`."
                     .to_owned(),
                 false => "The operator is not paused.".to_owned(),
@@ -183,7 +183,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
 /// Makes the operator's namespace, and tells whether it is held there.
 async fn prepare_namespace(server: &Server, namespace: &str) -> anyhow::Result<bool> {
     let held = Vec::from_iter(
-        hold::held(&server.client())
+        restore::paused_leases(&server.client())
             .await?
             .iter()
             .filter_map(ResourceExt::namespace),
