@@ -19,7 +19,7 @@ pub mod machine;
 mod metrics;
 mod nix;
 mod operation;
-mod program;
+use nico_process as program;
 mod settings;
 mod tree;
 

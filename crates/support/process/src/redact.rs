@@ -1,11 +1,11 @@
-//! Takes secrets out of text that people will see.
+//! Removes secrets from text that is shown to users.
 
 use std::fmt;
 
-/// Values shorter than this are not taken out: they would tear every text to pieces.
+/// Shorter values are not redacted, because they would match ordinary text.
 const MIN_BYTES: usize = 6;
 
-/// The secrets of one attempt; replaces each by `[redacted]`.
+/// Replaces known secrets with `[redacted]`.
 #[derive(Clone, Default)]
 pub struct Redactor {
     /// Longest first, so that a secret that contains another is replaced whole.
@@ -13,7 +13,7 @@ pub struct Redactor {
 }
 
 impl Redactor {
-    /// Adds a value. Of one with several lines, each line counts by itself, because tools quote
+    /// Adds a secret. Each line of a multi-line value is matched separately, because tools quote
     /// single lines.
     pub fn add(&mut self, value: &str) {
         for line in value.lines().map(str::trim) {
@@ -25,15 +25,15 @@ impl Redactor {
             .sort_by_key(|secret| std::cmp::Reverse(secret.len()));
     }
 
-    /// The text without the secrets.
+    /// Returns the text with all known secrets replaced.
     pub fn redact(&self, text: &str) -> String {
         self.secrets.iter().fold(text.to_owned(), |text, secret| {
             text.replace(secret, "[redacted]")
         })
     }
 
-    /// A line of a unit's log without the secrets, and without the values of options such as
-    /// `--token`: a unit can log secrets that the operator has never seen.
+    /// Redacts a line of a systemd unit's log. Also replaces the values of options such as
+    /// `--token`, because a unit can log secrets that the operator has never seen.
     pub fn redact_log_line(&self, line: &str) -> String {
         let mut follows_option = false;
         let line = self.redact(line);
@@ -54,10 +54,10 @@ impl Redactor {
 }
 
 fn is_secret_option(word: &str) -> bool {
-    let endings = ["-token", "-key", "-password", "-secret"];
+    let suffixes = ["-token", "-key", "-password", "-secret"];
     word.trim_start().starts_with("--")
         && !word.contains('=')
-        && endings.iter().any(|ending| word.ends_with(ending))
+        && suffixes.iter().any(|suffix| word.ends_with(suffix))
 }
 
 impl fmt::Debug for Redactor {
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn debug_output_holds_no_secret() {
+    fn debug_output_contains_no_secret() {
         assert_eq!(
             format!("{:?}", redactor(&["hunter22"])),
             "Redactor(1 secrets)"
