@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use tokio::process::Command;
+use nico_process::{Command, Runner};
 
 use crate::installation::Installation;
-use crate::program;
 use crate::target::ANSWER;
 
 impl Installation {
@@ -59,7 +58,11 @@ async fn git(root: &Path, arguments: &[&str]) -> Option<String> {
         .arg("--no-optional-locks")
         .args(arguments)
         .current_dir(root);
-    let output = program::run(&mut command, ANSWER).await.ok()?;
+    let output = Runner::guarded()
+        .timeout(ANSWER)
+        .output(&mut command)
+        .await
+        .ok()?;
     output
         .status
         .success()

@@ -4,8 +4,8 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
+use nico_process::{Command, Runner};
 use tempfile::TempDir;
 
 /// Errors of Git.
@@ -94,12 +94,12 @@ impl Git {
 
 fn git(folder: &Path) -> Command {
     let mut command = Command::new("git");
-    command.current_dir(folder).stdin(Stdio::null());
+    command.current_dir(folder);
     command
 }
 
 fn run(command: &mut Command) -> Result<String, Error> {
-    let output = command.output()?;
+    let output = Runner::foreground().output_blocking(command)?;
     let text = |bytes| {
         String::from_utf8_lossy(bytes)
             .trim_end_matches('\n')

@@ -1,9 +1,8 @@
 //! Runs `git`, `nix` and `ssh` as the person would, with their settings.
 
 use std::path::Path;
-use std::process::Stdio;
 
-use tokio::process::Command;
+use nico_process::{Command, Runner};
 
 use crate::error::Error;
 
@@ -29,12 +28,7 @@ pub(crate) async fn nix(folder: &Path, arguments: &[&str]) -> Result<String, Err
 pub(crate) async fn output(command: &mut Command) -> Result<String, Error> {
     let program = command.as_std().get_program().display().to_string();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-    let said = match command
-        .stdin(Stdio::null())
-        .kill_on_drop(true)
-        .output()
-        .await
-    {
+    let said = match Runner::foreground().output(command).await {
         Ok(output) if output.status.success() => return Ok(text(&output.stdout)),
         Ok(output) => text(&output.stderr),
         Err(error) => format!("{error}; is it installed and in PATH?"),

@@ -1,15 +1,14 @@
 //! The `git` program with the credentials of one repository.
 
 use std::ffi::OsString;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::path::Path;
-use std::process::{Output, Stdio};
+use std::process::Output;
 use std::time::Duration;
 
 use nico_api::names::GitUrl;
-use nico_runtime::process::ProcessGroup;
+use nico_process::{Command, Runner};
 use tempfile::NamedTempFile;
-use tokio::process::Command;
 
 use crate::credentials::Credentials;
 use crate::error::{GitError, without_user_information};
@@ -120,26 +119,21 @@ impl Git {
         command
             .args(arguments)
             .env_clear()
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .kill_on_drop(true);
+            .envs(self.environment.iter().map(|(name, value)| (name, value)));
         if let Some(directory) = directory {
             command.current_dir(directory);
         }
-        let child = command.spawn().map_err(GitError::Start)?;
-        let mut group = ProcessGroup::of(&child);
-        let output = tokio::time::timeout(deadline, child.wait_with_output())
-            .await
-            .map_err(|_| GitError::TimedOut {
+        let output = Runner::background()
+            .timeout(deadline)
+            .output(&mut command)
+            .await;
+        output.map_err(|error| match error.kind() {
+            ErrorKind::TimedOut => GitError::TimedOut {
                 url: self.url.clone(),
                 deadline,
-            })?
-            .map_err(GitError::Start)?;
-        group.disarm();
-        Ok(output)
+            },
+            _ => GitError::Start(error),
+        })
     }
 
     /// The URL without user information, as it may be shown.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{env, fmt, fs};
 
 use age::armor::ArmoredReader;
+use nico_process::{Command, Runner};
 use zeroize::Zeroizing;
 
 use crate::identity::Identity;
@@ -187,10 +188,9 @@ impl Keys {
             let (program, arguments) = words.split_first().ok_or("not a command")?;
             let mut command = self.command(program);
             command.args(arguments).env("SOPS_AGE_RECIPIENT", recipient);
-            let output = command
-                .stdin(Stdio::null())
-                .stderr(Stdio::inherit())
-                .output();
+            let output = Runner::foreground()
+                .stderr(Stdio::inherit)
+                .output_blocking(&mut command);
             let output = output.map_err(|error| format!("cannot be started: {error}"))?;
             if !output.status.success() {
                 return Err(format!("ended with {}", output.status));

@@ -1,9 +1,9 @@
 //! Encryption and decryption by the program `sops`, which gets the text on its standard input.
 
-use std::io::{ErrorKind, Write as _};
-use std::process::{Command, Stdio};
-use std::{fs, thread};
+use std::fs;
+use std::io::ErrorKind;
 
+use nico_process::{Command, Runner};
 use nico_yaml::{Node, Value};
 
 use crate::cipher::{is_comment, is_encrypted};
@@ -41,24 +41,14 @@ pub(crate) fn decrypt(
 }
 
 fn run(mut command: Command, text: &str) -> Result<String, String> {
-    command
-        .arg("/dev/stdin")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command.spawn().map_err(|error| match error.kind() {
+    let runner = Runner::foreground().input(text.as_bytes());
+    let output = runner.output_blocking(command.arg("/dev/stdin"));
+    let output = output.map_err(|error| match error.kind() {
         ErrorKind::NotFound => {
             "that needs the program sops, which is not in the PATH; install it".to_owned()
         }
         _ => format!("that needs the program sops, which cannot be started: {error}"),
     })?;
-    let input = child.stdin.take();
-    let output = thread::scope(|scope| {
-        // If sops ends before it has read all, its exit code and its message tell why.
-        scope.spawn(|| input.map(|mut input| input.write_all(text.as_bytes())));
-        child.wait_with_output()
-    });
-    let output = output.map_err(|error| format!("the program sops cannot be read: {error}"))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
         let words: Vec<_> = message

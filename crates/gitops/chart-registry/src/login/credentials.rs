@@ -7,10 +7,9 @@ use std::process::Stdio;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use http::HeaderValue;
+use nico_process::{Command, Runner};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
-use tokio::io::AsyncWriteExt;
-use tokio::process::Command;
 
 use crate::document::{self, items, text};
 use crate::error::line;
@@ -191,29 +190,22 @@ async fn in_config(options: &Options, path: &Path, host: &str) -> Result<Credent
 /// Runs `PROGRAM get` by the protocol of docker/docker-credential-helpers. Its output is never shown.
 async fn ask_helper(options: &Options, program: &str, host: &str) -> Result<Credentials, String> {
     let failed = |problem: &str| format!("the credential helper {program} {problem}");
-    let mut child = Command::new(program)
-        .arg("get")
-        .env_clear()
-        .envs(&options.environment)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
-        .map_err(|error| failed(&format!("cannot be started: {error}")))?;
-    if let Some(mut input) = child.stdin.take() {
-        let key = if host == DOCKER_HUB {
-            DOCKER_HUB_KEY
-        } else {
-            host
-        };
-        // A helper that does not read tells by its exit code how it went.
-        let _ = input.write_all(key.as_bytes()).await;
-    }
-    let output = tokio::time::timeout(options.timeout, child.wait_with_output()).await;
-    let output = output
-        .map_err(|_| failed("does not answer"))?
-        .map_err(|error| failed(&format!("fails: {error}")))?;
+    let mut command = Command::new(program);
+    command.arg("get").env_clear().envs(&options.environment);
+    let key = if host == DOCKER_HUB {
+        DOCKER_HUB_KEY
+    } else {
+        host
+    };
+    let runner = Runner::foreground()
+        .timeout(options.timeout)
+        .input(key.as_bytes())
+        .stderr(Stdio::null);
+    let output = runner.output(&mut command).await;
+    let output = output.map_err(|error| match error.kind() {
+        ErrorKind::TimedOut => failed(&error.to_string()),
+        _ => failed(&format!("cannot be started: {error}")),
+    })?;
     if !output.status.success() {
         return if String::from_utf8_lossy(&output.stdout).contains("credentials not found") {
             Ok(Credentials::None)

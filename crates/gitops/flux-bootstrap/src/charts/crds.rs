@@ -5,9 +5,9 @@
 use std::io;
 use std::time::Duration;
 
+use nico_process::{Command, Runner};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use tokio::process::Command;
 use tokio::time::Instant;
 
 use super::helm::Helm;
@@ -123,7 +123,11 @@ pub(super) async fn curl(arguments: &[&str], timeout: Duration) -> Result<String
         "--globoff",
     ]);
     command.args(["--proto-redir", "=https", "--max-filesize", "33554432"]);
-    match program::run(command.args(arguments), timeout).await {
+    match Runner::guarded()
+        .timeout(timeout)
+        .output(command.args(arguments))
+        .await
+    {
         Ok(output) if output.status.success() => {
             Ok(String::from_utf8_lossy(&output.stdout).into_owned())
         }

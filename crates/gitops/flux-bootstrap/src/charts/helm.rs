@@ -4,7 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use nico_git::Memory;
-use tokio::process::Command;
+use nico_process::{Command, Runner};
 
 use super::history::Action;
 use crate::error::Error;
@@ -143,7 +143,11 @@ async fn run(arguments: &[String], deadline: Duration) -> Result<String, Error> 
         .env("KUBECACHEDIR", "/dev/null")
         .env("KUBECONFIG", "/dev/null");
     command.env("HELM_NO_PLUGINS", "1").args(arguments);
-    match program::run(&mut command, deadline).await {
+    match Runner::guarded()
+        .timeout(deadline)
+        .output(&mut command)
+        .await
+    {
         Ok(output) if output.status.success() => {
             Ok(String::from_utf8_lossy(&output.stdout).into_owned())
         }

@@ -2,14 +2,14 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fs::{self, File, Permissions};
-use std::io::{self, Read, Seek};
+use std::fs::{self, Permissions};
+use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Output;
 use std::time::Duration;
 
-use wait_timeout::ChildExt;
+use nico_process::{Command, Runner};
 
 use super::chart::digest;
 use super::{Chart, NotRendered, Origin, Remote};
@@ -160,29 +160,26 @@ fn pull(remote: &Remote, cache: &Path) -> Result<PathBuf, Error> {
 
 /// Runs helm to its end, and returns its output.
 fn run(command: &mut Command) -> Result<String, Error> {
-    let (output, errors) = (tempfile::tempfile()?, tempfile::tempfile()?);
-    command
-        .stdin(Stdio::null())
-        .stdout(output.try_clone()?)
-        .stderr(errors.try_clone()?)
-        .env("HELM_NO_PLUGINS", "1");
-    let mut child = command.spawn().map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => Error::Unavailable(NotRendered::NoHelm),
+    let runner = Runner::foreground()
+        .timeout(DEADLINE)
+        .max_output(MAX_OUTPUT_BYTES);
+    let output = runner.output_blocking(command.env("HELM_NO_PLUGINS", "1"));
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = output.map_err(|error| match error.kind() {
+        ErrorKind::NotFound => Error::Unavailable(NotRendered::NoHelm),
+        ErrorKind::TimedOut | ErrorKind::FileTooLarge => {
+            Error::Refused(format!("helm was killed: {error}"))
+        }
         _ => Error::Failed(error),
     })?;
-    let Some(status) = child.wait_timeout(DEADLINE)? else {
-        child.kill()?;
-        child.wait()?;
-        return Err(Error::Refused(format!(
-            "helm was not done after {} s",
-            DEADLINE.as_secs()
-        )));
-    };
     if status.success() {
-        return read(output);
+        return String::from_utf8(stdout).map_err(|error| io::Error::other(error).into());
     }
     // Warnings come before the error, and advice after an empty line.
-    let told = read(errors)?;
+    let told = String::from_utf8_lossy(&stderr);
     let told = told
         .split_once("Error: ")
         .map_or(&*told, |(_, error)| error);
@@ -192,20 +189,8 @@ fn run(command: &mut Command) -> Result<String, Error> {
         .take_while(|line| !line.is_empty())
         .collect();
     Err(Error::Refused(if lines.is_empty() {
-        format!("helm ended with {status} and said nothing")
+        format!("helm failed with {status} and printed no error")
     } else {
         lines.join(" ")
     }))
-}
-
-fn read(mut file: File) -> Result<String, Error> {
-    if file.metadata()?.len() > MAX_OUTPUT_BYTES {
-        return Err(Error::Refused(format!(
-            "the chart makes more than {MAX_OUTPUT_BYTES} bytes"
-        )));
-    }
-    let mut text = String::new();
-    file.rewind()?;
-    file.read_to_string(&mut text)?;
-    Ok(text)
 }
