@@ -10,7 +10,7 @@ mod read;
 pub mod scalar;
 mod write;
 
-pub use encoding::{decode, encode_like};
+pub use encoding::{decode, decode_utf_16, encode_like};
 pub use error::{Error, Origin};
 pub use node::{Node, Style, Value};
 pub use read::{Comment, comments, read, without_comments};

@@ -16,7 +16,7 @@ pub(super) struct NotText {
 
 /// Decodes a file, and removes its byte order mark.
 pub(super) fn text(mut bytes: Vec<u8>) -> Result<String, NotText> {
-    if let Some(text) = utf_16(&bytes) {
+    if let Some(text) = nico_yaml::decode_utf_16(&bytes) {
         return Ok(text);
     }
     if let Some(encoding) = other_unicode(&bytes) {
@@ -41,20 +41,6 @@ pub(super) fn text(mut bytes: Vec<u8>) -> Result<String, NotText> {
 /// True if a file begins with the byte order mark of UTF-16, and not with that of UTF-32.
 pub(super) fn is_utf_16(bytes: &[u8]) -> bool {
     matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) && !bytes[2..].starts_with(&[0, 0])
-}
-
-fn utf_16(bytes: &[u8]) -> Option<String> {
-    let (pairs, rest) = bytes.as_chunks();
-    if !is_utf_16(bytes) || !rest.is_empty() {
-        return None;
-    }
-    let unit = if bytes[0] == 0xff {
-        u16::from_le_bytes
-    } else {
-        u16::from_be_bytes
-    };
-    let letters = char::decode_utf16(pairs[1..].iter().copied().map(unit));
-    letters.map(Result::ok).collect()
 }
 
 /// kustomize splits files at the bytes of `\n---`, which UTF-16 does not have.

@@ -152,7 +152,8 @@ fn choose(
     name: Option<&str>,
     seen: &mut Vec<Address>,
 ) -> Result<Option<Context>, String> {
-    let text = decode(bytes).ok_or("it is neither UTF-8 nor UTF-16")?;
+    let text = nico_yaml::decode(bytes.to_vec()).map(Zeroizing::new);
+    let text = text.ok_or("it is neither UTF-8 nor UTF-16")?;
     let file = yaml::parse(&text)?;
     if file.get("sops").is_some() {
         return Err("it is encrypted with SOPS; decrypt it first".to_owned());
@@ -235,19 +236,4 @@ fn pem(context: &Value, field: &str) -> Result<Zeroizing<Vec<u8>>, String> {
     }
     let bytes = BASE64_STANDARD.decode(text.as_bytes()).map(Zeroizing::new);
     bytes.map_err(|_| format!("`{field}` is not base64"))
-}
-
-/// UTF-8, or UTF-16 with its byte order mark, as a redirection in PowerShell writes it.
-fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
-    let (unit, rest): (fn([u8; 2]) -> u16, _) = match bytes {
-        [0xff, 0xfe, rest @ ..] => (u16::from_le_bytes, rest),
-        [0xfe, 0xff, rest @ ..] => (u16::from_be_bytes, rest),
-        _ => {
-            let text = str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}');
-            return Some(Zeroizing::new(text.to_owned()));
-        }
-    };
-    let letters = char::decode_utf16(rest.as_chunks().0.iter().copied().map(unit));
-    let text: Option<String> = letters.map(Result::ok).collect();
-    text.map(Zeroizing::new)
 }
