@@ -1,27 +1,29 @@
-//! Objects as files in Git: written, read and applied.
+//! Writes, reads and applies Kubernetes manifests.
 
+use std::fs;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::core::GroupVersionKind;
 use kube::discovery::{Scope, pinned_kind};
 use kube::{Api, Client, ResourceExt};
 use nico_api::labels;
+use nico_yaml::Manifest;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Map, json};
 
 use crate::error::Error;
 
 /// The field manager of `nico apply`.
 const APPLIER: &str = "nico-apply";
 
-/// An object as a person would write it: without status, and without what controllers note on it.
+/// Formats an object as a manifest for Git, without its status and the metadata that controllers add.
 pub fn yaml(object: &impl Serialize) -> String {
     let object = json!(object);
-    let known = &object["metadata"];
-    let mut metadata = json!({"name": known["name"], "namespace": known["namespace"]});
-    for (name, value) in known["labels"].as_object().into_iter().flatten() {
+    let current = &object["metadata"];
+    let mut metadata = json!({"name": current["name"], "namespace": current["namespace"]});
+    for (name, value) in current["labels"].as_object().into_iter().flatten() {
         if ![labels::CLUSTER, labels::ROLE].contains(&&**name) {
             metadata["labels"][name] = value.clone();
         }
@@ -32,19 +34,24 @@ pub fn yaml(object: &impl Serialize) -> String {
     serde_saphyr::to_string(&manifest).expect("JSON can be written as YAML")
 }
 
-/// The objects in a file, in the YAML and JSON files of a folder, or on standard input for `-`.
+/// Reads the objects in a file, in the YAML and JSON files of a directory, or on standard input for `-`.
 ///
 /// # Errors
-/// When a file cannot be read, or holds something else.
+/// If a file cannot be read or is not a valid manifest. The error quotes no value of a Secret.
 pub fn read(path: &Path) -> Result<Vec<DynamicObject>, Error> {
     let mut objects = Vec::new();
     for file in files(path)? {
-        let text = match file == Path::new("-") {
-            true => io::read_to_string(io::stdin()),
-            false => fs::read_to_string(&file),
+        let (name, bytes) = if file == Path::new("-") {
+            let mut bytes = Vec::new();
+            let result = io::stdin().read_to_end(&mut bytes);
+            ("standard input".into(), result.map(|_| bytes))
+        } else {
+            (file.to_string_lossy(), fs::read(&file))
         };
-        let parsed = parse(&text.map_err(Error::file(&file))?);
-        objects.extend(parsed.map_err(|why| Error::Refused(format!("{}: {why}", file.display())))?);
+        let manifests = nico_yaml::read_manifests(&bytes.map_err(Error::file(&file))?, &name);
+        for manifest in manifests.map_err(|error| Error::Refused(error.to_string()))? {
+            objects.push(dynamic_object(manifest)?);
+        }
     }
     Ok(objects)
 }
@@ -60,48 +67,46 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
         .map(fs::DirEntry::path)
         .collect();
     files.retain(|file| {
-        let ending = file.extension().unwrap_or_default();
-        ["yaml", "yml", "json"]
-            .iter()
-            .any(|known| ending.eq_ignore_ascii_case(known))
+        let extension = file.extension().unwrap_or_default();
+        !file.is_dir()
+            && ["yaml", "yml", "json"]
+                .iter()
+                .any(|known| extension.eq_ignore_ascii_case(known))
     });
     files.sort();
     Ok(files)
 }
 
-/// An error quotes nothing of the text, which may hold a Secret.
-fn parse(text: &str) -> Result<Vec<DynamicObject>, String> {
-    let objects = serde_saphyr::from_multiple::<DynamicObject>(text.trim_start_matches('\u{feff}'));
-    let objects = objects.map_err(|error| match error.location() {
-        Some(at) => format!(
-            "line {}, column {} is not YAML of a Kubernetes object",
-            at.line(),
-            at.column()
-        ),
-        None => "it is not YAML of Kubernetes objects".to_owned(),
-    })?;
-    match objects
-        .iter()
-        .position(|it| it.types.is_none() || it.metadata.name.is_none())
-    {
-        Some(index) => Err(format!(
-            "object {} needs apiVersion, kind and metadata.name",
-            index + 1
-        )),
-        None => Ok(objects),
+fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicObject, Error> {
+    if let Some(metadata) = object["metadata"].as_object_mut() {
+        // Exported objects can have managedFields, which server-side apply rejects.
+        metadata.remove("managedFields");
+        // As in Go, a label or annotation without a value is an empty string.
+        let maps = metadata
+            .iter_mut()
+            .filter(|(name, _)| ["labels", "annotations"].contains(&name.as_str()));
+        let values = maps
+            .filter_map(|(_, map)| map.as_object_mut())
+            .flat_map(Map::values_mut);
+        values
+            .filter(|value| value.is_null())
+            .for_each(|value| *value = json!(""));
     }
+    serde_json::from_value(object)
+        .map_err(|error| Error::Refused(format!("{origin}: invalid metadata: {error}")))
 }
 
-/// Applies an object on the server's side, as Flux does: the file wins over changes by hand. `namespace` is for
-/// one that names none.
+/// Applies an object with server-side apply and forces conflicts, as Flux does, so the file overrides manual
+/// changes. `namespace` is the default for an object that has none.
 ///
 /// # Errors
-/// When the API refuses it, also for a field that it does not know.
+/// If the API server rejects the object, for example because of an unknown field.
 pub async fn apply(client: &Client, namespace: &str, object: &DynamicObject) -> Result<(), Error> {
     let kind = GroupVersionKind::try_from(object.types.clone().unwrap_or_default());
     let kind = kind.map_err(|error| Error::Refused(error.to_string()))?;
     let (resource, capabilities) = pinned_kind(client, &kind).await?;
-    let namespace = object.metadata.namespace.as_deref().unwrap_or(namespace);
+    let own = object.metadata.namespace.as_deref();
+    let namespace = own.filter(|own| !own.is_empty()).unwrap_or(namespace);
     let api: Api<DynamicObject> = match capabilities.scope {
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
@@ -117,23 +122,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_read_as_editors_save_them() {
-        let one = "apiVersion: v1\r\nkind: Secret\r\nmetadata: {name: a}\r\n";
+    fn a_directory_yields_the_objects_of_its_yaml_and_json_files_in_name_order() {
+        let directory = tempfile::tempdir().unwrap();
+        let write =
+            |name: &str, bytes: &[u8]| fs::write(directory.path().join(name), bytes).unwrap();
+        let list = "apiVersion: v1\nkind: PodList\nitems: [metadata: {name: a, labels: {x: }, managedFields: []}]";
+        write("a.yml", &nico_yaml::encode_like(list, b"\xff\xfe"));
+        write(
+            "b.json",
+            br#"{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "b"}}"#,
+        );
+        write("README.md", b"not: [yaml");
+        fs::create_dir(directory.path().join("c.yaml")).unwrap();
+        let objects = read(directory.path()).unwrap();
+        let metadata: Vec<_> = objects.iter().map(|object| &object.metadata).collect();
         assert_eq!(
-            parse(&format!("\u{feff}{one}---\n# none\n---\n{one}"))
-                .unwrap()
-                .len(),
-            2
+            json!(metadata),
+            json!([{"name": "a", "labels": {"x": ""}}, {"name": "b"}])
         );
-        assert_eq!(parse("").unwrap().len(), 0);
+
+        write("d.yaml", b"kind: Secret\npassword: [hunter2");
+        let error = read(directory.path()).unwrap_err().to_string();
         assert!(
-            parse("metadata: {name: a}")
-                .unwrap_err()
-                .contains("needs apiVersion")
-        );
-        let error = parse("password: [hunter2").unwrap_err();
-        assert!(
-            error.contains("line") && !error.contains("hunter2"),
+            error.contains("d.yaml:2: ") && !error.contains("hunter2"),
             "{error}"
         );
     }

@@ -1,10 +1,11 @@
 //! YAML as Go's library reads and writes it, with the origin of each value. Nothing here does I/O.
 //!
 //! Documents that were [`read()`] may be decrypted or rearranged before they are used or [written](write()). Their
-//! values still name the place to edit.
+//! values still name the place to edit. [`read_manifests`] reads Kubernetes objects as `kubectl apply` does.
 
 mod encoding;
 mod error;
+mod manifests;
 mod node;
 mod read;
 pub mod scalar;
@@ -12,6 +13,7 @@ mod write;
 
 pub use encoding::{decode, decode_utf_16, encode_like};
 pub use error::{Error, Origin};
+pub use manifests::{Manifest, read_manifests};
 pub use node::{Node, Style, Value};
 pub use read::{Comment, comments, read, without_comments};
 pub use write::{write, write_flow, write_indented};

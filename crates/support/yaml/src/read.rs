@@ -7,6 +7,7 @@ use granit_parser::{Event, Parser, ScalarStyle, Span, StrInput};
 
 use super::node::{Node, Style, Value};
 use crate::error::{Error, Origin};
+use crate::manifests;
 
 /// Nesting limit, with aliases expanded: the trees are walked by recursion.
 const MAX_DEPTH: usize = 100;
@@ -14,8 +15,25 @@ const MAX_DEPTH: usize = 100;
 /// Aliases may add this many bytes to a file.
 const ALIAS_BYTES: usize = 16 * 1024 * 1024;
 
+/// The rules for scalars, tags and keys.
+pub(crate) enum Dialect {
+    /// Rejects duplicate keys and unknown tags, and leaves the types of scalars to the caller.
+    Strict,
+    /// See [`manifests`].
+    Kubectl,
+}
+
 /// Reads the documents of a text that begins at `first_line` of its file, without empty ones.
 pub fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node>, Error> {
+    read_as(Dialect::Strict, text, file, first_line)
+}
+
+pub(crate) fn read_as(
+    dialect: Dialect,
+    text: &str,
+    file: &str,
+    first_line: usize,
+) -> Result<Vec<Node>, Error> {
     let text = text.trim_start_matches('\u{feff}');
     let start = Origin::new(file, first_line);
     if text.contains('\0') {
@@ -23,6 +41,7 @@ pub fn read(text: &str, file: &str, first_line: usize) -> Result<Vec<Node>, Erro
         return Err(Error::new(Some(&start), message));
     }
     let mut reader = Reader {
+        dialect,
         text,
         start,
         open: Vec::new(),
@@ -89,6 +108,7 @@ fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
 }
 
 struct Reader<'text> {
+    dialect: Dialect,
     text: &'text str,
     start: Origin,
     open: Vec<Open>,
@@ -120,25 +140,14 @@ impl Reader<'_> {
         };
         match event {
             Event::Scalar(text, style, anchor, tag) => {
-                let is_text = match &tag {
-                    Some(tag) => tag.suffix() == "str" || tag.suffix().is_empty(),
-                    None => style != ScalarStyle::Plain,
+                let text = self.without_added_break(&text, style, span);
+                let is_plain = style == ScalarStyle::Plain;
+                let tag = tag.as_ref().map(|tag| tag.suffix());
+                let value = match self.dialect {
+                    Dialect::Strict => scalar(text, is_plain, tag),
+                    Dialect::Kubectl => manifests::scalar(text, is_plain, tag),
                 };
-                if let Some(tag) = tag.filter(|tag| {
-                    !["", "str", "int", "float", "bool", "null"].contains(&tag.suffix())
-                }) {
-                    let hint = if tag.suffix() == "binary" {
-                        ""
-                    } else {
-                        ", or quote the value"
-                    };
-                    return Err(here.error(format!("a YAML tag is not read here; remove it{hint}")));
-                }
-                let mut node = here.with(if is_text {
-                    Value::Text(self.without_added_break(&text, style, span).to_owned())
-                } else {
-                    Value::unquoted(&text)
-                });
+                let mut node = here.with(value.map_err(|message| here.error(message))?);
                 node.style = match style {
                     ScalarStyle::SingleQuoted => Style::SingleQuoted,
                     ScalarStyle::Literal | ScalarStyle::Folded => {
@@ -155,7 +164,7 @@ impl Reader<'_> {
                 let (bytes, depth) = extent(node);
                 self.alias_bytes += bytes;
                 if self.alias_bytes > ALIAS_BYTES || self.open.len() + depth > MAX_DEPTH {
-                    return Err(here.error("the aliases expand to more than a node would take"));
+                    return Err(here.error("the aliases expand to too much data"));
                 }
                 self.place(node.clone(), 0);
             }
@@ -168,7 +177,10 @@ impl Reader<'_> {
             Event::SequenceEnd | Event::MappingEnd => {
                 if let Some(mut open) = self.open.pop() {
                     open.node.value = if open.node.is_map() {
-                        Value::Map(fields(open.children)?)
+                        Value::Map(match self.dialect {
+                            Dialect::Strict => fields(open.children)?,
+                            Dialect::Kubectl => manifests::fields(open.children)?,
+                        })
                     } else {
                         Value::List(open.children)
                     };
@@ -222,6 +234,16 @@ fn extent(node: &Node) -> (usize, usize) {
     children.fold((own, 1), |(bytes, depth), child| {
         (bytes + child.0, depth.max(child.1 + 1))
     })
+}
+
+fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Value, &'static str> {
+    match tag {
+        None if !is_plain => Ok(Value::Text(text.to_owned())),
+        Some("" | "str") => Ok(Value::Text(text.to_owned())),
+        None | Some("int" | "float" | "bool" | "null") => Ok(Value::unquoted(text)),
+        Some("binary") => Err("a YAML tag is not read here; remove it"),
+        Some(_) => Err("a YAML tag is not read here; remove it, or quote the value"),
+    }
 }
 
 fn fields(children: Vec<Node>) -> Result<Vec<(String, Node)>, Error> {
