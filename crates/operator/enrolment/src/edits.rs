@@ -1,4 +1,4 @@
-//! Changes that people make to Machines and clusters. What Git owns is not changed.
+//! Manual changes to Machines and clusters. Changes to objects that are managed from Git are rejected.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -18,16 +18,16 @@ use crate::manifests;
 /// The field manager of these changes.
 const EDITOR: &str = "nico";
 
-/// Field managers of changes by hand, which nothing repeats.
-const BY_HAND: [&str; 3] = [EDITOR, "kubectl-edit", "kubectl-patch"];
+/// Field managers of one-off manual changes. No tool reapplies their fields.
+const MANUAL_MANAGERS: [&str; 3] = [EDITOR, "kubectl-edit", "kubectl-patch"];
 
-/// How often a change is made anew because a controller wrote in between.
-const TRIES: usize = 5;
+/// The number of attempts at an update that conflicts with a controller's write.
+const MAX_ATTEMPTS: usize = 5;
 
-/// Labels to set, and without a value those to remove.
+/// Label changes by name: `Some` sets the label, and `None` removes it.
 pub type LabelChanges = BTreeMap<String, Option<String>>;
 
-/// A kind whose objects can be changed.
+/// A resource type that this module can edit.
 pub trait Editable:
     Resource<DynamicType = ()> + Clone + Debug + Serialize + DeserializeOwned
 {
@@ -38,22 +38,22 @@ impl<K> Editable for K where
 {
 }
 
-/// Reads labels as `kubectl label` does, apart by commas or spaces: `role=worker, rack-`.
+/// Parses label changes in the syntax of `kubectl label`, separated by commas or spaces: `role=worker, rack-`.
 ///
 /// # Errors
-/// When a word is neither `name=value` nor `name-`, or one of NICO's own labels.
+/// If an entry is neither `name=value` nor `name-`, or names a label that NICO manages.
 pub fn parse_labels(text: &str) -> Result<LabelChanges, Error> {
     let words = text.split([',', ' ', '\t']).filter(|word| !word.is_empty());
     words
         .map(
             |word| match (word.split_once('='), word.strip_suffix('-')) {
                 _ if word.starts_with("nico.homystack.com/") => Err(Error::Refused(format!(
-                    "{word:?} is a label that NICO sets itself"
+                    "cannot change {word:?}: NICO manages this label"
                 ))),
                 (Some((name, value)), _) => Ok((name.to_owned(), Some(value.to_owned()))),
                 (None, Some(name)) => Ok((name.to_owned(), None)),
                 (None, None) => Err(Error::Refused(format!(
-                    "{word:?} is no label: write name=value, or name- to remove one"
+                    "invalid label {word:?}; use name=value to set a label, or name- to remove it"
                 ))),
             },
         )
@@ -70,12 +70,18 @@ pub fn relabel(object: &mut impl ResourceExt, changes: &LabelChanges) {
     }
 }
 
-/// Refuses a change of an object in which a tool that applies files owns `fields`, a JSON pointer into
-/// `fieldsV1`.
-pub(crate) fn refuse_if_in_git<K: Editable>(changed: &K, fields: &str) -> Result<(), Error> {
+/// Rejects a change if `fields`, a JSON pointer into `fieldsV1`, is owned by a tool that applies files, such as
+/// Flux or `nico apply`.
+pub(crate) fn reject_if_managed_from_git<K: Editable>(
+    changed: &K,
+    fields: &str,
+) -> Result<(), Error> {
     let owner = changed.managed_fields().iter().find_map(|entry| {
         entry.fields_v1.as_ref()?.0.pointer(fields)?;
-        entry.manager.clone().filter(|it| !BY_HAND.contains(&&**it))
+        entry
+            .manager
+            .clone()
+            .filter(|it| !MANUAL_MANAGERS.contains(&&**it))
     });
     owner.map_or(Ok(()), |manager| {
         Err(Error::OwnedByGit {
@@ -86,40 +92,42 @@ pub(crate) fn refuse_if_in_git<K: Editable>(changed: &K, fields: &str) -> Result
     })
 }
 
-/// Changes spec or labels of an object, and gives it.
+/// Changes the spec or labels of an object and returns the updated object.
 ///
 /// # Errors
-/// [`Error::OwnedByGit`] with the YAML to commit, or what the API says.
+/// [`Error::OwnedByGit`] with the YAML to commit, or an error from the API server.
 pub async fn edit<K: Editable>(
     api: &Api<K>,
     name: &str,
     change: impl Fn(&mut K),
 ) -> Result<K, Error> {
-    edit_unless_in_git(api, name, "/f:spec", change).await
+    edit_unless_managed_from_git(api, name, "/f:spec", change).await
 }
 
-pub(crate) async fn edit_unless_in_git<K: Editable>(
+pub(crate) async fn edit_unless_managed_from_git<K: Editable>(
     api: &Api<K>,
     name: &str,
     fields: &str,
     change: impl Fn(&mut K),
 ) -> Result<K, Error> {
-    let mut tries = 1;
+    let mut attempt = 1;
     loop {
         let mut object = api.get(name).await?;
         change(&mut object);
-        refuse_if_in_git(&object, fields)?;
-        match api.replace(name, &by_hand(), &object).await {
-            Err(kube::Error::Api(status)) if status.code == 409 && tries < TRIES => tries += 1,
+        reject_if_managed_from_git(&object, fields)?;
+        match api.replace(name, &post_params(), &object).await {
+            Err(kube::Error::Api(status)) if status.code == 409 && attempt < MAX_ATTEMPTS => {
+                attempt += 1
+            }
             written => return Ok(written?),
         }
     }
 }
 
-/// Sets an annotation that asks a controller for something, also on what Git owns.
+/// Sets an annotation that requests an action from a controller. This is allowed on objects managed from Git.
 ///
 /// # Errors
-/// What the API says.
+/// If the API request fails.
 pub async fn annotate<K: Editable>(
     api: &Api<K>,
     name: &str,
@@ -130,15 +138,15 @@ pub async fn annotate<K: Editable>(
     Ok(api.patch(name, &PatchParams::apply(EDITOR), &patch).await?)
 }
 
-/// Has an object reconciled now, and what is stalled tried again.
+/// Requests an immediate reconciliation of an object, which also retries stalled work.
 ///
 /// # Errors
-/// What the API says.
+/// If the API request fails.
 pub async fn reconcile<K: Editable>(api: &Api<K>, name: &str) -> Result<K, Error> {
     annotate(api, name, RECONCILE_AT, &Timestamp::now().to_string()).await
 }
 
-/// Publishes what a person did.
+/// Records a user's action as an Event on the object.
 pub async fn record(events: &Events, object: &impl Editable, reason: &'static str, note: String) {
     let event = Event {
         kind: EventKind::Normal,
@@ -149,7 +157,7 @@ pub async fn record(events: &Events, object: &impl Editable, reason: &'static st
     events.publish(object, event).await;
 }
 
-pub(crate) fn by_hand() -> PostParams {
+pub(crate) fn post_params() -> PostParams {
     PostParams {
         field_manager: Some(EDITOR.to_owned()),
         ..PostParams::default()

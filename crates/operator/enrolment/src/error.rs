@@ -1,52 +1,52 @@
-//! Errors of enrolment.
+//! The error type of this crate.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Something that a person asked for was not done.
+/// An operation that the user requested has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The request cannot be met; the text says what to do instead.
+    /// The request is invalid or not allowed. The message explains what to do instead.
     #[error("{0}")]
     Refused(String),
-    /// The change belongs into Git.
+    /// The object is managed from a file, so the change must be made in Git.
     #[error(
-        "{object} is applied from a file ({manager}), which would undo the change; commit this instead:\n\n{yaml}"
+        "cannot change {object}: it is applied from a file by {manager}, which would undo the change; commit this instead:\n\n{yaml}"
     )]
     OwnedByGit {
-        /// Kind and name.
+        /// The kind and name of the object.
         object: String,
         /// The field manager that owns its spec.
         manager: String,
-        /// The object with the change.
+        /// The manifest of the object with the change applied.
         yaml: String,
     },
-    /// The management API refused, or did not answer.
-    #[error("a request to the management API failed")]
+    /// The API server of the management cluster rejected a request or did not respond.
+    #[error("a request to the management cluster failed")]
     Api(#[from] kube::Error),
-    /// A machine cannot be logged in to.
+    /// The SSH connection to a machine failed.
     #[error(transparent)]
     Connect(#[from] nico_ssh::ConnectError),
     /// The credentials of a machine cannot be read.
     #[error(transparent)]
     Access(#[from] nico_ssh::AccessError),
-    /// A command on a machine did not end.
+    /// A command on a machine did not finish.
     #[error(transparent)]
     Run(#[from] nico_ssh::RunError),
     /// A program failed.
     #[error("{program} failed: {said}")]
     Program {
-        /// The program.
+        /// The name of the program.
         program: String,
         /// Its standard error.
         said: String,
     },
     /// A file cannot be read or written.
-    #[error("cannot use {}", path.display())]
+    #[error("cannot access {}", path.display())]
     File {
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// Why.
+        /// The error from the operating system.
         source: io::Error,
     },
 }

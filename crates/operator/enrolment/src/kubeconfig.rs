@@ -1,4 +1,4 @@
-//! The kubeconfig of a cluster, and its merge into that of a person.
+//! Fetches the kubeconfig of a workload cluster and merges it into the user's kubeconfig.
 
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 
 use crate::error::Error;
 
-/// The kubeconfig that the operator has published.
+/// Returns the kubeconfig that the operator has published for a workload cluster.
 ///
 /// # Errors
-/// When there is none yet, or it may not be read.
+/// If there is no kubeconfig yet, or its Secret cannot be read.
 pub async fn fetch(client: &Client, cluster: &KubernetesCluster) -> Result<String, Error> {
     let name = cluster.name_any();
     let missing = || {
         Error::Refused(format!(
-            "{name} has no kubeconfig yet; `nico status {name}` says what it waits for"
+            "cluster {name} has no kubeconfig yet; run `nico status {name}` to see what it is waiting for"
         ))
     };
     let secret = cluster
@@ -35,11 +35,11 @@ pub async fn fetch(client: &Client, cluster: &KubernetesCluster) -> Result<Strin
         .ok_or_else(missing)
 }
 
-/// Adds cluster, user and context of `published` to `own`, all under `name`. Everything else stays, the current
-/// context too if there is one. Pure.
+/// Adds the cluster, user and context of `published` to the user's kubeconfig `own`, all named `name`. Other
+/// entries are kept, and so is the current context if one is set.
 ///
 /// # Errors
-/// When a text is no kubeconfig, or another cluster has the name and `replace` is false.
+/// If either text is not a kubeconfig, or if `name` is used for a different cluster and `replace` is false.
 pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<String, Error> {
     let (mut own, published) = (parse(own)?, parse(published)?);
     let cluster = &published["clusters"][0]["cluster"];
@@ -61,12 +61,12 @@ pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<St
     ] {
         let mut entries = own[list].as_array().cloned().unwrap_or_default();
         match entries.iter_mut().find(|entry| entry["name"] == name) {
-            // It may have a namespace by now.
+            // The user may have set a namespace in the context.
             Some(_) if is_update && field == "context" => {}
             Some(entry) if is_update || replace => entry[field] = value.clone(),
             Some(_) => {
                 return Err(Error::Refused(format!(
-                    "it has another {field} named {name}: choose a --name, or replace it with --force"
+                    "a different {field} named {name} already exists; choose another name with --name, or replace it with --force"
                 )));
             }
             None => entries.push(json!({"name": name, field: value})),
@@ -79,13 +79,13 @@ pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<St
     Ok(serde_saphyr::to_string(&own).expect("JSON can be written as YAML"))
 }
 
-/// An error quotes nothing of the text, which holds keys.
+/// The error omits the parser's message, which could quote a private key.
 fn parse(text: &str) -> Result<Value, Error> {
     match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
         Ok([]) => Ok(json!({"apiVersion": "v1", "kind": "Config"})),
         Ok([config]) if config.is_object() => Ok(config.clone()),
         _ => Err(Error::Refused(
-            "it is no kubeconfig; `kubectl config view` says what is wrong".to_owned(),
+            "the file is not a valid kubeconfig; run `kubectl config view` for details".to_owned(),
         )),
     }
 }
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_merge_keeps_what_is_there_and_renews_its_own() {
+    fn a_merge_keeps_other_entries_and_updates_its_own() {
         let own = "\u{feff}current-context: work\r\nclusters: null\r\nusers: [{name: work, user: {new-field: 'no'}}]\r\n";
         let once = merge(own, &published("a", "old"), "home", false).unwrap();
         let twice = parse(&merge(&once, &published("a", "new"), "home", false).unwrap()).unwrap();

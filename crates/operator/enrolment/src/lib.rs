@@ -1,10 +1,11 @@
-//! From computers to a first cluster: what a person does once, on the command line or the web page.
+//! Operations that the CLI and the web UI share, from enrolling hosts to creating the first cluster.
 //!
-//! - [`Fleet`]: adds machines over SSH, accepts them, lets them blink
-//! - [`edits`]: changes to objects, unless Git owns them; [`manifests`]: objects as files in Git
-//! - [`init`]: a flake repository for the machines at hand
-//! - [`preflight`]: whether a flake fits its cluster
-//! - [`kubeconfig`]: the kubeconfig of a cluster, merged into that of a person
+//! - [`Fleet`]: adds, accepts, identifies and reboots machines over SSH
+//! - [`edits`]: changes objects that are not managed from Git
+//! - [`manifests`]: writes, reads and applies manifests
+//! - [`init`]: creates a flake repository for the enrolled machines
+//! - [`preflight`]: checks a flake against the cluster that will use it
+//! - [`kubeconfig`]: fetches a workload cluster's kubeconfig and merges it into the user's
 
 pub mod edits;
 mod error;

@@ -9,7 +9,7 @@ use nico_runtime::category::{Categorized, Category};
 pub enum GitError {
     /// There is no repository at the URL, or it is hidden from who asks.
     #[error(
-        "there is no Git repository at {url}, or it is hidden without the right credentials; check gitRepo and credentialsRef"
+        "cannot find a Git repository at {url}: it does not exist, or the credentials do not give access to it; check gitRepo and credentialsRef"
     )]
     RepositoryNotFound {
         /// The URL, without user information.
@@ -24,13 +24,15 @@ pub enum GitError {
         reference: String,
     },
     /// The repository is there and has no commit at all.
-    #[error("{url} has no default branch: it is empty; push a commit to it, or set ref")]
+    #[error(
+        "{url} has no default branch because the repository is empty; push a commit, or set ref"
+    )]
     Empty {
         /// The URL, without user information.
         url: String,
     },
     /// The server does not accept the credentials, or wants some.
-    #[error("{url} does not let us in ({answer}); check the Secret of credentialsRef")]
+    #[error("cannot authenticate to {url}: {answer}; check the Secret named in credentialsRef")]
     AuthenticationFailed {
         /// The URL, without user information.
         url: String,
@@ -38,7 +40,9 @@ pub enum GitError {
         answer: String,
     },
     /// The credentials are for another kind of URL.
-    #[error("the credentials are for {wanted}, but {url} is none; set {instead} in the Secret")]
+    #[error(
+        "the credentials require {wanted} and cannot be used for {url}; set {instead} in the Secret"
+    )]
     UnusableCredentials {
         /// The URL, without user information.
         url: String,
@@ -49,7 +53,7 @@ pub enum GitError {
     },
     /// Somebody wrote a password into the URL.
     #[error(
-        "the URL of {url} has a password in it, which everybody sees who sees the object; take it out, and name a Secret with username and password in credentialsRef"
+        "the URL {url} contains a password, which anyone who can read the object can see; remove it, and set credentialsRef to a Secret with username and password"
     )]
     PasswordInUrl {
         /// The URL, without user information.
@@ -57,7 +61,7 @@ pub enum GitError {
     },
     /// The server shows a host key that is not trusted.
     #[error(
-        "the SSH host key of {url} is not trusted ({answer}); compare it with the key that the server's owner publishes, and put that one into the Secret under known_hosts"
+        "the SSH host key of {url} is not trusted ({answer}); add the host key that the server's owner publishes to known_hosts in the Secret"
     )]
     HostKeyRejected {
         /// The URL, without user information.
@@ -67,7 +71,7 @@ pub enum GitError {
     },
     /// The server shows a certificate that is not trusted.
     #[error(
-        "the certificate of {url} is not trusted ({answer}); when it is of an authority of your own, start the operator with GIT_SSL_CAINFO set to a file with the authority's certificate"
+        "the certificate of {url} is not trusted ({answer}); for a private CA, start the operator with GIT_SSL_CAINFO set to a file with the CA certificate"
     )]
     CertificateRejected {
         /// The URL, without user information.
@@ -76,7 +80,7 @@ pub enum GitError {
         answer: String,
     },
     /// The server did not answer.
-    #[error("the Git server of {url} cannot be reached: {answer}")]
+    #[error("cannot reach the Git server of {url}: {answer}")]
     Unreachable {
         /// The URL, without user information.
         url: String,
@@ -84,7 +88,7 @@ pub enum GitError {
         answer: String,
     },
     /// The server took too long.
-    #[error("the Git server of {url} did not answer within {} s", deadline.as_secs())]
+    #[error("the Git server of {url} did not respond within {} s", deadline.as_secs())]
     TimedOut {
         /// The URL, without user information.
         url: String,
@@ -92,7 +96,7 @@ pub enum GitError {
         deadline: Duration,
     },
     /// `git` failed in another way.
-    #[error("git failed with {url}: {answer}")]
+    #[error("git failed for {url}: {answer}")]
     Failed {
         /// The URL, without user information.
         url: String,
@@ -100,7 +104,7 @@ pub enum GitError {
         answer: String,
     },
     /// The private key cannot be used.
-    #[error("the private key for {url} cannot be used")]
+    #[error("cannot use the private key for {url}")]
     PrivateKey {
         /// The URL, without user information.
         url: String,
@@ -108,13 +112,13 @@ pub enum GitError {
         source: nico_ssh::KeyError,
     },
     /// The SSH agent that hands the key to `git` could not be started.
-    #[error("cannot hand the private key to git")]
+    #[error("cannot pass the private key to git")]
     Agent(#[source] nico_ssh::AgentError),
     /// User name and password could not be handed to `git`.
-    #[error("cannot hand user name and password to git")]
+    #[error("cannot pass the username and password to git")]
     Login(#[source] std::io::Error),
     /// The program could not be started.
-    #[error("cannot start git: is it installed and in PATH?")]
+    #[error("cannot start git; is it installed and in PATH?")]
     Start(#[source] std::io::Error),
     /// The host keys of the Secret could not be handed to `ssh`.
     #[error("cannot write known_hosts for ssh")]

@@ -13,13 +13,11 @@ use crate::error::GitError;
 #[derive(Debug, thiserror::Error)]
 pub enum LargeFileError {
     /// `git` has no command for it.
-    #[error(
-        "git-lfs is not in the PATH of the operator; install it beside git (Debian's package git-lfs)"
-    )]
+    #[error("git-lfs is not in the operator's PATH; install it (on Debian, the package git-lfs)")]
     ProgramMissing,
     /// It was never uploaded, or was removed.
     #[error(
-        "the server does not have it; upload it with `git lfs push --all <remote>` from where it is"
+        "the file is missing on the Git LFS server; run `git lfs push --all <remote>` in a clone that has it"
     )]
     ContentMissing,
     /// The server, or the way to it.

@@ -23,7 +23,7 @@ impl Login {
         {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
-                "there is a line break in it",
+                "the username or password contains a line break",
             ));
         }
         let answer = format!("username={username}\npassword={password}\n");

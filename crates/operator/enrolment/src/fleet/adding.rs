@@ -1,4 +1,4 @@
-//! Adds a computer that is reached over SSH as a pending Machine.
+//! Enrolls a host over SSH as a pending Machine.
 
 use std::net::IpAddr;
 
@@ -9,26 +9,26 @@ use nico_api::names::MachineName;
 use nico_api::references::SecretReference;
 use nico_api::{Machine, MachineSpec, labels};
 use nico_cluster_plan::plan::configuration::SSH_KEY;
+use nico_process::Command;
 use nico_ssh::{ConnectError, Deadlines, HostKeys, PublicKey, Session, connect, encode, quote};
-use tokio::process::Command;
 
-use super::{DEADLINE, Destination, Fleet};
+use super::{Destination, Fleet, SCRIPT_TIMEOUT};
 use crate::error::Error;
 use crate::{edits, programs};
 
-/// The Secret with the key that NICO makes for the machines of a namespace.
+/// The name of the Secret with the SSH key that NICO generates for the machines of a namespace.
 pub const KEY_SECRET: &str = "nico-machines";
 
 const AUTHORIZE: &str = include_str!("authorize.sh");
 
-/// Host names of installers, which tell no machine from another.
-const NAMELESS: [&str; 3] = ["localhost", "nixos", "nixos-installer"];
+/// Default host names of installers, which do not identify a machine.
+const GENERIC_HOST_NAMES: [&str; 3] = ["localhost", "nixos", "nixos-installer"];
 
 impl Fleet {
-    /// The public half of the key in [`KEY_SECRET`], which is made at the first use.
+    /// Returns the public key of [`KEY_SECRET`]. The Secret is created on first use.
     ///
     /// # Errors
-    /// When the Secret cannot be made, or holds something else.
+    /// If the Secret cannot be created, or does not contain an SSH key.
     pub async fn public_key(&self) -> Result<String, Error> {
         let secret = Secret {
             metadata: ObjectMeta {
@@ -40,18 +40,18 @@ impl Fleet {
             ..Secret::default()
         };
         let secrets = Api::namespaced(self.client.clone(), &self.namespace);
-        match secrets.create(&edits::by_hand(), &secret).await {
+        match secrets.create(&edits::post_params(), &secret).await {
             Err(kube::Error::Api(status)) if status.code == 409 => {}
-            made => drop(made?),
+            created => drop(created?),
         }
         Ok(self.public_keys(&self.pending("new", 22)).await?.concat())
     }
 
-    /// Makes a pending Machine with the host key that the computer shows, or gives the one that has its
-    /// address. Where NICO's key is not accepted yet, the person's `ssh` puts it there, with `ssh_arguments`.
+    /// Creates a pending Machine with the key that the host presents, or returns the Machine that already has this
+    /// address. If the host does not accept NICO's SSH key yet, runs the user's `ssh` with `ssh_arguments` to add it.
     ///
     /// # Errors
-    /// When nobody can log in, or the name is taken.
+    /// If neither NICO nor the user can log in, or the name is taken.
     pub async fn add(
         &self,
         destination: &Destination,
@@ -60,33 +60,36 @@ impl Fleet {
     ) -> Result<Machine, Error> {
         let mut machine = self.pending(&destination.host, destination.port);
         let known = self.machines().list(&ListParams::default()).await?.items;
-        let is_there = |it: &&Machine| {
+        let has_same_address = |it: &&Machine| {
             it.spec.address() == machine.spec.address() && it.spec.port() == destination.port
         };
-        if let Some(same) = known.iter().find(is_there) {
+        if let Some(same) = known.iter().find(has_same_address) {
             return Ok(same.clone());
         }
         let session = self.log_in(&machine, destination, ssh_arguments).await?;
         let host_key = encode(session.host_key());
-        let answer = session.run("uname -n", b"", DEADLINE).await?;
+        let output = session.run("uname -n", b"", SCRIPT_TIMEOUT).await?;
         session.close().await;
         if let Some(same) = known
             .iter()
             .find(|it| it.spec.ssh_host_keys.contains(&host_key))
         {
             return Err(Error::Refused(format!(
-                "it has the host key of Machine {}: change the address of that one, or give a cloned machine a \
-                 host key of its own",
+                "the host has the same SSH host key as Machine {}; if the host has moved, change the address of \
+                 that Machine, and if it is a clone, generate a new host key",
                 same.name_any()
             )));
         }
-        let own = own_name(&String::from_utf8_lossy(&answer.stdout));
+        let own = name_from_host_name(&String::from_utf8_lossy(&output.stdout));
         let own = own.filter(|own| known.iter().all(|it| it.name_any() != own.as_str()));
         if let Some(name) = name.or(own.as_ref()) {
             machine.metadata.name = Some(name.to_string());
         }
         machine.spec.ssh_host_keys = vec![host_key];
-        let machine = self.machines().create(&edits::by_hand(), &machine).await?;
+        let machine = self
+            .machines()
+            .create(&edits::post_params(), &machine)
+            .await?;
         edits::record(
             &self.events,
             &machine,
@@ -117,7 +120,7 @@ impl Fleet {
         }
     }
 
-    /// A pending Machine that is named after its address.
+    /// Builds a pending Machine that is named after its address.
     fn pending(&self, host: &str, port: u16) -> Machine {
         let is_address = host.parse::<IpAddr>().is_ok();
         let spec = MachineSpec {
@@ -147,8 +150,8 @@ impl Fleet {
     }
 }
 
-/// Does what `ssh-copy-id` does, for root. Gives the host keys, which came over a connection that the person's
-/// `known_hosts` vouches for.
+/// Authorizes `key` for root, like `ssh-copy-id`. Returns the host's public keys, which can be trusted because
+/// the user's `known_hosts` verified the connection.
 async fn authorize(
     destination: &Destination,
     key: &str,
@@ -160,15 +163,17 @@ async fn authorize(
     let mut ssh = Command::new("ssh");
     ssh.args(ssh_arguments)
         .args(["-p", &port.to_string(), "-l", user, "--", host, &script]);
-    let answer = programs::output(&mut ssh).await?;
-    let keys = answer
+    let output = programs::output(&mut ssh).await?;
+    let keys = output
         .lines()
         .filter_map(|line| line.parse::<PublicKey>().ok());
     Ok(keys.collect())
 }
 
-/// The first label of a host name, if it can name a Machine.
-fn own_name(host_name: &str) -> Option<MachineName> {
+/// Returns the first label of a host name, if it is usable as a Machine name.
+fn name_from_host_name(host_name: &str) -> Option<MachineName> {
     let name = host_name.trim().split('.').next()?.to_lowercase();
-    name.parse().ok().filter(|_| !NAMELESS.contains(&&*name))
+    name.parse()
+        .ok()
+        .filter(|_| !GENERIC_HOST_NAMES.contains(&&*name))
 }

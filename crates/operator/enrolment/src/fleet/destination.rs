@@ -1,14 +1,14 @@
-//! SSH destinations as people type them.
+//! Parses the SSH destinations that users enter.
 
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
-/// `[user@]host[:port]`.
+/// An SSH destination: `[user@]host[:port]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// Who the person logs in as.
+    /// The user to log in as.
     pub user: String,
-    /// Name or address, IPv6 without brackets.
+    /// The host name or IP address. An IPv6 address has no brackets.
     pub host: String,
     /// Port of the SSH server.
     pub port: u16,
@@ -19,7 +19,7 @@ impl FromStr for Destination {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const FORM: &str =
-            "write [user@]host[:port], such as 10.0.0.11, nixos@box.lan or [fd00::11]:2222";
+            "expected [user@]host[:port], such as 10.0.0.11, nixos@box.lan or [fd00::11]:2222";
         let text = text.trim().trim_start_matches("ssh://");
         let (user, rest) = text.split_once('@').unwrap_or(("root", text));
         let is_ipv6 = |text: &str| text.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_ok();
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_destination_is_read_as_ssh_users_write_it() {
+    fn destinations_are_parsed_in_the_usual_ssh_forms() {
         for (text, expected) in [
             (" 10.0.0.1 ", ("root", "10.0.0.1", 22)),
             ("ssh://nixos@Box.LAN:2222", ("nixos", "box.lan", 2222)),

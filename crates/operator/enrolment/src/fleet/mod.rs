@@ -1,4 +1,4 @@
-//! The machines of one namespace: adds them, accepts them, lets them blink.
+//! Operations on the machines of one namespace: add, accept, identify, reboot, and trust a host key.
 
 mod adding;
 mod destination;
@@ -22,8 +22,8 @@ pub use destination::Destination;
 
 const BLINK: &str = include_str!("blink.sh");
 
-/// How long a script may take on a machine.
-const DEADLINE: Duration = Duration::from_secs(60);
+/// The timeout of a script on a host.
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The machines of one namespace.
 pub struct Fleet {
@@ -34,32 +34,36 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// Reaches the machines with the host keys that the operator has pinned, beside its Lease. Events name
-    /// `reporter` as the one who acted.
+    /// Opens the machines of `namespace`. SSH connections use the host keys that the operator has pinned, which
+    /// are stored in the namespace of its Lease. Events name `reporter` as their source.
     ///
     /// # Errors
-    /// When the Leases cannot be listed.
+    /// If the Leases cannot be listed.
     pub async fn open(client: Client, namespace: &str, reporter: &str) -> Result<Self, Error> {
         let by_name = ListParams::default().fields(&format!("metadata.name={}", operator::LEASE));
         let leases = Api::<Lease>::all(client.clone()).list(&by_name).await?;
         let leading = leases
             .iter()
             .max_by_key(|it| it.spec.as_ref().map(|spec| &spec.renew_time));
-        let of_operator = leading.and_then(|lease| lease.metadata.namespace.as_deref());
+        let operator_namespace = leading.and_then(|lease| lease.metadata.namespace.as_deref());
         Ok(Self {
-            access: Access::new(client.clone(), of_operator.unwrap_or(namespace), false),
+            access: Access::new(
+                client.clone(),
+                operator_namespace.unwrap_or(namespace),
+                false,
+            ),
             events: Events::new(client.clone(), reporter),
             namespace: namespace.to_owned(),
             client,
         })
     }
 
-    /// The Machines in the API.
+    /// Returns the API client for the Machines of the namespace.
     pub fn machines(&self) -> Api<Machine> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// A pending machine as it is when it was accepted. Pure.
+    /// Returns a pending machine as it will be once accepted, without writing it.
     pub fn accepted(
         pending: &Machine,
         name: Option<&MachineName>,
@@ -75,11 +79,11 @@ impl Fleet {
         machine
     }
 
-    /// Lets clusters select a pending machine. Under another name it is a new object; asking again ends what
-    /// was cut off in between.
+    /// Accepts a pending machine, so that clusters can select it. Renaming creates a new Machine and deletes the
+    /// pending one; if that is interrupted, repeating the call completes it.
     ///
     /// # Errors
-    /// When the machine is not pending, the name is taken, or Git owns what would change.
+    /// If the machine is not pending, the name is taken, or the fields to change are managed from Git.
     pub async fn accept(
         &self,
         pending: &str,
@@ -90,12 +94,13 @@ impl Fleet {
         let machine = api.get(pending).await?;
         if !machine.is_pending() {
             return Err(Error::Refused(format!(
-                "Machine {pending} is accepted already"
+                "Machine {pending} is already accepted"
             )));
         }
         let accepted = if name.is_none_or(|name| name.as_str() == pending) {
             let accept = |machine: &mut Machine| *machine = Self::accepted(machine, None, changes);
-            edits::edit_unless_in_git(&api, pending, "/f:spec/f:maintenance", accept).await?
+            edits::edit_unless_managed_from_git(&api, pending, "/f:spec/f:maintenance", accept)
+                .await?
         } else {
             let renamed = self
                 .recreate(Self::accepted(&machine, name, changes))
@@ -108,26 +113,29 @@ impl Fleet {
         Ok(accepted)
     }
 
-    async fn recreate(&self, wanted: Machine) -> Result<Machine, Error> {
-        edits::refuse_if_in_git(&wanted, "/f:spec")?;
-        let name = wanted.name_any();
+    async fn recreate(&self, desired: Machine) -> Result<Machine, Error> {
+        edits::reject_if_managed_from_git(&desired, "/f:spec")?;
+        let name = desired.name_any();
         match self.machines().get_opt(&name).await? {
-            Some(same) if same.spec == wanted.spec => Ok(same),
+            Some(same) if same.spec == desired.spec => Ok(same),
             Some(_) => Err(Error::Refused(format!(
-                "another Machine is named {name}; choose another name"
+                "a Machine named {name} already exists; choose another name"
             ))),
             None => {
-                let mut machine = Machine::new(&name, wanted.spec);
-                machine.metadata.labels = wanted.metadata.labels;
-                Ok(self.machines().create(&edits::by_hand(), &machine).await?)
+                let mut machine = Machine::new(&name, desired.spec);
+                machine.metadata.labels = desired.metadata.labels;
+                Ok(self
+                    .machines()
+                    .create(&edits::post_params(), &machine)
+                    .await?)
             }
         }
     }
 
-    /// Reads the disks of a machine in bursts for ten seconds, so that their light shows which box it is.
+    /// Reads a host's disks in bursts for ten seconds, so that the activity light identifies the host.
     ///
     /// # Errors
-    /// When it cannot be reached, or no disk can be read.
+    /// If the host is unreachable, or no disk can be read.
     pub async fn blink(&self, name: &str) -> Result<(), Error> {
         let machine = self.machines().get(name).await?;
         self.run(&machine, BLINK).await?;
@@ -135,49 +143,49 @@ impl Fleet {
             &self.events,
             &machine,
             "Blinked",
-            "let the disk light blink".to_owned(),
+            "blinked the disk activity light".to_owned(),
         )
         .await;
         Ok(())
     }
 
-    /// Logs in to a machine as the operator does.
+    /// Opens an SSH session to a machine with the operator's credentials and host keys.
     ///
     /// # Errors
-    /// When there is no such Machine, or it cannot be reached.
+    /// If the Machine does not exist or the host is unreachable.
     pub async fn session(&self, name: &str) -> Result<Session, Error> {
         let machine = self.machines().get(name).await?;
         Ok(self.access.connect(&machine, &Deadlines::default()).await?)
     }
 
-    /// Trusts the host key that a machine shows now, provided that it has this fingerprint.
+    /// Trusts the host key that a machine currently presents, if the key has this fingerprint.
     ///
     /// # Errors
-    /// When it shows another one, or Git owns the keys in its spec.
+    /// If the fingerprint differs, or the host keys in the spec are managed from Git.
     pub async fn trust(&self, name: &str, fingerprint: &str) -> Result<Machine, Error> {
         let (api, deadlines) = (self.machines(), Deadlines::default());
         let machine = api.get(name).await?;
-        let shown = match self.access.connect(&machine, &deadlines).await {
+        let presented = match self.access.connect(&machine, &deadlines).await {
             Err(ConnectError::HostKeyChanged { seen, .. }) => *seen,
             session => session?.host_key().clone(),
         };
-        if nico_ssh::fingerprint(&shown) != fingerprint {
+        if nico_ssh::fingerprint(&presented) != fingerprint {
             return Err(Error::Refused(format!(
-                "the host key that {name} shows has another fingerprint"
+                "cannot trust the host key of {name}: the host presents a key with a different fingerprint"
             )));
         }
         match machine.spec.ssh_host_keys.is_empty() {
             true => edits::annotate(&api, name, labels::RESET_HOST_KEY, fingerprint).await,
             false => {
                 edits::edit(&api, name, |it| {
-                    it.spec.ssh_host_keys = vec![nico_ssh::encode(&shown)];
+                    it.spec.ssh_host_keys = vec![nico_ssh::encode(&presented)];
                 })
                 .await
             }
         }
     }
 
-    /// The public keys with which NICO logs in to a machine; none where it has only a password.
+    /// Returns the public keys that NICO uses to log in to a machine. Empty if it only uses a password.
     pub(crate) async fn public_keys(&self, machine: &Machine) -> Result<Vec<String>, Error> {
         let target = self.access.target(machine).await?;
         Ok(target
@@ -187,11 +195,11 @@ impl Fleet {
             .collect())
     }
 
-    /// The output of a script that ran as root.
+    /// Runs a script as root on a host and returns its standard output.
     pub(crate) async fn run(&self, machine: &Machine, script: &str) -> Result<String, Error> {
         let session = self.access.connect(machine, &Deadlines::default()).await?;
         let output = session
-            .run_as_root("sh -s", script.as_bytes(), DEADLINE)
+            .run_as_root("sh -s", script.as_bytes(), SCRIPT_TIMEOUT)
             .await?;
         session.close().await;
         match output.success() {

@@ -1,7 +1,7 @@
-//! Reboots a machine, unless its cluster cannot spare it.
+//! Reboots a machine, unless that would disrupt its cluster.
 //!
-//! The reboot of a cluster's machine is a MachineOperation, so that the cluster checks it like any
-//! other disruption and holds its other changes back meanwhile.
+//! A machine in a cluster is rebooted through a MachineOperation, so that the cluster checks the reboot
+//! like any other disruption and delays its other changes until it has finished.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use super::Fleet;
 use crate::edits;
 use crate::error::Error;
 
-/// A timer lets the command answer before the SSH server stops.
+/// The timer lets the command return before the SSH server stops.
 const REBOOT: &str = "systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot";
 
 /// The time that the operator has to start a reboot.
@@ -36,8 +36,8 @@ impl Fleet {
     /// Starts the reboot of a machine. Its Node is not drained.
     ///
     /// # Errors
-    /// When it cannot be reached. Without `force`, also when its cluster cannot spare it, when no
-    /// operator starts the reboot in time, or on an interrupt (Ctrl-C) before that.
+    /// If the host is unreachable. Without `force`, also if its cluster blocks the reboot, if no
+    /// operator starts the reboot in time, or if the user presses Ctrl-C before it starts.
     pub async fn reboot(&self, name: &str, force: bool) -> Result<(), Error> {
         let machine = self.machines().get(name).await?;
         let cluster = match machine.label(labels::CLUSTER) {
@@ -60,11 +60,14 @@ impl Fleet {
     ) -> Result<(), Error> {
         let name = machine.name_any();
         let operations = self.operations();
-        let operation = match operations.create(&edits::by_hand(), &request(&name)).await {
+        let operation = match operations
+            .create(&edits::post_params(), &request(&name))
+            .await
+        {
             // An installation that predates MachineOperation has only the cluster's conditions.
             Err(kube::Error::Api(status)) if status.code == 404 => {
-                if let Some(objection) = objection(cluster) {
-                    return Err(refusal(&name, &objection));
+                if let Some(reason) = blocking_condition(cluster) {
+                    return Err(refusal(&name, &reason));
                 }
                 return self.run(machine, REBOOT).await.map(drop);
             }
@@ -73,7 +76,7 @@ impl Fleet {
         let cluster = cluster.name_any();
         let started = self.await_start(&operation, machine, &cluster).await;
         if matches!(started, Err(Error::Api(_))) {
-            // Left behind, the operation would reboot the machine at some later time.
+            // An operation that is left behind would reboot the machine at some later time.
             operations
                 .delete(&operation, &DeleteParams::default())
                 .await?;
@@ -148,7 +151,7 @@ fn request(machine: &str) -> MachineOperation {
     operation
 }
 
-/// The reason to stop waiting for a pending operation.
+/// Returns the reason to stop waiting for a pending operation, if there is one.
 fn reason_to_withdraw(
     operation: &MachineOperation,
     machine: &Machine,
@@ -164,12 +167,12 @@ fn reason_to_withdraw(
     });
     if let Some(blocker) = blocker.filter(|_| !operation.is_approved()) {
         let (cluster, message) = (cluster.name_any(), printable(&blocker.message));
-        return Some(format!("the cluster {cluster} cannot spare it: {message}"));
+        return Some(format!("cluster {cluster} blocks the reboot: {message}"));
     }
     let seconds = START_TIMEOUT.as_secs();
     is_overdue.then(|| match message(operation) {
         Some(message) => format!("the reboot did not start within {seconds} s: {message}"),
-        None => format!("no operator answered within {seconds} s"),
+        None => format!("no operator responded within {seconds} s"),
     })
 }
 
@@ -178,19 +181,19 @@ fn message(operation: &MachineOperation) -> Option<String> {
     message.map(printable)
 }
 
-fn objection(cluster: &KubernetesCluster) -> Option<String> {
+fn blocking_condition(cluster: &KubernetesCluster) -> Option<String> {
     let conditions = &cluster.status.as_ref()?.conditions;
     let name = cluster.name_any();
     if condition::is_true(conditions, ROLLING_OUT) {
-        return Some(format!("the cluster {name} is in a rollout"));
+        return Some(format!("cluster {name} has a rollout in progress"));
     }
-    (!condition::is_true(conditions, READY)).then(|| format!("the cluster {name} is not Ready"))
+    (!condition::is_true(conditions, READY)).then(|| format!("cluster {name} is not Ready"))
 }
 
 fn refusal(machine: &str, reason: &str) -> Error {
     let reason = reason.trim_end_matches('.');
     Error::Refused(format!(
-        "{machine} was not rebooted: {reason}; see `nico status`, or say --force"
+        "cannot reboot {machine}: {reason}; check `nico status`, or use --force"
     ))
 }
 
@@ -201,7 +204,7 @@ mod tests {
 
     use super::*;
 
-    /// The reason for machine `m` when the cluster has one blocker.
+    /// Returns the reason to withdraw the reboot of machine `m` from a cluster with one blocker.
     fn reason(
         operation: &MachineOperation,
         (blocked, change): (&str, Change),
@@ -227,7 +230,7 @@ mod tests {
         let mut operation = request("m");
         assert_eq!(
             reason(&operation, ("m", Change::Reboot), false).unwrap(),
-            "the cluster home cannot spare it: no quorum"
+            "cluster home blocks the reboot: no quorum"
         );
         assert_eq!(reason(&operation, ("m", Change::Update), false), None);
         assert_eq!(reason(&operation, ("other", Change::Reboot), false), None);
@@ -237,10 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_says_whether_an_operator_answered() {
+    fn a_timeout_reports_whether_an_operator_responded() {
         let (mut operation, unrelated) = (request("m"), ("other", Change::Update));
         let silent = reason(&operation, unrelated, true).unwrap();
-        assert_eq!(silent, "no operator answered within 30 s");
+        assert_eq!(silent, "no operator responded within 30 s");
         operation.status = Some(MachineOperationStatus {
             message: Some("Waiting".to_owned()),
             ..MachineOperationStatus::default()

@@ -1,4 +1,4 @@
-//! The files of a new repository that do not depend on hardware. Pure.
+//! Generates the files of a new repository that do not depend on hardware. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -35,10 +35,10 @@ const EXAMPLE: &[(&str, &str)] = example!(
     "modules/leave-cluster.sh"
 );
 
-/// Contents by path.
+/// File contents by path.
 pub(super) type Files = BTreeMap<String, String>;
 
-/// The example flake, and the manifests of the cluster and its machines.
+/// Returns the example flake, and the manifests of the cluster and its machines.
 pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, Error> {
     let with_inputs = |text: &str| {
         let text = text.replace(&quote(NIXPKGS), &quote(&options.nixpkgs));
@@ -57,7 +57,7 @@ pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, E
     if !workers.is_empty() {
         cluster["spec"]["dataPlane"] = json!({"machines": workers});
     }
-    let delivery = "  # Flake puts join token and SSH key into Nix stores; Host puts both on each machine instead.\n  \
+    let delivery = "  # Flake puts the join token and SSH key into the Nix store; Host copies them to each machine instead.\n  \
                     secretDelivery: Flake\n";
     files.insert(
         "manifests/cluster.yaml".to_owned(),
@@ -68,8 +68,8 @@ pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, E
     Ok(files)
 }
 
-/// Those that were named, else those with the label `role=control-plane`, else the first three, or the first
-/// one: two members of etcd survive no more than one does.
+/// Chooses the control plane nodes: the named machines, otherwise those labeled `role=control-plane`, otherwise the
+/// first three. With fewer than three it chooses one, because two etcd members tolerate no more failures than one.
 fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, Error> {
     let with = |is_role: fn(Option<&str>) -> bool| -> Vec<String> {
         machines
@@ -80,7 +80,7 @@ fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, 
     };
     if let Some(unknown) = named.iter().find(|name| !with(|_| true).contains(name)) {
         return Err(Error::Refused(format!(
-            "{unknown} is no accepted, free Machine; `nico machines` lists them"
+            "{unknown} is not an accepted and available Machine; run `nico machines` to list them"
         )));
     }
     let mut first = with(|role| role != Some("worker"));
@@ -93,7 +93,7 @@ fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, 
     let chosen = choices.into_iter().find(|names| !names.is_empty());
     chosen.ok_or_else(|| {
         Error::Refused(
-            "all machines have the label role=worker; name one with --control-plane".to_owned(),
+            "all machines have the label role=worker; choose a control plane node with --control-plane".to_owned(),
         )
     })
 }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_control_plane_is_named_or_labelled_or_the_first_machines() {
+    fn control_plane_nodes_are_chosen_by_name_then_label_then_order() {
         for (named, roles, expected) in [
             (None, &["", ""][..], Some("0")),
             (None, &["worker", "", "", "", ""], Some("123")),

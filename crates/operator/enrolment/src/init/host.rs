@@ -1,4 +1,4 @@
-//! The files in `hosts/` of one machine, from its facts and the answer of `survey.sh`. Pure.
+//! Generates a machine's files in `hosts/` from its hardware facts and the output of `survey.sh`. No I/O.
 
 use kube::ResourceExt;
 use nico_api::Machine;
@@ -10,13 +10,13 @@ use serde_json::Value;
 pub(super) struct Host {
     /// `hosts/<name>.nix`.
     pub(super) module: String,
-    /// `hosts/hardware/<name>.nix`, where NixOS stays.
+    /// `hosts/hardware/<name>.nix`, for a host that keeps its NixOS installation.
     pub(super) hardware: Option<String>,
-    /// What becomes of the machine, or what the person still has to write.
+    /// Describes what will happen to the host, or what the user still has to configure.
     pub(super) note: String,
 }
 
-/// Where a choice could cost data, the module does not evaluate before a person has made it.
+/// Generates the files. If a wrong guess could destroy data, the module fails to evaluate until the user decides.
 pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
     let fact = |name| {
         machine
@@ -30,7 +30,7 @@ pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
         _ => from_scratch(
             machine,
             survey,
-            "; it runs another Linux, so only with installMode: Always",
+            "; it runs another Linux distribution, so this requires installMode: Always",
         ),
     };
     lines.push(format!(
@@ -78,14 +78,15 @@ fn installed(name: &str, survey: &str) -> Parts {
     let mut lines = vec![format!("imports = [ ./hardware/{name}.nix ];")];
     lines.extend(rows(survey, "setting").map(|line| line.trim().to_owned()));
     let mut note =
-        "keeps its disks; the flake replaces its users, services and network settings".to_owned();
+        "keeps its disks; the flake will replace its users, services and network settings"
+            .to_owned();
     if !lines
         .iter()
         .any(|line| line.starts_with("boot.loader.") && !line.starts_with("boot.loader.efi"))
     {
         match rows(survey, "loader").next() {
             Some(_) => lines.push("boot.loader.systemd-boot.enable = true;".to_owned()),
-            None => note = format!("TO DO: write its boot loader into hosts/{name}.nix"),
+            None => note = format!("TO DO: configure its boot loader in hosts/{name}.nix"),
         }
     }
     (lines, Some(hardware), note)
@@ -110,10 +111,10 @@ fn from_scratch(machine: &Machine, survey: &str, condition: &str) -> Parts {
         })
         .collect();
     let mut lines = vec!["imports = [ ../modules/from-scratch.nix ];".to_owned()];
-    let note = if let [(device, what)] = &disks[..] {
-        lines.push(format!("# This disk is WIPED: {what}"));
+    let note = if let [(device, description)] = &disks[..] {
+        lines.push(format!("# This disk is WIPED: {description}"));
         lines.push(format!("{OPTION} = {};", quote(device)));
-        format!("is installed from scratch, which WIPES {device} ({what}){condition}")
+        format!("will be installed from scratch, which WIPES {device} ({description}){condition}")
     } else {
         let missing = format!(
             "choose the disk to wipe in hosts/{}.nix",
@@ -122,7 +123,7 @@ fn from_scratch(machine: &Machine, survey: &str, condition: &str) -> Parts {
         lines.extend(
             disks
                 .iter()
-                .map(|(device, what)| format!("# {}: {what}", quote(device))),
+                .map(|(device, description)| format!("# {}: {description}", quote(device))),
         );
         lines.push(format!("{OPTION} = throw {};", quote(&missing)));
         format!("TO DO: {missing}{condition}")
@@ -162,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_chosen_only_where_there_is_no_choice() {
+    fn a_disk_is_chosen_only_if_it_is_the_only_one() {
         let one = host(
             "installer",
             "disk loop0 /dev/loop0\ndisk sdb /dev/disk/by-id/${x}",

@@ -1,4 +1,4 @@
-//! `nico init`: a flake repository for the machines at hand. No file that exists is changed.
+//! `nico init`: creates a flake repository for the enrolled machines. Existing files are never changed.
 
 mod files;
 mod host;
@@ -22,18 +22,18 @@ pub use files::{DISKO, NIXPKGS};
 
 const SURVEY: &str = include_str!("survey.sh");
 
-/// How many machines are asked at once.
-const AT_ONCE: usize = 16;
+/// The number of hosts that are surveyed concurrently.
+const CONCURRENCY: usize = 16;
 
-/// The repository to make.
+/// Settings of the repository to create.
 pub struct Options {
     /// Name of the cluster.
     pub cluster: String,
-    /// The URL at which the operator will read it.
+    /// The URL from which the operator will fetch the repository.
     pub repository: String,
-    /// Names of the control planes; chosen when it is empty.
+    /// Names of the control plane nodes. If empty, they are chosen automatically.
     pub control_plane: Vec<String>,
-    /// Public keys of people who may log in as root.
+    /// SSH public keys of the users who may log in as root.
     pub authorized_keys: Vec<String>,
     /// Flake reference of nixpkgs.
     pub nixpkgs: String,
@@ -41,22 +41,32 @@ pub struct Options {
     pub disko: String,
 }
 
-/// Writes the files that `folder` lacks, locks the inputs, and commits if nothing was committed there yet.
-/// Gives what was done and what is left, a line each.
+/// Writes the files that are missing in `directory`. If the repository has no commits yet, also locks the flake
+/// inputs and commits. Returns notes for the user, one per line, on what was done and what remains to do.
 ///
 /// # Errors
-/// When no machine is accepted and inspected, one cannot be asked, or a file cannot be written.
-pub async fn create(fleet: &Fleet, folder: &Path, options: &Options) -> Result<Vec<String>, Error> {
+/// If no machine is accepted and inspected, a host cannot be surveyed, or a file cannot be written.
+pub async fn create(
+    fleet: &Fleet,
+    directory: &Path,
+    options: &Options,
+) -> Result<Vec<String>, Error> {
     let mut notes = Vec::new();
     let machines = candidates(fleet, &options.cluster, &mut notes).await?;
     let mut files = files::common(options, &machines)?;
     let mut keys = BTreeSet::from_iter(options.authorized_keys.iter().cloned());
-    let new = machines
-        .iter()
-        .filter(|it| !folder.join(format!("hosts/{}.nix", it.name_any())).exists());
+    let new = machines.iter().filter(|it| {
+        !directory
+            .join(format!("hosts/{}.nix", it.name_any()))
+            .exists()
+    });
     let surveys =
         stream::iter(new).map(async |it| Ok::<_, Error>((it, fleet.run(it, SURVEY).await?)));
-    for (machine, survey) in surveys.buffered(AT_ONCE).try_collect::<Vec<_>>().await? {
+    for (machine, survey) in surveys
+        .buffered(CONCURRENCY)
+        .try_collect::<Vec<_>>()
+        .await?
+    {
         let (name, host) = (machine.name_any(), host::describe(machine, &survey));
         files.insert(format!("hosts/{name}.nix"), host.module);
         files.extend(
@@ -79,18 +89,20 @@ pub async fn create(fleet: &Fleet, folder: &Path, options: &Options) -> Result<V
         keys.iter().map(|key| format!("{key}\n")).collect(),
     );
     for (path, content) in &files {
-        let file = folder.join(path);
+        let file = directory.join(path);
         if !file.exists() {
             write_new(&file, content).map_err(Error::file(&file))?;
         } else if fs::read(&file).map_err(Error::file(&file))? != content.as_bytes() {
-            notes.push(format!("{path} exists with other content, and was kept"));
+            notes.push(format!(
+                "kept {path}, which already exists with different content"
+            ));
         }
     }
-    notes.extend(commit(folder, &files, &options.repository).await?);
+    notes.extend(commit(directory, &files, &options.repository).await?);
     Ok(notes)
 }
 
-/// The machines that the cluster has, or could claim.
+/// Returns the machines that the cluster has claimed or could claim, and adds a note for each other machine.
 async fn candidates(
     fleet: &Fleet,
     cluster: &str,
@@ -98,21 +110,21 @@ async fn candidates(
 ) -> Result<Vec<Machine>, Error> {
     let mut machines = fleet.machines().list(&ListParams::default()).await?.items;
     machines.retain(|machine| {
-        let why = match machine.label(labels::CLUSTER) {
+        let reason = match machine.label(labels::CLUSTER) {
             Some(name) if name == cluster => return true,
             Some(_) => "belongs to another cluster",
-            None if machine.is_pending() => "is not accepted yet",
+            None if machine.is_pending() => "has not been accepted yet",
             None if machine.spec.maintenance => "is in maintenance",
-            None if machine.has_configuration() => "has a configuration",
-            None if !machine.is_discoverable() => "has not answered; `nico machines` says why",
-            None if machine.fact("architecture").is_none() => "is not inspected yet",
+            None if machine.has_configuration() => "already has a NixosConfiguration",
+            None if !machine.is_discoverable() => "is unreachable; run `nico machines` for details",
+            None if machine.fact("architecture").is_none() => "has not been inspected yet",
             None => return true,
         };
-        notes.push(format!("{} is left out: it {why}", machine.name_any()));
+        notes.push(format!("skipped {}: it {reason}", machine.name_any()));
         false
     });
     if machines.is_empty() {
-        let advice = "there is no machine for a cluster: run `nico machines add`, then `nico machines accept`";
+        let advice = "no machine is available for a cluster; run `nico machines add`, then `nico machines accept`";
         notes.insert(0, advice.to_owned());
         return Err(Error::Refused(notes.join("\n")));
     }
@@ -120,41 +132,42 @@ async fn candidates(
 }
 
 fn write_new(file: &Path, content: &str) -> io::Result<()> {
-    let folder = file.parent().unwrap_or(file);
-    fs::create_dir_all(folder)?;
+    let directory = file.parent().unwrap_or(file);
+    fs::create_dir_all(directory)?;
     let mut partial = tempfile::Builder::new()
         .permissions(fs::Permissions::from_mode(0o666))
-        .tempfile_in(folder)?;
+        .tempfile_in(directory)?;
     partial.write_all(content.as_bytes())?;
     partial.persist_noclobber(file)?;
     Ok(())
 }
 
-async fn commit(folder: &Path, files: &Files, repository: &str) -> Result<Vec<String>, Error> {
-    if !folder.join(".git").exists() {
-        git(folder, &["init", "--initial-branch=main"]).await?;
+async fn commit(directory: &Path, files: &Files, repository: &str) -> Result<Vec<String>, Error> {
+    if !directory.join(".git").exists() {
+        git(directory, &["init", "--initial-branch=main"]).await?;
     }
-    if git(folder, &["rev-parse", "--verify", "HEAD"])
+    if git(directory, &["rev-parse", "--verify", "HEAD"])
         .await
         .is_ok()
     {
         return Ok(vec![
-            "the repository has commits: look at `git status`, and commit what is new".to_owned(),
+            "the repository already has commits; review `git status` and commit the new files"
+                .to_owned(),
         ]);
     }
-    // A clone of an empty repository may be on another branch than the one that the cluster follows.
-    git(folder, &["symbolic-ref", "HEAD", "refs/heads/main"]).await?;
-    if git(folder, &["remote"]).await?.is_empty() {
-        git(folder, &["remote", "add", "--", "origin", repository]).await?;
+    // A clone of an empty repository may be on a different branch than the cluster follows.
+    git(directory, &["symbolic-ref", "HEAD", "refs/heads/main"]).await?;
+    if git(directory, &["remote"]).await?.is_empty() {
+        git(directory, &["remote", "add", "--", "origin", repository]).await?;
     }
     // Nix sees only what Git tracks.
     let add = ["add", "--", "hosts"]
         .into_iter()
         .chain(files.keys().map(String::as_str));
-    git(folder, &Vec::from_iter(add)).await?;
+    git(directory, &Vec::from_iter(add)).await?;
     let mut notes = Vec::new();
-    let lock = folder.join("flake.lock");
-    let patience = [
+    let lock = directory.join("flake.lock");
+    let timeouts = [
         "--option",
         "connect-timeout",
         "10",
@@ -163,20 +176,20 @@ async fn commit(folder: &Path, files: &Files, repository: &str) -> Result<Vec<St
         "1",
     ];
     if !lock.exists()
-        && let Err(error) = nix(folder, &[&["flake", "lock"], &patience[..]].concat()).await
+        && let Err(error) = nix(directory, &[&["flake", "lock"], &timeouts[..]].concat()).await
     {
         notes.push(format!(
-            "TO DO: run `nix flake lock` and commit flake.lock; here {error}"
+            "TO DO: run `nix flake lock` and commit flake.lock, because {error}"
         ));
     }
     if lock.exists() {
-        git(folder, &["add", "flake.lock"]).await?;
+        git(directory, &["add", "flake.lock"]).await?;
     }
-    let author = git(folder, &["var", "GIT_COMMITTER_IDENT"])
+    let author = git(directory, &["var", "GIT_COMMITTER_IDENT"])
         .await
         .map_or(&AUTHOR[..], |_| &[]);
     git(
-        folder,
+        directory,
         &[
             author,
             &["commit", "--message", "Describe the first cluster"],
@@ -184,6 +197,9 @@ async fn commit(folder: &Path, files: &Files, repository: &str) -> Result<Vec<St
         .concat(),
     )
     .await?;
-    notes.push(format!("made the first commit in {}", folder.display()));
+    notes.push(format!(
+        "created the first commit in {}",
+        directory.display()
+    ));
     Ok(notes)
 }

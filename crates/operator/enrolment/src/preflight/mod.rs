@@ -1,6 +1,6 @@
 //! `nico preflight`: evaluates the last commit of a flake as the operator would for a cluster.
 //!
-//! That happens in a clone, with placeholders for the secrets. Nothing is built, and no machine is reached.
+//! The checks run in a clone, with placeholders for the secrets. Nothing is built, and no host is contacted.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,27 +24,27 @@ const OUTPUT: &str = include_str!("output.nix");
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(tag = "result", content = "message", rename_all = "lowercase")]
 pub enum Finding {
-    /// This is as it must be.
+    /// The check passed.
     Passed(String),
-    /// This could not be checked, or may surprise.
+    /// The check was inconclusive, or found something that may be unintended.
     Warning(String),
-    /// This has to be corrected.
+    /// The check found a problem that must be fixed.
     Failed(String),
 }
 
-/// Checks the Git repository in `folder`, and tells each result when it is known.
+/// Checks the Git repository in `directory`, and passes each result to `report` as soon as it is known.
 ///
 /// # Errors
-/// When the repository cannot be cloned, or Machines and their keys cannot be read.
+/// If the repository cannot be cloned, or the Machines and their SSH keys cannot be read.
 pub async fn check(
     fleet: &Fleet,
-    folder: &Path,
+    directory: &Path,
     cluster: &KubernetesCluster,
-    mut tell: impl FnMut(Finding),
+    mut report: impl FnMut(Finding),
 ) -> Result<(), Error> {
-    if !git(folder, &["status", "--porcelain"]).await?.is_empty() {
-        tell(Finding::Warning(
-            "there are changes that are not committed: neither this check nor NICO sees them"
+    if !git(directory, &["status", "--porcelain"]).await?.is_empty() {
+        report(Finding::Warning(
+            "the repository has uncommitted changes, which this check and NICO both ignore"
                 .to_owned(),
         ));
     }
@@ -53,15 +53,15 @@ pub async fn check(
         cluster.spec.control_plane.clone(),
         cluster.spec.data_plane(),
     ];
-    let planes = planes.map(|plane| take_members(&plane, &mut all, &mut tell));
+    let planes = planes.map(|plane| take_members(&plane, &mut all, &mut report));
     let clone = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
-    let flake = prepare(folder, clone.path(), cluster, &planes).await?;
-    tell(lock_file(&flake).await);
+    let flake = prepare(directory, clone.path(), cluster, &planes).await?;
+    report(check_lock_file(&flake).await);
     let outputs: Vec<String> = match evaluate(&flake, "builtins.attrNames").await {
         Ok(outputs) => outputs,
         Err(error) => {
-            tell(Finding::Failed(format!(
-                "the flake does not evaluate: {error}"
+            report(Finding::Failed(format!(
+                "cannot evaluate the flake: {error}"
             )));
             return Ok(());
         }
@@ -72,11 +72,11 @@ pub async fn check(
             vec![name.clone()],
             vec![format!("minimal-{name}"), "minimal".to_owned()],
         ] {
-            tell(match choices.iter().find(|it| outputs.contains(it)) {
-                Some(output) => judge(&flake, output, machine, &keys).await,
+            report(match choices.iter().find(|it| outputs.contains(it)) {
+                Some(output) => check_output(&flake, output, machine, &keys).await,
                 None => Finding::Failed(format!(
                     "{name}: nixosConfigurations has no {}",
-                    choices.join(" and no ")
+                    choices.join(" or ")
                 )),
             });
         }
@@ -84,11 +84,11 @@ pub async fn check(
     Ok(())
 }
 
-/// Takes the machines of a plane out of `all`; for a selector, all that it could choose.
+/// Removes the machines of a plane from `all` and returns them. For a selector, these are all that match.
 fn take_members(
     plane: &Plane,
     all: &mut Vec<Machine>,
-    tell: &mut impl FnMut(Finding),
+    report: &mut impl FnMut(Finding),
 ) -> Vec<Machine> {
     let mut members = Vec::new();
     if let Some(names) = plane.named_machines() {
@@ -98,33 +98,33 @@ fn take_members(
                 .position(|it| it.name_any() == *name && !it.is_pending())
             {
                 Some(index) => members.push(all.remove(index)),
-                None => tell(Finding::Failed(format!(
-                    "{name}: there is no accepted Machine of this name"
+                None => report(Finding::Failed(format!(
+                    "{name}: there is no accepted Machine with this name"
                 ))),
             }
         }
     } else if let Some(Ok(selector)) = plane.machine_selector.clone().map(Selector::try_from) {
         members.extend(all.extract_if(.., |it| selector.matches(it.labels()) && !it.is_pending()));
         if members.len() < plane.size() {
-            let (found, wanted) = (members.len(), plane.size());
-            tell(Finding::Warning(format!(
-                "the selector {selector} finds {found} further machines, and {wanted} are wanted"
+            let (found, desired) = (members.len(), plane.size());
+            report(Finding::Warning(format!(
+                "the selector {selector} matches only {found} of the {desired} desired machines"
             )));
         }
     }
     members
 }
 
-/// Clones the repository, and commits the files that the operator adds. Gives the folder of the flake.
+/// Clones the repository and commits the files that the operator adds. Returns the directory of the flake.
 async fn prepare(
-    folder: &Path,
+    directory: &Path,
     clone: &Path,
     cluster: &KubernetesCluster,
     planes: &[Vec<Machine>; 2],
 ) -> Result<PathBuf, Error> {
-    let top = git(folder, &["rev-parse", "--show-toplevel"]).await?;
+    let top = git(directory, &["rev-parse", "--show-toplevel"]).await?;
     git(clone, &["clone", "--recurse-submodules", "--", &top, "."]).await?;
-    // The operator evaluates a tree that has the files of submodules.
+    // The operator evaluates a tree in which submodules are ordinary directories.
     let submodules = git(
         clone,
         &[
@@ -164,7 +164,7 @@ async fn prepare(
     }
     for (name, content) in files {
         let file = flake.join(name);
-        // It may be a link that leads out of the clone.
+        // The file may be a symlink that points outside the clone.
         fs::remove_file(&file).ok();
         fs::write(&file, content).map_err(Error::file(&file))?;
     }
@@ -197,13 +197,13 @@ fn topology(cluster: &KubernetesCluster, planes: &[Vec<Machine>; 2]) -> String {
         workers,
     };
     match topology.control_plane.first() {
-        Some(founder) => with_join(&topology.to_nix(), founder),
+        Some(init_node) => with_join(&topology.to_nix(), init_node),
         None => topology.to_nix(),
     }
 }
 
-async fn lock_file(flake: &Path) -> Finding {
-    const REMEDY: &str = "run `nix flake lock` and commit flake.lock, or machines that join later get other versions";
+async fn check_lock_file(flake: &Path) -> Finding {
+    const REMEDY: &str = "run `nix flake lock` and commit flake.lock, or machines that join later may get different versions";
     let lock = flake.join("flake.lock");
     let before = fs::read(&lock).ok();
     let locked = nix(flake, &["flake", "lock"]).await;
@@ -213,11 +213,12 @@ async fn lock_file(flake: &Path) -> Finding {
         }
         Ok(_) => Finding::Failed(format!("inputs are not locked: {REMEDY}")),
         Err(_) if before.is_none() => Finding::Failed(format!("there is no flake.lock: {REMEDY}")),
-        Err(error) => Finding::Failed(format!("flake.lock cannot be checked: {error}")),
+        Err(error) => Finding::Failed(format!("cannot check flake.lock: {error}")),
     }
 }
 
-async fn judge(flake: &Path, output: &str, machine: &Machine, keys: &[String]) -> Finding {
+/// Checks that a flake output evaluates and authorizes one of NICO's SSH `keys`.
+async fn check_output(flake: &Path, output: &str, machine: &Machine, keys: &[String]) -> Finding {
     let (name, user) = (machine.name_any(), &machine.spec.ssh_user);
     let function = format!("({OUTPUT}) {} {}", quote(user), quote(output));
     let is_ours = |line: &str| {
@@ -227,22 +228,22 @@ async fn judge(flake: &Path, output: &str, machine: &Machine, keys: &[String]) -
         evaluate::<Option<String>>(flake, &function).await,
         keys.first(),
     ) {
-        (Err(error), _) => Finding::Failed(format!("{name}: #{output} does not evaluate: {error}")),
-        (Ok(Some(authorized)), _) if authorized.lines().any(is_ours) => {
-            Finding::Passed(format!("{name}: #{output} evaluates, and lets NICO in"))
-        }
+        (Err(error), _) => Finding::Failed(format!("{name}: cannot evaluate #{output}: {error}")),
+        (Ok(Some(authorized)), _) if authorized.lines().any(is_ours) => Finding::Passed(format!(
+            "{name}: #{output} evaluates and accepts NICO's SSH key"
+        )),
         (Ok(Some(_)), Some(key)) => Finding::Failed(format!(
-            "{name}: #{output} locks NICO out; authorize this key for {user}: {key}"
+            "{name}: #{output} does not accept NICO's SSH key; authorize this key for {user}: {key}"
         )),
         (Ok(_), _) => Finding::Warning(format!(
-            "{name}: #{output} evaluates; whether it lets NICO in cannot be told"
+            "{name}: #{output} evaluates, but NICO's SSH access cannot be verified"
         )),
     }
 }
 
 /// Applies a function to `nixosConfigurations`.
 async fn evaluate<T: DeserializeOwned>(flake: &Path, function: &str) -> Result<T, Error> {
-    let answer = nix(
+    let output = nix(
         flake,
         &[
             "eval",
@@ -253,7 +254,7 @@ async fn evaluate<T: DeserializeOwned>(flake: &Path, function: &str) -> Result<T
         ],
     )
     .await?;
-    serde_json::from_str(&answer).map_err(|error| Error::Program {
+    serde_json::from_str(&output).map_err(|error| Error::Program {
         program: "nix".to_owned(),
         said: error.to_string(),
     })

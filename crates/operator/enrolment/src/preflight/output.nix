@@ -1,5 +1,5 @@
-# Evaluates an output of nixosConfigurations, and gives the authorized keys of a user; null where the system
-# has no such options.
+# Evaluates an output of nixosConfigurations and returns the authorized keys of a user, or null if the system
+# has no options for users.
 user: name: outputs:
 let
   inherit (outputs.${name}) config;
