@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use granit_parser::Tag;
 use serde_json::Value as Json;
 
 use crate::encoding::decode;
@@ -81,7 +82,7 @@ fn json_documents(text: &str, file: &str) -> Result<Vec<Node>, Error> {
             None => return Ok(documents),
             Some(Ok(Json::Null)) => {}
             Some(Ok(json)) => {
-                documents.push(Node::from_json(&json, Some(&Origin::new(file, line))))
+                documents.push(Node::from_json(&json, Some(&Origin::new(file, line))));
             }
             Some(Err(error)) => {
                 let message = error.to_string();
@@ -93,9 +94,13 @@ fn json_documents(text: &str, file: &str) -> Result<Vec<Node>, Error> {
     }
 }
 
-/// Converts a YAML scalar. `tag` is the tag without its `!` or `!!`.
-pub(crate) fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Value, &'static str> {
-    match tag {
+/// Converts a YAML scalar. A value with an unknown tag is a string.
+pub(crate) fn scalar(text: &str, is_plain: bool, tag: Option<&Tag>) -> Result<Value, &'static str> {
+    let name = tag.map(|tag| {
+        tag.suffix_in_namespace("tag:yaml.org,2002:")
+            .unwrap_or_default()
+    });
+    match name.as_deref() {
         Some("binary") => {
             let bytes = BASE64_STANDARD.decode(text.replace(['\r', '\n'], "")).ok();
             let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
@@ -103,7 +108,7 @@ pub(crate) fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Va
                 .ok_or("a !!binary value must be UTF-8 text in base64")
         }
         None if !is_plain => Ok(Value::Text(text.to_owned())),
-        None | Some("bool" | "float" | "int" | "null") => {
+        None | Some("bool" | "float" | "int" | "merge" | "null") => {
             Ok(scalar::old_boolean(text).map_or_else(|| Value::unquoted(text), Value::Bool))
         }
         Some(_) => Ok(Value::Text(text.to_owned())),
@@ -285,7 +290,7 @@ mod tests {
                 json!([true, false, "yes", null, "1:30", "2026-01-02"]),
             ),
             (
-                "[!!str 1, !!int '1', !x 1, !!binary aGk=]",
+                "[!!str 1, !!int '1', !int 1, !!binary aGk=]",
                 json!(["1", 1, "1", "hi"]),
             ),
             (
@@ -296,7 +301,7 @@ mod tests {
                 "{a: 1, <<: [{a: 2, b: 2}, {a: 3, c: 3}], b: 1}",
                 json!({"a": 2, "b": 1, "c": 3}),
             ),
-            ("[&x {a: 1}, {<<: *x}]", json!([{"a": 1}, {"a": 1}])),
+            ("[&x {a: 1}, {!!merge <<: *x}]", json!([{"a": 1}, {"a": 1}])),
             ("|\n  no line break", json!("no line break\n")),
         ] {
             let manifests = read_manifests(format!("{HEAD}spec: {yaml}").as_bytes(), "f").unwrap();

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use granit_parser::{Event, Parser, ScalarStyle, Span, StrInput};
+use granit_parser::{Event, Parser, ScalarStyle, Span, StrInput, Tag};
 
 use super::node::{Node, Style, Value};
 use crate::error::{Error, Origin};
@@ -142,10 +142,9 @@ impl Reader<'_> {
             Event::Scalar(text, style, anchor, tag) => {
                 let text = self.without_added_break(&text, style, span);
                 let is_plain = style == ScalarStyle::Plain;
-                let tag = tag.as_ref().map(|tag| tag.suffix());
                 let value = match self.dialect {
-                    Dialect::Strict => scalar(text, is_plain, tag),
-                    Dialect::Kubectl => manifests::scalar(text, is_plain, tag),
+                    Dialect::Strict => scalar(text, is_plain, tag.as_deref().map(Tag::suffix)),
+                    Dialect::Kubectl => manifests::scalar(text, is_plain, tag.as_deref()),
                 };
                 let mut node = here.with(value.map_err(|message| here.error(message))?);
                 node.style = match style {
