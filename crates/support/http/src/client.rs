@@ -1,0 +1,248 @@
+//! Sends one request, with limits on its duration and on the size of the response.
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use http::{Request, Response};
+use reqwest::redirect::Policy;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, RootCertStore};
+
+use crate::error::Error;
+use crate::proxy::Proxy;
+
+/// The body of an unsuccessful response is only read up to about this many bytes.
+const MAX_ERROR_BYTES: u64 = 64 << 10;
+
+/// An HTTP client. It never follows redirects, because only the caller knows which hosts may see its credentials.
+pub struct Client {
+    environment: BTreeMap<String, String>,
+    timeout: Duration,
+    /// Loaded on first use, because reading the system's CA certificates is slow.
+    tls: OnceLock<Result<ClientConfig, Error>>,
+}
+
+impl Client {
+    /// Creates a client. `environment` supplies the [proxy variables](crate::proxy) and `SSL_CERT_FILE`, whose CAs
+    /// are trusted in addition to the system's. `timeout` covers a request from connecting to the last byte.
+    pub fn new(environment: BTreeMap<String, String>, timeout: Duration) -> Self {
+        Self {
+            environment,
+            timeout,
+            tls: OnceLock::new(),
+        }
+    }
+
+    /// Sends a request over a new connection and reads at most `limit` bytes of the response body.
+    ///
+    /// An unsuccessful status is not an error, but the body of such a response may be incomplete.
+    ///
+    /// # Errors
+    /// If there is no complete response within the timeout and the limit.
+    pub async fn send(
+        &self,
+        request: Request<String>,
+        limit: u64,
+    ) -> Result<Response<Vec<u8>>, Error> {
+        let (timeout, mut received) = (self.timeout, None);
+        let exchange = Box::pin(self.exchange(request, limit, &mut received));
+        let result = tokio::time::timeout(timeout, exchange).await;
+        result.unwrap_or(Err(Error::TimedOut { timeout, received }))
+    }
+
+    async fn exchange(
+        &self,
+        request: Request<String>,
+        limit: u64,
+        received: &mut Option<u64>,
+    ) -> Result<Response<Vec<u8>>, Error> {
+        let mut response = self.start(request).await?;
+        let is_success = response.status().is_success();
+        if is_success && response.content_length() > Some(limit) {
+            return Err(Error::TooLarge);
+        }
+        let (mut body, length) = (Vec::new(), received.insert(0));
+        loop {
+            match response.chunk().await {
+                Ok(Some(chunk)) => body.extend_from_slice(&chunk),
+                Err(_) if is_success => return Err(Error::Truncated(*length)),
+                Ok(None) | Err(_) => break,
+            }
+            *length = body.len() as u64;
+            if !is_success && *length > MAX_ERROR_BYTES {
+                break;
+            }
+            if *length > limit {
+                return Err(Error::TooLarge);
+            }
+        }
+        Ok(Response::from(response).map(|_| body))
+    }
+
+    async fn start(&self, request: Request<String>) -> Result<reqwest::Response, Error> {
+        let proxy = Proxy::select(
+            request.uri(),
+            |name| self.environment.get(name).cloned(),
+            true,
+        )?;
+        let failed = |error| Error::from_reqwest(error, proxy.as_ref());
+        let uses_tls = request.uri().scheme_str() == Some("https")
+            || proxy.as_ref().is_some_and(Proxy::uses_tls);
+        let tls = match uses_tls {
+            true => self
+                .tls
+                .get_or_init(|| self.roots().map(tls_config))
+                .clone()?,
+            false => tls_config(RootCertStore::empty()),
+        };
+        let mut builder = reqwest::Client::builder()
+            .user_agent(concat!("nico/", env!("CARGO_PKG_VERSION")))
+            .tls_backend_preconfigured(tls)
+            .redirect(Policy::none())
+            .no_proxy();
+        if let Some(proxy) = &proxy {
+            builder = builder.proxy(reqwest::Proxy::all(&proxy.value).map_err(failed)?);
+        }
+        let (client, request) = (
+            builder.build().map_err(failed)?,
+            request.try_into().map_err(failed)?,
+        );
+        client.execute(request).await.map_err(failed)
+    }
+
+    fn roots(&self) -> Result<RootCertStore, Error> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        if let Some(path) = self
+            .environment
+            .get("SSL_CERT_FILE")
+            .filter(|path| !path.is_empty())
+        {
+            let invalid =
+                |cause| Error::Invalid(format!("cannot use SSL_CERT_FILE={path}: {cause}"));
+            let certificates =
+                CertificateDer::pem_file_iter(path).map_err(|error| invalid(error.to_string()))?;
+            if roots.add_parsable_certificates(certificates.flatten()).0 == 0 {
+                return Err(invalid("the file contains no PEM certificate".to_owned()));
+            }
+        }
+        Ok(roots)
+    }
+}
+
+fn tls_config(roots: RootCertStore) -> ClientConfig {
+    ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+        .with_safe_default_protocol_versions()
+        .expect("ring has ciphers for the default versions")
+        .with_root_certificates(roots)
+        .with_no_client_auth()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+    use tokio::task::JoinHandle;
+
+    use super::*;
+
+    const OK: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nbody";
+
+    /// Accepts one connection, responds to each message with the next reply, and returns what it received.
+    async fn serve(replies: Vec<&'static [u8]>) -> (SocketAddr, JoinHandle<String>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let server = tokio::spawn(async move {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            let mut received = Vec::with_capacity(1 << 16);
+            for reply in replies {
+                socket.read_buf(&mut received).await.unwrap();
+                socket.write_all(reply).await.unwrap();
+            }
+            String::from_utf8_lossy(&received).into_owned()
+        });
+        (address, server)
+    }
+
+    async fn get(url: &str, proxy: &str, limit: u64) -> Result<Response<Vec<u8>>, Error> {
+        let environment = [("ALL_PROXY".to_owned(), proxy.to_owned())];
+        let client = Client::new(environment.into(), Duration::from_secs(60));
+        client
+            .send(Request::get(url).body(String::new()).unwrap(), limit)
+            .await
+    }
+
+    #[tokio::test]
+    async fn a_redirect_is_returned_instead_of_followed() {
+        let (address, _server) =
+            serve(vec![b"HTTP/1.1 302 Found\r\nlocation: /next\r\n\r\n"]).await;
+        let response = get(&format!("http://{address}"), "", 4).await.unwrap();
+        assert_eq!(response.status(), 302);
+        assert_eq!(response.headers()["location"], "/next");
+    }
+
+    #[tokio::test]
+    async fn failures_are_classified_without_the_url() {
+        for (scheme, reply, limit, expected) in [
+            ("http", OK, 3, "the response is too large"),
+            (
+                "http",
+                b"HTTP/1.1 200 OK\r\n\r\nbody",
+                3,
+                "the response is too large",
+            ),
+            (
+                "http",
+                &OK[..OK.len() - 1],
+                4,
+                "the response is cut off after 3 bytes",
+            ),
+            ("http", b"", 4, "no response: "),
+            ("https", OK, 4, "the server seems to speak plain HTTP"),
+        ] {
+            let (address, _server) = serve(vec![reply]).await;
+            let error = get(&format!("{scheme}://{address}/?sig=hunter2"), "", limit).await;
+            let error = error.unwrap_err().to_string();
+            assert!(
+                error.starts_with(expected) && !error.contains("hunter2"),
+                "{error}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn an_http_proxy_gets_its_credentials_and_is_named_in_errors() {
+        for (url, request) in [
+            ("http://charts.test/a", "GET http://charts.test/a "),
+            ("https://charts.test/a", "CONNECT charts.test:443 "),
+        ] {
+            let (address, proxy) = serve(vec![b""]).await;
+            let error = get(url, &format!("me:hunter2@{address}"), 4)
+                .await
+                .unwrap_err()
+                .to_string();
+            assert!(
+                error.contains(&format!("the proxy {address} of ALL_PROXY")),
+                "{error}"
+            );
+            assert!(!error.contains("hunter2"), "{error}");
+            let received = proxy.await.unwrap();
+            assert!(
+                received.starts_with(request) && received.contains("Basic bWU6aHVudGVyMg=="),
+                "{received}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_socks_proxy_is_used() {
+        let (address, proxy) = serve(vec![&[5, 0], &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0], OK]).await;
+        let response = get("http://charts.test/a", &format!("socks5h://{address}"), 4).await;
+        assert_eq!(response.unwrap().body(), b"body");
+        assert!(proxy.await.unwrap().contains("charts.test\0PGET /a "));
+    }
+}
