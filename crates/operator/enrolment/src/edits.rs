@@ -117,7 +117,7 @@ pub(crate) async fn edit_unless_managed_from_git<K: Editable>(
         reject_if_managed_from_git(&object, fields)?;
         match api.replace(name, &post_params(), &object).await {
             Err(kube::Error::Api(status)) if status.code == 409 && attempt < MAX_ATTEMPTS => {
-                attempt += 1
+                attempt += 1;
             }
             written => return Ok(written?),
         }
