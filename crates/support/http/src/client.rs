@@ -78,7 +78,7 @@ impl Client {
                 return Err(Error::TooLarge);
             }
         }
-        Ok(Response::from(response).map(|_| body))
+        Ok(Response::<reqwest::Body>::from(response).map(|_| body))
     }
 
     async fn start(&self, request: Request<String>) -> Result<reqwest::Response, Error> {
@@ -105,10 +105,8 @@ impl Client {
         if let Some(proxy) = &proxy {
             builder = builder.proxy(reqwest::Proxy::all(&proxy.value).map_err(failed)?);
         }
-        let (client, request) = (
-            builder.build().map_err(failed)?,
-            request.try_into().map_err(failed)?,
-        );
+        let client = builder.build().map_err(failed)?;
+        let request = reqwest::Request::try_from(request).map_err(failed)?;
         client.execute(request).await.map_err(failed)
     }
 
@@ -153,9 +151,10 @@ mod tests {
     const OK: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nbody";
 
     /// Accepts one connection, responds to each message with the next reply, and returns what it received.
-    async fn serve(replies: Vec<&'static [u8]>) -> (SocketAddr, JoinHandle<String>) {
+    async fn serve(replies: &[&'static [u8]]) -> (SocketAddr, JoinHandle<String>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
+        let replies = replies.to_vec();
         let server = tokio::spawn(async move {
             let (mut socket, _) = listener.accept().await.unwrap();
             let mut received = Vec::with_capacity(1 << 16);
@@ -178,8 +177,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_redirect_is_returned_instead_of_followed() {
-        let (address, _server) =
-            serve(vec![b"HTTP/1.1 302 Found\r\nlocation: /next\r\n\r\n"]).await;
+        let (address, _server) = serve(&[b"HTTP/1.1 302 Found\r\nlocation: /next\r\n\r\n"]).await;
         let response = get(&format!("http://{address}"), "", 4).await.unwrap();
         assert_eq!(response.status(), 302);
         assert_eq!(response.headers()["location"], "/next");
@@ -204,7 +202,7 @@ mod tests {
             ("http", b"", 4, "no response: "),
             ("https", OK, 4, "the server seems to speak plain HTTP"),
         ] {
-            let (address, _server) = serve(vec![reply]).await;
+            let (address, _server) = serve(&[reply]).await;
             let error = get(&format!("{scheme}://{address}/?sig=hunter2"), "", limit).await;
             let error = error.unwrap_err().to_string();
             assert!(
@@ -220,7 +218,7 @@ mod tests {
             ("http://charts.test/a", "GET http://charts.test/a "),
             ("https://charts.test/a", "CONNECT charts.test:443 "),
         ] {
-            let (address, proxy) = serve(vec![b""]).await;
+            let (address, proxy) = serve(&[b""]).await;
             let error = get(url, &format!("me:hunter2@{address}"), 4)
                 .await
                 .unwrap_err()
@@ -240,7 +238,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_socks_proxy_is_used() {
-        let (address, proxy) = serve(vec![&[5, 0], &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0], OK]).await;
+        let (address, proxy) = serve(&[&[5, 0], &[5, 0, 0, 1, 0, 0, 0, 0, 0, 0], OK]).await;
         let response = get("http://charts.test/a", &format!("socks5h://{address}"), 4).await;
         assert_eq!(response.unwrap().body(), b"body");
         assert!(proxy.await.unwrap().contains("charts.test\0PGET /a "));

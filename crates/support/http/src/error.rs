@@ -57,7 +57,7 @@ impl Error {
     /// Classifies a failure before the response started.
     pub(crate) fn from_reqwest(error: reqwest::Error, proxy: Option<&Proxy>) -> Self {
         let error = error.without_url();
-        let root = successors(Some(&error as &Cause), |cause| source(*cause)).last();
+        let root = successors(Some(&error as &Cause), |&cause| source(cause)).last();
         let root = root.unwrap_or(&error);
         let cause = match proxy {
             Some(proxy) => format!("through the proxy {proxy}: {root}"),

@@ -1,4 +1,8 @@
 //! HTTP: one request, its status and type, and a body that is read within bounds.
+//!
+//! This uses hyper instead of `nico_http::Client`. The memory of `kaput-not` is mostly its code, and is
+//! only 1.7 MB below its limit of 15 MB at 1,000 Nodes. `reqwest` would also link `url`, `idna` and
+//! Unicode tables, so switch only after the mesh benchmark shows that they fit.
 
 use std::io;
 use std::pin::Pin;
