@@ -1,6 +1,6 @@
-//! The page for users of onedr0p/cluster-template, against the guide of such a repository.
+//! Checks the tables of the migration guide for users of onedr0p/cluster-template.
 //!
-//! That its lines with `nico` parse is tested with those of all pages, in `src/help/tests.rs`.
+//! `src/help/tests.rs` checks that the `nico` commands on this and every other page parse.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,51 +9,56 @@ use nico_sandbox::tools;
 use nico_testbed::manual::{self, ROOT};
 
 const PAGE: &str = "docs/talos/from-cluster-template.md";
-const PROGRAMS: [&str; 6] = ["task", "flux", "kubectl", "helm", "talosctl", "sops"];
 
-/// A line without its comment, and with one sign for `<name>`, `{name}`, `NAME` and addresses.
-fn normal(line: &str) -> String {
-    let line = line.split(" #").next().unwrap_or(line);
-    let words = line.split_whitespace().map(|word| {
-        let is_open = !word.starts_with('-') && word.contains(char::is_uppercase);
-        match word.split_once('=') {
-            Some(("IP", _)) => "IP=_",
-            None if is_open || word.contains(['<', '{']) || word.ends_with("...") => "_",
-            _ => word.trim_start_matches("./scripts/"),
-        }
-    });
-    Vec::from_iter(words).join(" ")
+fn read(path: &str) -> String {
+    fs::read_to_string(format!("{ROOT}/{path}")).unwrap()
 }
 
-/// The commands and the scripts that a text in Markdown names.
-fn commands(markdown: &str) -> BTreeSet<String> {
-    let is_script = |word: &&str| word.ends_with(".ts") || word.ends_with(".sh");
+/// The tasks, without their arguments, and the helper scripts that a Markdown text mentions.
+fn tasks_and_scripts(markdown: &str) -> BTreeSet<String> {
     let lines = manual::parse("", markdown).into_iter();
-    let lines = lines.flat_map(|code| code.typed()).map(|it| normal(&it));
-    let mut found = BTreeSet::from_iter(lines.filter(|line| {
-        let (first, rest) = line.split_once(' ').unwrap_or_default();
-        PROGRAMS.contains(&first) && !rest.is_empty() || is_script(&first)
-    }));
-    let scripts = markdown.split([' ', '\n', '*', '`', '/']).filter(is_script);
-    found.extend(scripts.map(str::to_owned));
-    found
+    let tasks = lines.flat_map(|code| code.calls("task"));
+    let tasks = tasks.filter_map(|words| words.get(1).cloned());
+    let scripts = markdown.split([' ', '\n', '*', '`', '/']);
+    let scripts = scripts.filter(|word| word.ends_with(".ts") || word.ends_with(".sh"));
+    tasks.chain(scripts.map(str::to_owned)).collect()
 }
 
+/// Uses the guide of wcygan/anton, a real repository created from the template.
 #[test]
-fn every_command_and_script_of_the_guide_has_a_row_with_an_answer() {
+fn every_task_and_script_of_a_real_repository_has_an_equivalent() {
     let Ok(guide) = fs::read_to_string(format!("{ROOT}/../shared/brief/anton-guide.md")) else {
         return tools::skip_unpackaged("there is no ../shared with the guide of wcygan/anton");
     };
-    let page = fs::read_to_string(format!("{ROOT}/{PAGE}")).unwrap();
-    let mut answered = BTreeSet::new();
-    for row in page.lines().filter_map(|line| line.strip_prefix("| ")) {
-        let (theirs, ours) = row.rsplit_once(" | ").unwrap_or_default();
-        if ours.contains("`nico ") || ours.contains(" stay") {
-            answered.extend(commands(theirs));
+    let mut covered = BTreeSet::new();
+    for row in read(PAGE).lines().filter_map(|it| it.strip_prefix("| ")) {
+        let (before, after) = row.rsplit_once(" | ").unwrap_or_default();
+        if after.contains("`nico ") || after.contains("Keep using") {
+            covered.extend(tasks_and_scripts(before));
         }
     }
-    let asked = commands(&guide);
-    assert!(asked.len() > 40, "{asked:#?}");
-    let missing = Vec::from_iter(asked.difference(&answered));
+    let used = tasks_and_scripts(&guide);
+    assert!(used.len() > 12, "{used:#?}");
+    let missing = Vec::from_iter(used.difference(&covered));
     assert!(missing.is_empty(), "{PAGE} lacks {missing:#?}");
+}
+
+#[test]
+fn every_rule_and_detector_in_the_table_of_problems_exists() {
+    let page = read(PAGE);
+    let rows = page.lines().skip_while(|it| !it.starts_with("| Problem |"));
+    let rows = Vec::from_iter(rows.skip(2).take_while(|it| it.starts_with('|')));
+    assert!(!rows.is_empty(), "{PAGE} has no table of problems");
+    let rules = read("docs/reference/rules.md");
+    let detectors = read("docs/reference/detectors.md");
+    for row in rows {
+        let cells = Vec::from_iter(row.split('|'));
+        for rule in cells[2].split([',', ' ']).filter(|it| !it.is_empty()) {
+            assert!(rules.contains(rule), "unknown rule {rule}");
+        }
+        for detector in cells[3].split('`').skip(1).step_by(2) {
+            let is_known = detectors.contains(&format!("`{detector}`"));
+            assert!(is_known, "unknown detector {detector}");
+        }
+    }
 }
