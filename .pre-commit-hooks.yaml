@@ -1,8 +1,8 @@
 - id: nico-check
   name: nico check
-  description: Checks a GitOps repository; `nico` must be on the path.
+  description: Checks a GitOps repository. Requires `nico` in the PATH.
   entry: nico check
   language: system
-  # A whole repository is right or wrong, not a file of it, and also after a file was removed.
+  # Findings depend on the whole repository, and deleting a file can cause one.
   pass_filenames: false
   always_run: true

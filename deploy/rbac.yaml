@@ -1,5 +1,5 @@
-# The least that the operator needs. Its own objects (the Lease, the pinned host keys) are in the
-# namespace nico-system; Machines, clusters and their Secrets may be in any.
+# The minimal permissions of the operator. Its Lease and the pinned host keys are in the
+# namespace nico-system; Machines, clusters and their Secrets can be in any namespace.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -19,7 +19,7 @@ rules:
   - apiGroups: [nio.homystack.com]
     resources: [machines]
     verbs: [get, list, watch, patch]
-  # A patch that makes the object needs both rights.
+  # A patch that creates the object needs both verbs.
   - apiGroups: [nio.homystack.com]
     resources: [nixosconfigurations, machineoperations]
     verbs: [get, list, watch, create, patch, delete]
@@ -32,7 +32,7 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/status]
     verbs: [patch]
-  # Owner references that block the deletion of the owner need this.
+  # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/finalizers]
     verbs: [update]
@@ -44,7 +44,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Tells whether another operator leads in another namespace.
+  # Detects an operator that holds a Lease in another namespace.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [list]

@@ -1,4 +1,4 @@
-# Three control planes by name, two workers by label. The flake is the one under examples/flake.
+# Three control plane nodes selected by name, and two workers by label. Uses examples/flake.
 apiVersion: nico.homystack.com/v1alpha1
 kind: KubernetesCluster
 metadata:

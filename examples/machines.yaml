@@ -1,9 +1,9 @@
-# Five machines and the key that reaches them:
+# Five machines. Create the Secret with their SSH key first:
 #
 #   kubectl create secret generic machine-key --from-file=ssh-privatekey=$HOME/.ssh/id_ed25519
 #
-# The host key of each machine is pinned when it is first seen. To trust nothing that is not
-# written down, list the keys under `sshHostKeys`.
+# Each machine's host key is pinned on first use. To avoid trust on first use, list the keys
+# under `sshHostKeys`.
 apiVersion: nio.homystack.com/v1alpha1
 kind: Machine
 metadata:

@@ -1,4 +1,4 @@
-# One machine without a cluster: a flake output, kept on the machine, taken off on deletion.
+# Keeps a flake output applied to a standalone machine. Deleting it applies `onRemoveFlake`.
 apiVersion: nio.homystack.com/v1alpha1
 kind: NixosConfiguration
 metadata:

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kaput-not
-description: Keeps the pod CIDRs of Nodes as egress rules of Netmaker
+description: Syncs the Pod CIDRs of Nodes to Netmaker egress rules
 type: application
 version: 1.0.0
 appVersion: 0.1.0

@@ -1,19 +1,19 @@
-# Pods prefer or avoid nodes.
+# Affinity rules for the Pods.
 affinity: {}
 
-# Annotations of the Deployment and of its Pods.
+# Annotations for the Deployment and its Pods.
 annotations: {}
 
-# Arguments beside `run`.
+# Additional arguments for `kaput-not run`.
 extraArgs: []
 
 # Name of this cluster. Clusters that share a Netmaker server need different names.
 clusterName: ""
 
-# Variables for what has no value of its own, in the form of a container's `env`.
+# Additional environment variables, in the format of a container's `env`.
 extraEnv: []
 
-# Volumes and mounts, in the form of a Pod's and a container's.
+# Additional volumes and volume mounts.
 extraVolumes: []
 extraVolumeMounts: []
 
@@ -21,38 +21,38 @@ fullnameOverride: ""
 
 image:
   repository: ghcr.io/homystack/kaput-not
-  # By default the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 
 imagePullSecrets: []
 
-# Labels of all objects.
+# Labels for all objects.
 labels: {}
 
 leaderElection:
-  # Without it replicaCount must be 1.
+  # If disabled, replicaCount must be 1.
   enabled: true
   id: kaput-not
 
 log:
   # text or json
   format: text
-  # A filter as of RUST_LOG, such as info or debug.
+  # A RUST_LOG filter, such as info or debug.
   level: ""
 
 mesh:
-  # Time between two passes over everything.
+  # Interval between full reconciles.
   resyncPeriod: 10m
-  # A label selector: only these Nodes count.
+  # Manage only the Nodes that match this label selector.
   nodeSelector: ""
-  # Only these networks are looked at; all if empty.
+  # Manage only these Netmaker networks. Empty means all.
   networks: []
-  # Only in these ranges rules are written; all if empty.
+  # Write rules only for Pod CIDRs within these ranges. Empty means all.
   cidrs: []
-  # How many of the rules one pass may delete, when there are more than ten.
+  # The most rules that one reconcile may delete, when there are more than ten.
   maxDeletes: 50%
-  # Say what would be done, and write nothing.
+  # Log changes without applying them.
   dryRun: false
 
 metrics:
@@ -61,7 +61,7 @@ metrics:
     enabled: true
     annotations: {}
   serviceMonitor:
-    # Needs the Prometheus operator.
+    # Requires the Prometheus Operator.
     enabled: false
     interval: 30s
     labels: {}
@@ -69,30 +69,29 @@ metrics:
 nameOverride: ""
 
 netmaker:
-  # Address of Netmaker's API. There is no default: https://api.netmaker.example.com is refused.
+  # URL of the Netmaker API. Required: the chart rejects this placeholder.
   apiUrl: https://api.netmaker.example.com
   username: kaput-not
   password: REPLACE-WITH-ACTUAL-PASSWORD
-  # An access token, in the place of username and password.
+  # An access token, instead of username and password.
   token: ""
-  # Name of a Secret that is there already, in the place of username, password and token. Its keys
-  # are the variables: NETMAKER_USERNAME and NETMAKER_PASSWORD, or NETMAKER_TOKEN.
+  # An existing Secret, instead of username, password and token. It must have the keys
+  # NETMAKER_USERNAME and NETMAKER_PASSWORD, or NETMAKER_TOKEN.
   existingSecret: ""
-  # How long a request may take, with its answer.
+  # Timeout for each request, including its response.
   timeout: 30s
   ca:
-    # Certificates in PEM that are trusted beside those of the system.
+    # PEM certificates to trust in addition to the system's.
     pem: ""
-    # Or the ConfigMap and the key that hold them.
+    # Alternatively, a ConfigMap and key that contain the certificates.
     existingConfigMap: ""
     key: ca.crt
 
 networkPolicy:
   enabled: false
-  # Where the Kubernetes API and Netmaker may be reached, as a NetworkPolicy's egress rules. Empty:
-  # everywhere.
+  # NetworkPolicy egress rules for the Kubernetes API and Netmaker. Empty allows all destinations.
   egress: []
-  # Who may read metrics, as a NetworkPolicy's peers. Empty: everybody.
+  # NetworkPolicy peers that may read the metrics. Empty allows all sources.
   metricsFrom: []
 
 nodeSelector: {}

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: nico
-description: The operator that makes Kubernetes clusters of NixOS machines, from Git
+description: An operator that manages Kubernetes clusters on NixOS machines from Git
 type: application
 version: 0.1.0
 appVersion: 0.1.0

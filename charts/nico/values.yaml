@@ -1,56 +1,56 @@
 image:
   repository: ghcr.io/homystack/nico
-  # By default the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The replicas elect a leader by the Lease nico-operator; the others stand by.
+# Replicas elect a leader with the Lease nico-operator. The others are on standby.
 replicaCount: 1
 
 crds:
-  # They are upgraded with the chart, and stay when it is uninstalled.
+  # Install and upgrade the CRDs with the chart. Uninstalling the chart keeps them.
   install: true
 
-# Variables of `nico operator --help`, such as `NIO_BUILD_ON: target`.
+# Environment variables listed in `nico operator --help`, such as `NIO_BUILD_ON: target`.
 env: {}
 
-# Lines of nix.conf. Without a limit, the store grows with every commit.
+# Settings for nix.conf. Without these garbage collection limits, the store grows with every commit.
 nixConfig:
   min-free: 5G
   max-free: 15G
 
-# Both are caches, by default in an emptyDir. `persistent` makes a PersistentVolumeClaim of that size and class,
-# which saves downloads after a restart, and allows only one replica.
+# Both volumes are caches and default to an emptyDir. `persistent` creates a PersistentVolumeClaim with that
+# size and class, which avoids downloads after a restart but allows only one replica.
 volumes:
   # The Nix store.
   store: {persistent: false, size: 50Gi, storageClass: ""}
   # Mirrors of Git repositories.
   mirrors: {persistent: false, size: 5Gi, storageClass: ""}
 
-# For the Prometheus Operator, with the labels by which your Prometheus selects them.
+# Resources for the Prometheus Operator. Set the labels that your Prometheus selects.
 serviceMonitor:
   enabled: false
   labels: {}
 prometheusRule:
   enabled: false
   labels: {}
-# A ConfigMap for the sidecar of Grafana.
+# A ConfigMap with dashboards for the Grafana sidecar.
 dashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# Each evaluation of a flake may take NIO_EVAL_MEMORY (4Gi), and one runs on each core.
+# The operator runs one flake evaluation per core, and each can use NIO_EVAL_MEMORY (4Gi).
 resources:
   requests: {cpu: 100m, memory: 2Gi}
 
-# An installation from scratch that is cut off waits for a person, so the operator finishes it first.
+# An interrupted NixOS installation needs manual recovery, so the operator finishes it before exiting.
 terminationGracePeriodSeconds: 3600
 
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
-# For a certificate authority, or the key of a remote builder.
+# For example, to mount a CA certificate or the SSH key of a remote builder.
 extraVolumes: []
 extraVolumeMounts: []

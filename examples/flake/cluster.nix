@@ -1,5 +1,5 @@
-# Replaced by NICO with the members of the cluster. This empty one lets the flake be evaluated
-# without a cluster. To try it with one, write some machines into it:
+# NICO replaces this file with the cluster's members. This placeholder lets you evaluate the flake
+# without a cluster. To test a machine's configuration, list the machine here:
 #
 #   controlPlane = [ { name = "cp-01"; ip = "10.0.0.11"; hostname = "cp-01.lan"; } ];
 {

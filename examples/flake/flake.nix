@@ -1,15 +1,15 @@
-# k3s clusters on NixOS, for machines that NICO manages. README.md says what to change first.
+# k3s clusters on NixOS, for machines that NICO manages. See README.md to get started.
 #
-# NICO applies one output to each machine, `.#<machine>`, and `.#minimal-<machine>` when the
-# machine leaves its cluster. Before it evaluates, it puts these files beside this one:
+# NICO applies `.#<machine>` to each machine, and `.#minimal-<machine>` when the machine leaves
+# its cluster. Before evaluating the flake, it adds these files to this directory:
 #
-#   cluster.nix       who is in the cluster (replaces the empty one in this repository)
-#   join-token        the secret with which nodes join   (spec.secretDelivery: Flake)
-#   machine-ssh-key   the private key of the machine     (spec.secretDelivery: Flake)
+#   cluster.nix       the cluster's members (replaces the placeholder in this repository)
+#   join-token        the token that nodes use to join   (spec.secretDelivery: Flake)
+#   machine-ssh-key   the machine's private SSH key      (spec.secretDelivery: Flake)
 #
-# With `secretDelivery: Host` the secrets are under /var/lib/nio/files on the machine instead, and
-# never in a Nix store. kubeadm, which k3s does without, wants a token of a form of its own: that
-# one is `bootstrap-token`, in the same places.
+# With `secretDelivery: Host`, the secrets are written to /var/lib/nio/files on the machine instead
+# and never enter a Nix store. `bootstrap-token` is delivered in the same way. It has the token
+# format that kubeadm requires; k3s does not use it.
 {
   description = "k3s clusters for NICO";
 
@@ -28,7 +28,7 @@
         map (node: node // { role = "server"; }) cluster.controlPlane
         ++ map (node: node // { role = "agent"; }) cluster.workers;
 
-      # Disks and boot loader of a machine: its own file, or the one for all that have none.
+      # The file with a machine's disks and boot loader, falling back to hosts/default.nix.
       hostFile =
         name:
         let
@@ -66,8 +66,8 @@
     in
     {
       nixosConfigurations = builtins.listToAttrs (builtins.concatMap outputsOf members) // {
-        # For machines that cluster.nix does not name. Which one it is for cannot be known, so all
-        # of them must be alike: hosts/default.nix.
+        # The reset configuration for machines that are not in cluster.nix. It is not specific to a
+        # machine, so hosts/default.nix must fit all of them.
         minimal = system { name = "minimal"; } ./modules/empty.nix;
       };
     };

@@ -1,4 +1,4 @@
-# In the form of the Python reference implementation; accepted unchanged.
+# A manifest in the format of the Python operators, which NICO accepts unchanged.
 apiVersion: nio.homystack.com/v1alpha1
 kind: NixosConfiguration
 metadata:

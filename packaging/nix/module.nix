@@ -15,27 +15,27 @@ in
     enable = mkOption {
       type = types.bool;
       default = false;
-      description = "Whether to run NICO's API server, operator and web page.";
+      description = "Whether to run the NICO server: the API server, the operator and the web UI.";
     };
     package = mkOption {
       type = types.package;
-      description = "The package with `bin/nico`.";
+      description = "The package that provides `bin/nico`.";
     };
     port = mkOption {
       type = types.port;
       default = 6443;
-      description = "Port of API and page.";
+      description = "Port of the API server and the web UI.";
     };
     openFirewall = mkOption {
       type = types.bool;
       default = false;
-      description = "Whether other computers may reach that port.";
+      description = "Whether to open the port in the firewall.";
     };
     extraArgs = mkOption {
       type = types.listOf types.str;
       default = [ ];
       example = [ "--advertise-name=nico.lan" ];
-      description = "Further arguments of `nico server`.";
+      description = "Additional arguments for `nico server`.";
     };
   };
 

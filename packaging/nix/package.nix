@@ -22,7 +22,7 @@ rustPlatform.buildRustPackage {
   doCheck = false;
 
   nativeBuildInputs = [ makeBinaryWrapper ];
-  # `nix` is the user's own, which fits the daemon.
+  # `nix` comes from the user's PATH, so that it matches the daemon.
   postInstall = ''
     sh packaging/install-extras $out
     wrapProgram $out/bin/nico --suffix PATH : ${git}/bin:${git-lfs}/bin:${nixos-anywhere}/bin:${openssh}/bin

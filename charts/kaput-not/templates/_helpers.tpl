@@ -47,7 +47,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 
-{{/* What cannot work is refused before anything is installed. */}}
+{{/* Rejects invalid values before anything is installed. */}}
 {{- define "kaput-not.validate" -}}
 {{- if or (not .Values.netmaker.apiUrl) (contains "netmaker.example.com" .Values.netmaker.apiUrl) }}
 {{- fail "set netmaker.apiUrl to the address of your Netmaker API" }}
@@ -63,10 +63,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 {{- end }}
 {{- if and (not .Values.leaderElection.enabled) (gt (int .Values.replicaCount) 1) }}
-{{- fail "leaderElection.enabled=false needs replicaCount=1: two that write would write everything twice" }}
+{{- fail "leaderElection.enabled=false needs replicaCount=1: multiple replicas would create duplicate rules" }}
 {{- end }}
 {{- if regexMatch "[[:space:]=]" .Values.clusterName }}
-{{- fail "clusterName must have no white space and no \"=\"" }}
+{{- fail "clusterName must not contain whitespace or \"=\"" }}
 {{- end }}
 {{- if and .Values.netmaker.ca.pem .Values.netmaker.ca.existingConfigMap }}
 {{- fail "set one of netmaker.ca.pem and netmaker.ca.existingConfigMap" }}

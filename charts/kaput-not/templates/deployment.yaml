@@ -43,7 +43,7 @@ spec:
       {{- end }}
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      # A write that is on its way is finished before the Lease is freed.
+      # Allows a write in progress to finish before the Lease is released.
       terminationGracePeriodSeconds: 60
       containers:
         - name: kaput-not
@@ -59,7 +59,7 @@ spec:
             - configMapRef:
                 name: {{ include "kaput-not.fullname" . }}
             {{- if .Values.netmaker.existingSecret }}
-            # Keys that are names of variables already.
+            # The Secret's keys are the names of the environment variables.
             - secretRef:
                 name: {{ include "kaput-not.secretName" . }}
             {{- end }}

@@ -24,7 +24,7 @@ subjects:
     name: {{ include "kaput-not.serviceAccountName" . }}
     namespace: {{ .Release.Namespace }}
 ---
-# Events on Nodes are kept in the namespace default.
+# Events about Nodes are stored in the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -6,13 +6,13 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "No NICO operator is scraped. Clusters keep running, and nothing changes them."
+          summary: "Prometheus cannot scrape the NICO operator. Workload clusters keep running, but are not reconciled while it is down."
       - alert: NicoClusterFailed
         expr: max by (namespace) (nico_clusters_by_phase{phase="Failed"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A cluster waits for a person. See `nico status -n {{ $labels.namespace }}`."
+          summary: "A cluster has failed and needs manual intervention. See `nico status -n {{ $labels.namespace }}`."
       - alert: NicoControlPlaneNotReady
         expr: >-
           max by (namespace, cluster) (nico_cluster_control_plane_nodes{status="total"})
@@ -20,7 +20,7 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} of the control planes of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
+          summary: "{{ $value }} control plane node(s) of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
       - alert: NicoWorkersNotReady
         expr: >-
           max by (namespace, cluster) (nico_cluster_worker_nodes{status="total"})
@@ -28,7 +28,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} of the workers of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
+          summary: "{{ $value }} worker(s) of {{ $labels.namespace }}/{{ $labels.cluster }} are not ready."
       - alert: NicoRolloutStalled
         expr: >-
           max by (namespace, cluster) (nico_rollout_nodes{state="changing"}) > 0
@@ -36,13 +36,13 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "A rollout makes no progress. See `nico plan -n {{ $labels.namespace }} {{ $labels.cluster }}`."
+          summary: "A rollout is stalled. See `nico plan -n {{ $labels.namespace }} {{ $labels.cluster }}`."
       - alert: NicoMachinesUnreachable
         expr: max by (namespace) (nio_machines_total - nio_machines_discoverable) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "Machines do not answer. See `nico machines --not-ready -n {{ $labels.namespace }}`."
+          summary: "Machines are unreachable. See `nico machines --not-ready -n {{ $labels.namespace }}`."
       - alert: NicoKubeconfigExpiring
         expr: max by (namespace, cluster) (nico_kubeconfig_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 1h

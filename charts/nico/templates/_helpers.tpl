@@ -1,4 +1,4 @@
-{{/* Names do not depend on the release: an operator serves all namespaces, so a cluster has only one. */}}
+{{/* Names do not depend on the release: the operator watches all namespaces, so a cluster has only one. */}}
 {{- define "nico.metadata" -}}
 name: nico-operator
 namespace: {{ .Release.Namespace | quote }}

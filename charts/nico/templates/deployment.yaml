@@ -4,7 +4,7 @@ metadata:
   {{- include "nico.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .Values.replicaCount }}
-  # Two Pods must not use one store.
+  # Two Pods must not share a Nix store.
   strategy:
     type: Recreate
   selector:
@@ -19,7 +19,7 @@ spec:
       {{- end }}
     spec:
       serviceAccountName: nico-operator
-      # The volume `token` takes its place, which builds cannot read.
+      # Replaced by the `token` volume, which Nix builds cannot read.
       automountServiceAccountToken: false
       enableServiceLinks: false
       {{- pick .Values "terminationGracePeriodSeconds" "imagePullSecrets" "nodeSelector" "tolerations" "affinity" | toYaml | nindent 6 }}
@@ -27,7 +27,7 @@ spec:
         - name: operator
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # An emptyDir is open to all users, and so to builds.
+          # An emptyDir is accessible to all users by default, including Nix build users.
           command: [sh, -ec, "chmod 755 /nix; chmod 700 /var/lib/nico; chmod 1777 /tmp; exec tini -- nico operator"]
           env:
             - name: NICO_IDENTITY
@@ -56,7 +56,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 12
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          # Root, with what Nix needs to run builds as other users.
+          # Runs as root with the capabilities that Nix needs to build as other users.
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

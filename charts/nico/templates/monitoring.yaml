@@ -19,7 +19,7 @@ spec:
     matchLabels:
       {{ include "nico.selector" . }}
   endpoints:
-    # The label `namespace` is that of a cluster, not that of the operator.
+    # Keeps the `namespace` label of each metric instead of the operator's namespace.
     - {port: metrics, honorLabels: true}
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}

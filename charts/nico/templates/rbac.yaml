@@ -12,7 +12,7 @@ rules:
   - apiGroups: [nio.homystack.com]
     resources: [machines]
     verbs: [get, list, watch, patch]
-  # A patch that makes the object needs both rights.
+  # A patch that creates the object needs both verbs.
   - apiGroups: [nio.homystack.com]
     resources: [nixosconfigurations, machineoperations]
     verbs: [get, list, watch, create, patch, delete]
@@ -25,7 +25,7 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/status]
     verbs: [patch]
-  # Owner references that block the deletion of the owner need this.
+  # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/finalizers]
     verbs: [update]
@@ -37,7 +37,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Tells whether another operator leads in another namespace.
+  # Detects an operator that holds a Lease in another namespace.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [list]

@@ -1,4 +1,4 @@
-# What every machine needs so that NICO can reach it again.
+# Settings for every machine, so that NICO can still reach it after an activation.
 {
   config,
   lib,
@@ -10,25 +10,25 @@ let
   keys = builtins.filter isKey (lib.splitString "\n" (builtins.readFile ../authorized_keys));
 in
 {
-  # A Machine may have full stops in its name, a host name may not.
+  # Machine names can contain dots, but host names cannot.
   networking.hostName = builtins.replaceStrings [ "." ] [ "-" ] node.name;
-  # NixOS itself gives a running kernel its new name only at the next boot.
+  # Without this, NixOS changes the running kernel's host name only at the next boot.
   boot.kernel.sysctl."kernel.hostname" = config.networking.hostName;
-  # Addresses come from DHCP; set them in hosts/ where they do not.
+  # DHCP is the default. Set static addresses in hosts/.
   networking.useDHCP = lib.mkDefault true;
 
   services.openssh.enable = true;
   services.openssh.settings.PasswordAuthentication = false;
 
-  # The public half of the key in the Machine's `sshKeySecretRef`. Without it the machine would
-  # lock NICO out, and be rolled back.
+  # The public key for the Machine's `sshKeySecretRef`. Without it, NICO would be locked out and
+  # the machine would roll back.
   users.users.root.openssh.authorizedKeys.keyFiles = [ ../authorized_keys ];
 
   nix.settings.experimental-features = [
     "nix-command"
     "flakes"
   ];
-  # Closures come from the operator, which is trusted as root already.
+  # The operator copies closures as root.
   nix.settings.trusted-users = [ "root" ];
 
   assertions = [
@@ -37,7 +37,7 @@ in
       message = "authorized_keys has no key: put the public half of the key there with which NICO logs in.";
     }
     {
-      # nixos-generate-config writes disks into hardware-configuration.nix, the boot loader elsewhere.
+      # hardware-configuration.nix has the disks but not the boot loader, which is easy to miss.
       assertion = config.boot.loader.grub.enable -> config.boot.loader.grub.mirroredBoots != [ ];
       message = "${node.name} has no boot loader: copy the lines `boot.loader.…` from its /etc/nixos/configuration.nix to hosts/${node.name}.nix.";
     }

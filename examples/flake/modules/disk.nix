@@ -1,5 +1,5 @@
-# One disk with one root, for machines with UEFI and with BIOS. nixos-anywhere partitions by it,
-# and NixOS mounts by it. Which disk is wiped, the machine's file in hosts/ says:
+# A single disk with one root partition, for UEFI and BIOS. nixos-anywhere creates this layout and
+# NixOS mounts it. The machine's file in hosts/ names the disk to erase:
 #
 #   disko.devices.disk.main.device = "/dev/sda";
 { disko, ... }:
@@ -11,7 +11,7 @@
     content = {
       type = "gpt";
       partitions = {
-        # GRUB's place on machines with BIOS.
+        # The BIOS boot partition for GRUB.
         BIOS = {
           size = "1M";
           type = "EF02";

@@ -1,9 +1,9 @@
-# What a machine runs that belongs to no cluster: it can be reached, and nothing of a cluster is
-# left on it.
+# The reset configuration for a machine that belongs to no cluster. It keeps SSH access and removes
+# all cluster data.
 { config, pkgs, ... }:
 {
   system.activationScripts.leaveCluster = {
-    # Until then /etc/rancher has links to the system of before.
+    # Until the etc step has run, /etc/rancher still links to the previous system.
     deps = [ "etc" ];
     text = "${pkgs.runtimeShell} ${./leave-cluster.sh} ${pkgs.k3s}/bin/k3s-killall.sh";
   };

@@ -1,5 +1,5 @@
-# A machine that NICO installs from scratch. Nobody has looked at its hardware, so it gets what
-# starts nearly everywhere.
+# Settings for a machine that NICO installs. Its hardware is unknown, so these are generic enough
+# to boot on most machines.
 { modulesPath, ... }:
 {
   imports = [
@@ -8,7 +8,7 @@
     ./disk.nix
   ];
 
-  # The drivers of RAID controllers and other hypervisors, which NixOS leaves out of its initrd.
+  # Drivers for RAID controllers and hypervisors that the default initrd lacks.
   boot.initrd.availableKernelModules = [
     "aacraid"
     "hpsa"
@@ -21,7 +21,7 @@
     "vmw_pvscsi"
   ];
 
-  # Starts with UEFI and with BIOS. disko tells it the disk.
+  # Boots with UEFI and BIOS. disko sets the device.
   boot.loader.grub = {
     enable = true;
     efiSupport = true;
