@@ -1,29 +1,29 @@
 name: nico check
-description: Checks a GitOps repository (Flux, Talos, NICO) before it is merged
+description: Checks a GitOps repository (Flux, Talos, NICO) for mistakes before they are merged
 inputs:
   path:
-    description: The root of the repository that is checked.
+    description: The root directory of the repository to check.
     default: .
   fail-on:
-    description: "The least severity that fails the step: error, warning or info."
+    description: "The lowest severity that fails the step: error, warning or info."
     default: warning
   arguments:
-    description: More arguments of `nico check`, such as `--baseline baseline.yaml`.
+    description: Additional arguments for `nico check`, such as `--baseline baseline.yaml`.
     default: ""
   sarif:
-    description: A file that also gets the report as SARIF, for code scanning.
+    description: A file to write a SARIF report to, for code scanning.
     default: ""
   since:
-    description: The base commit of a pull request. Only what the change adds is reported, and posted with its diff.
+    description: The base commit of a pull request. Only new findings are reported, and they are posted with the diff.
     default: ""
   charts:
-    description: Arguments that render charts, for the check and the diff, such as `--pull`.
+    description: Arguments that enable chart rendering for the check and the diff, such as `--pull`.
     default: ""
   token:
-    description: Writes the comment on the pull request. Without one, only the summary of the job has the report.
+    description: The token for commenting on the pull request. Without one, the report appears only in the job summary.
     default: ${{ github.token }}
   nico:
-    description: The program. Built from the source of this action, with cargo, where it is not given.
+    description: The path of a `nico` binary. By default, it is built from the source of this action with Cargo.
     default: ""
 runs:
   using: composite
