@@ -1,5 +1,6 @@
 //! `nico sandbox`: NICO with hosts made of Linux namespaces, and stand-ins for what it talks to.
 
+mod deprecated;
 #[cfg(feature = "mesh")]
 mod netmaker;
 #[cfg(feature = "talos")]
@@ -44,6 +45,12 @@ enum Command {
     /// Run the load balancer for the API servers of a sandbox.
     #[command(hide = true)]
     LoadBalancer(LoadBalancer),
+    /// Register a simulated Node and send its heartbeats (deprecated).
+    #[command(hide = true)]
+    Kubelet(deprecated::Kubelet),
+    /// Run an etcd member (deprecated).
+    #[command(hide = true)]
+    Etcd(deprecated::Etcd),
 }
 
 #[derive(Args)]
@@ -118,6 +125,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             .await?),
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
+            Command::Kubelet(arguments) => deprecated::kubelet(arguments).await,
+            Command::Etcd(arguments) => deprecated::etcd(arguments).await,
             #[cfg(feature = "mesh")]
             Command::Netmaker(arguments) => netmaker::run(&arguments).await,
             #[cfg(feature = "talos")]

@@ -3,6 +3,7 @@
 mod activation;
 mod apply_secrets;
 mod crash;
+mod deprecated;
 mod etcd_members;
 mod git_servers;
 mod host_trouble;
