@@ -1,12 +1,16 @@
-//! The error for a command that this build lacks because its Cargo feature is disabled.
+//! Handles a command that this build lacks because its Cargo feature is disabled.
 
 use std::ffi::OsString;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
+const DEVELOPMENT: &[&str] = &["apiserver", "sandbox"];
+
 /// The optional commands of each feature.
 const COMMANDS: &[(&str, &[&str])] = &[
-    ("dev", &["apiserver", "sandbox"]),
+    ("dev", DEVELOPMENT),
     (
         "gitops",
         &["app", "bootstrap", "build", "charts", "check", "diff"],
@@ -16,6 +20,23 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("server", &["backup", "restore", "server"]),
     ("talos", &["talos", "sandbox talos"]),
 ];
+
+/// Replaces this process with `nico-dev` for a development command, if that binary is installed.
+/// Releases ship these commands separately, so that `nico server` contains no fault injection.
+pub(crate) fn delegate(words: &[OsString]) -> std::io::Result<()> {
+    let own = std::env::current_exe().ok();
+    let own = own.filter(|_| cfg!(not(feature = "dev")));
+    match own.and_then(|own| development_binary(&own, words)) {
+        Some(binary) => Err(std::process::Command::new(binary).args(&words[1..]).exec()),
+        None => Ok(()),
+    }
+}
+
+fn development_binary(own: &Path, words: &[OsString]) -> Option<PathBuf> {
+    let command = words.iter().skip(1).find(|word| *word != "help")?;
+    let binary = own.with_file_name("nico-dev");
+    (DEVELOPMENT.contains(&command.to_str()?) && binary != own && binary.exists()).then_some(binary)
+}
 
 /// Replaces "unrecognized subcommand" with an error that names the missing feature, if there is one.
 pub(crate) fn explain_missing_command(error: clap::Error, words: &[OsString]) -> clap::Error {
@@ -68,6 +89,24 @@ mod tests {
         ] {
             assert!(error_of(line).contains(feature), "{}", error_of(line));
         }
+    }
+
+    #[test]
+    fn only_development_commands_go_to_an_installed_nico_dev() {
+        let directory = tempfile::tempdir().unwrap();
+        let (own, dev) = (
+            directory.path().join("nico"),
+            directory.path().join("nico-dev"),
+        );
+        let binary = |own: &Path, line: &str| {
+            development_binary(own, &Vec::from_iter(line.split(' ').map(OsString::from)))
+        };
+        assert_eq!(binary(&own, "nico sandbox demo"), None);
+        std::fs::write(&dev, "").unwrap();
+        assert_eq!(binary(&own, "nico sandbox demo"), Some(dev.clone()));
+        assert_eq!(binary(&own, "nico help apiserver"), Some(dev.clone()));
+        assert_eq!(binary(&own, "nico status sandbox"), None);
+        assert_eq!(binary(&dev, "nico-dev sandbox demo"), None);
     }
 
     #[test]

@@ -184,6 +184,9 @@ pub fn nico() -> ExitCode {
         root = root.bin_name("kubectl nico");
     }
     let words = Vec::from_iter(std::env::args_os());
+    if let Err(error) = features::delegate(&words) {
+        return invocation::end(Err(anyhow::Error::new(error).context("cannot run nico-dev")));
+    }
     let arguments: Arguments =
         invocation::parse(&mut root, &words).unwrap_or_else(|error| refuse(error, &words));
     drop(root);
