@@ -11,7 +11,7 @@ pub enum Against {
     AtMost(f64),
     /// No less than this.
     AtLeast(f64),
-    /// Another program, of which less is better too.
+    /// The result of another program in the same run. Less is better.
     Peer(&'static str, f64),
 }
 

@@ -19,10 +19,6 @@ use nico_sandbox::{Sandbox, flake, manifests, tools};
 use serde_json::json;
 use tokio::task::block_in_place;
 
-/// What deploy-rs 1.0 took for each of ten hosts with trivial closures, one after the other: 58 s
-/// for all of them.
-const PEER_SECONDS_FOR_EACH_HOST: f64 = 5.8;
-
 /// Far more than anything takes.
 const DEADLINE: Duration = Duration::from_secs(900);
 
@@ -109,7 +105,6 @@ async fn measure(arguments: &Arguments) -> Result<()> {
     let nothing = lab.counts().await?.since(before);
 
     let hosts = f64::from(arguments.hosts);
-    let peer = Against::Peer("deploy-rs 1.0", PEER_SECONDS_FOR_EACH_HOST * hosts);
     let mut table = Table::default();
     for (name, measured) in [("first deployment", first), ("change", change)] {
         let count = measured.counts;
@@ -117,7 +112,7 @@ async fn measure(arguments: &Arguments) -> Result<()> {
             format!("{name}, {hosts} hosts"),
             measured.seconds,
             "s",
-            peer.clone(),
+            Against::Nothing,
         );
         table.add(
             format!("{name}: evaluations"),

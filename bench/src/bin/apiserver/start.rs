@@ -9,11 +9,6 @@ use nico_bench::table::{Against, Table};
 use super::Sizes;
 use super::serve::Running;
 
-/// The real pair, kube-apiserver with etcd: the faster of its starts, and both processes' memory.
-const REAL_READY: f64 = 2100.0;
-const REAL_MEMORY: f64 = 324.0;
-const REAL: &str = "kube-apiserver and etcd";
-
 pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
     let mut ready = Vec::new();
     let mut memory = Vec::new();
@@ -35,19 +30,7 @@ pub async fn measure(sizes: &Sizes, table: &mut Table) -> anyhow::Result<()> {
         "ms",
         Against::Nothing,
     );
-    table.add(
-        "ready, median",
-        median,
-        "ms",
-        Against::Peer(REAL, REAL_READY),
-    );
     table.add("memory, empty", megabytes, "MB", Against::AtMost(15.0));
-    table.add(
-        "memory, empty",
-        megabytes,
-        "MB",
-        Against::Peer(REAL, REAL_MEMORY),
-    );
     Ok(())
 }
 
