@@ -1,8 +1,8 @@
-//! Claims of configurations on machines, in the machine's status.
+//! Records in a Machine's status which NixosConfiguration has claimed it.
 //!
-//! `hasConfiguration` and `appliedConfiguration` are written before a host is touched, on
-//! condition that the Machine did not change since it was read, so that of two configurations
-//! that want it at once only one can win.
+//! `hasConfiguration` and `appliedConfiguration` are written before the host is changed. The write
+//! is conditional on the Machine's `resourceVersion`, so if two configurations claim a Machine at
+//! the same time, only one succeeds.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
@@ -19,18 +19,18 @@ use serde_json::json;
 
 use crate::departure;
 
-/// Who has a machine.
+/// The configuration that has claimed a Machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Holder {
-    /// No configuration.
+    /// The Machine is unclaimed.
     Nobody,
-    /// The configuration that asks.
+    /// The configuration that is being reconciled.
     Me,
     /// Another configuration, by name.
     Other(String),
 }
 
-/// Who has `machine`, seen from the configuration `name`, as the status says.
+/// Reads the holder of `machine` from its status, relative to the configuration `name`.
 pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
     let applied = machine
         .status
@@ -44,10 +44,10 @@ pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
     }
 }
 
-/// Takes a machine for the configuration `name`.
+/// Claims a Machine for the configuration `name`.
 ///
 /// # Errors
-/// A conflict when the Machine changed since it was read; what else the API says.
+/// Returns a conflict if the Machine changed since it was read, or any other API error.
 pub(crate) async fn take(
     client: &Client,
     machine: &Machine,
@@ -64,10 +64,10 @@ pub(crate) async fn take(
     apply_unchanged(&api, machine, written).await
 }
 
-/// Records that a machine runs a commit of the configuration `name`, and so needs no cleanup.
+/// Records that a machine runs a commit of the configuration `name`, which clears `NeedsCleanup`.
 ///
 /// # Errors
-/// What the API says.
+/// Returns any API error.
 pub(crate) async fn record(
     client: &Client,
     machine: &Machine,
@@ -86,11 +86,11 @@ pub(crate) async fn record(
     Ok(())
 }
 
-/// Notes on a machine that it was installed from scratch, for ever: the note survives the
-/// configuration, and a backup that leaves out every status.
+/// Permanently records that a machine had a full installation. The record is an annotation, so it
+/// survives the deletion of the configuration and a restore from a backup without statuses.
 ///
 /// # Errors
-/// What the API says.
+/// Returns any API error.
 pub(crate) async fn mark_installed(
     client: &Client,
     machine: &Machine,
@@ -114,11 +114,11 @@ pub(crate) async fn mark_installed(
     Ok(())
 }
 
-/// Gives a machine back. `left_behind` says what is still on the host, if something is, and how
-/// that came.
+/// Releases the claim on a Machine. If the host still needs cleanup, `left_behind` is the reason
+/// and message for the `NeedsCleanup` condition.
 ///
 /// # Errors
-/// What the API says.
+/// Returns any API error.
 pub(crate) async fn give_back(
     client: &Client,
     machine: &Machine,
@@ -146,7 +146,7 @@ pub(crate) async fn give_back(
     Ok(())
 }
 
-/// Whether a machine is marked for what a cluster left on it.
+/// Returns whether the Machine has `NeedsCleanup` with the reason `ClusterRemains`.
 pub(crate) fn has_remains(machine: &Machine) -> bool {
     remains_condition(machine).is_some()
 }
@@ -158,11 +158,11 @@ fn remains_condition(machine: &Machine) -> Option<&Condition> {
     })
 }
 
-/// Brings the mark of a machine with remains up to date with what a probe found there: without
-/// any, it goes.
+/// Updates the `ClusterRemains` condition with the leftovers that a probe found, and removes the
+/// condition if there are none.
 ///
 /// # Errors
-/// A conflict when somebody changes the Machine meanwhile; what else the API says.
+/// Returns a conflict if the Machine is modified concurrently, or any other API error.
 pub(crate) async fn note_remains(
     client: &Client,
     machine: &Machine,
@@ -206,7 +206,7 @@ pub(crate) async fn note_remains(
     apply_unchanged(&api, &current, written).await
 }
 
-/// Applies a status on condition that the Machine did not change since it was read.
+/// Applies a status, provided that the Machine has not changed since it was read.
 async fn apply_unchanged(
     api: &Api<Machine>,
     machine: &Machine,
@@ -228,8 +228,8 @@ async fn apply_unchanged(
     Ok(())
 }
 
-/// The condition `NeedsCleanup` as it stands: this controller owns it, so that it has to be in
-/// all that it applies until a configuration succeeds.
+/// Returns the current `NeedsCleanup` condition. This controller is its field manager, so every
+/// server-side apply must repeat it until a configuration is applied successfully.
 fn cleanup_condition(machine: &Machine) -> Vec<Condition> {
     let conditions = machine.status.iter().flat_map(|status| &status.conditions);
     conditions
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_machine_says_who_has_it() {
+    fn the_holder_is_read_from_the_machine_status() {
         let machine = |applied: Option<&str>| {
             let status = MachineStatus {
                 applied_configuration: applied.map(str::to_owned),

@@ -1,8 +1,9 @@
-//! Kubernetes on a machine that leaves a cluster: kept from coming back, and looked for when the
-//! configuration is off.
+//! Stops Kubernetes on a machine that leaves a cluster, and checks for leftovers after the
+//! configuration is removed.
 //!
-//! The cluster layer deletes the Node of a control plane before its configuration. Whatever runs
-//! there would be started again and join anew, so it is stopped until the configuration is gone.
+//! The cluster controller deletes a control plane's Node before its configuration. Kubernetes would
+//! restart on the machine and rejoin the cluster, so it is kept stopped until the configuration is
+//! removed.
 
 use std::time::Duration;
 
@@ -14,47 +15,47 @@ use crate::program::{Redactor, tail};
 
 const SCRIPT: &str = include_str!("departure.sh");
 
-/// How long the host may take to end Kubernetes: systemd gives a unit 90 s before it kills it.
+/// Timeout for stopping Kubernetes. systemd waits 90 s for a unit before killing it.
 const ENDING: Duration = Duration::from_secs(180);
 
-/// How long it may take for the rest.
+/// Timeout for the other commands.
 const SHORT: Duration = Duration::from_secs(30);
 
-/// More things than this are not named, nor longer ones whole.
+/// Limits on the number of reported leftovers and on the length of each.
 const MAX_REMAINS: usize = 16;
 const MAX_TEXT: usize = 80;
 
-/// A host that did not do what it was asked to do.
+/// An error while running the departure script on a host.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DepartureError {
     /// The command could not be run, or the connection was lost.
     #[error("cannot {task} on the host: {source}")]
     Session {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// How it failed.
+        /// The underlying error.
         source: RunError,
     },
-    /// The host refused.
-    #[error("cannot {task} on the host (status {status}):\n{tail}")]
+    /// The command failed on the host.
+    #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
     Refused {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// Exit status.
+        /// The exit code.
         status: u32,
-        /// Its last words.
+        /// The last lines of the error output.
         tail: String,
     },
 }
 
 impl Categorized for DepartureError {
-    /// What a host refuses today it may accept tomorrow.
+    /// All errors are retried, because the problem on the host may be temporary.
     fn category(&self) -> Category {
         Category::Transient
     }
 }
 
-/// Ends Kubernetes on a host and keeps it from starting, until [`allow_kubernetes`] or a reboot.
+/// Stops Kubernetes on a host and prevents it from starting until [`allow_kubernetes`] or a reboot.
 ///
 /// # Errors
 /// [`DepartureError`].
@@ -63,30 +64,36 @@ pub(crate) async fn stop_kubernetes(session: &Session) -> Result<(), DepartureEr
     Ok(())
 }
 
-/// Lets Kubernetes start again on a host. Does not start it.
+/// Allows Kubernetes to start again on a host, without starting it.
 ///
 /// # Errors
 /// [`DepartureError`].
 pub(crate) async fn allow_kubernetes(session: &Session) -> Result<(), DepartureError> {
-    run(session, "allow", "let Kubernetes start again", SHORT).await?;
+    run(
+        session,
+        "allow Kubernetes to start again",
+        "let Kubernetes start again",
+        SHORT,
+    )
+    .await?;
     Ok(())
 }
 
-/// What a cluster left on a host, each as a noun for people; nothing on an empty host.
+/// Returns descriptions of a cluster's leftovers on a host. The list is empty for a clean host.
 ///
 /// # Errors
 /// [`DepartureError`].
 pub(crate) async fn remains(session: &Session) -> Result<Vec<String>, DepartureError> {
-    let output = run(session, "look", "look for what a cluster left", SHORT).await?;
+    let output = run(session, "look", "check for cluster leftovers", SHORT).await?;
     Ok(read(&output.stdout))
 }
 
-/// What is said of a machine with remains.
+/// Returns the condition message for a machine with leftovers.
 pub(crate) fn describe(remains: &[String]) -> String {
     format!(
-        "the machine left a cluster, and this is still there: {}. Let the flake's output for \
-         machines without a cluster remove it, or do it by hand (for k3s with k3s-killall.sh, \
-         then delete the directories); the machine is free when a probe finds it empty",
+        "the machine left a cluster but still has leftovers: {}. Remove them in the flake's \
+         reset configuration, or manually (for k3s, run k3s-killall.sh and then delete the \
+         directories); the machine becomes available when a probe finds it clean",
         remains.join(", ")
     )
 }
@@ -142,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_host_says_is_bounded() {
+    fn the_list_of_leftovers_is_bounded() {
         assert_eq!(read(b""), [""; 0]);
         assert_eq!(
             read(b"/var/lib/rancher\n\nthe network interface cni0\n"),

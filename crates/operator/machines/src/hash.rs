@@ -1,8 +1,8 @@
-//! SHA-256 over structured input, written as people read it.
+//! SHA-256 hashes of structured input, formatted as text.
 
 use sha2::{Digest, Sha256};
 
-/// Bytes as lower-case hexadecimal digits.
+/// Formats bytes as lower-case hexadecimal digits.
 pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
     use std::fmt::Write;
     bytes.iter().fold(String::new(), |mut text, byte| {
@@ -11,8 +11,8 @@ pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
     })
 }
 
-/// A hash over a sequence of fields, in which no two different sequences meet: every field is
-/// preceded by its length.
+/// Hashes a sequence of fields. Each field is prefixed with its length, so that different sequences
+/// never produce the same input.
 #[derive(Default)]
 pub(crate) struct FieldHash(Sha256);
 
@@ -25,7 +25,7 @@ impl FieldHash {
         self
     }
 
-    /// The hash, as `sha256:` and 64 hexadecimal digits.
+    /// Returns the hash as `sha256:` followed by 64 hexadecimal digits.
     pub(crate) fn finish(self) -> String {
         format!("sha256:{}", hexadecimal(&self.0.finalize()))
     }
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_is_that_of_sha256() {
+    fn the_digest_is_sha256() {
         assert_eq!(
             FieldHash::default().finish(),
             "sha256:e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"

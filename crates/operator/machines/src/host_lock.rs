@@ -1,8 +1,8 @@
-//! Keeps activations and disruptive operations of one machine apart.
+//! Prevents activations and disruptive operations from running on the same machine concurrently.
 //!
-//! The locks live in the leading operator's memory. They cover the time in which work is not yet
-//! visible elsewhere; after a restart, the guard on the host and the phase `Running` take their
-//! place.
+//! The locks are kept in the memory of the leading operator. They cover the period before the work
+//! becomes visible elsewhere. After a restart, the activation guard on the host and the
+//! MachineOperation phase `Running` provide the exclusion instead.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,7 +37,7 @@ impl HostLocks {
     /// Locks the host of `machine`.
     ///
     /// # Errors
-    /// The work that holds the lock.
+    /// If the host is already locked, returns the kind of work that holds the lock.
     pub(crate) fn try_lock(&self, machine: &Machine, work: Work) -> Result<HostLock, Work> {
         let key = (machine.namespace(), machine.name_any());
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);

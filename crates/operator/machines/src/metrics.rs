@@ -1,4 +1,4 @@
-//! Metrics of the machine layer.
+//! Metrics of the Machine, NixosConfiguration and MachineOperation controllers.
 
 mod cache;
 pub mod configurations;
@@ -18,7 +18,7 @@ use prometheus_client::registry::Registry;
 use configurations::ConfigurationMetrics;
 use machines::MachineMetrics;
 
-/// All metrics of the layer. Cheap to clone.
+/// All metrics of this crate. Cheap to clone.
 #[derive(Clone)]
 pub struct Metrics {
     pub(crate) machines: MachineMetrics,
@@ -27,7 +27,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Makes the metrics and registers them.
+    /// Creates and registers the metrics.
     pub fn register(registry: &mut Registry) -> Self {
         Self {
             machines: MachineMetrics::register(registry),
@@ -36,13 +36,13 @@ impl Metrics {
         }
     }
 
-    /// The counter of objects whose spec cannot be used, for other layers that report into the same registry.
+    /// Returns the counter of invalid specs, for other controllers that share the registry.
     pub fn validation_errors(&self) -> ValidationErrors {
         self.reconcile.invalid.clone()
     }
 }
 
-/// What all controllers of the layer count alike.
+/// The metrics that all controllers of this crate share.
 #[derive(Clone)]
 pub(crate) struct ReconcileMetrics {
     seconds: Family<KindLabel, Histogram, fn() -> Histogram>,
@@ -78,38 +78,38 @@ impl ReconcileMetrics {
         );
         registry.register(
             "nio_reconcile_duration_seconds",
-            "Time of one reconcile",
+            "Duration of a reconcile",
             metrics.seconds.clone(),
         );
         registry.register(
             "nio_reconcile_errors",
-            "Reconciles that could not be finished",
+            "Reconciles that failed",
             metrics.unfinished.clone(),
         );
         metrics
     }
 
-    /// Notes how long a reconcile of an object of this kind took.
+    /// Records the duration of a reconcile.
     pub(crate) fn observe(&self, kind: &'static str, took: Duration) {
         self.seconds
             .get_or_create(&KindLabel { kind })
             .observe(took.as_secs_f64());
     }
 
-    /// Counts a reconcile that could not be finished, which is an error too.
+    /// Counts a failed reconcile, and also counts it as an error.
     pub(crate) fn failed(&self, kind: &'static str, namespace: &str, category: Category) {
         let labels = ErrorLabels::new(kind, namespace, category);
         self.unfinished.get_or_create(&labels).inc();
         self.error(kind, namespace, category);
     }
 
-    /// Counts an error with an object, or with what it stands for.
+    /// Counts an error that concerns an object or its host.
     pub(crate) fn error(&self, kind: &'static str, namespace: &str, category: Category) {
         let labels = ErrorLabels::new(kind, namespace, category);
         self.errors.get_or_create(&labels).inc();
     }
 
-    /// Counts a look at an object whose spec cannot be used as it is, which is an error too.
+    /// Counts a reconcile of an object with an invalid spec, and also counts it as an error.
     pub(crate) fn invalid(&self, kind: &'static str, namespace: &str) {
         self.invalid.count(kind, namespace);
         self.error(kind, namespace, Category::InvalidInput);
@@ -136,7 +136,7 @@ impl ErrorLabels {
     }
 }
 
-/// From 10 ms, a probe of a host nearby, to an hour, the longest apply.
+/// Returns buckets from 10 ms (a probe of a nearby host) to about an hour (the longest apply).
 fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.01, 2.0, 19))
 }
@@ -151,8 +151,8 @@ mod tests {
     use super::*;
     use crate::metrics::configurations::BuildType;
 
-    /// What is exported once everything has happened. Gauges have no labels before there are
-    /// objects.
+    /// Returns the exported text after every metric was recorded once. Gauges have no labels
+    /// because there are no objects.
     fn exported() -> String {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
@@ -183,9 +183,9 @@ mod tests {
         assert_eq!(differences(&described, &exported()), [""; 0]);
     }
 
-    /// The names of the reference, which dashboards use.
+    /// Dashboards depend on these documented names.
     #[test]
-    fn every_name_that_was_promised_is_there() {
+    fn all_documented_metric_names_are_exported() {
         let exported = nico_runtime::metrics::exported(&exported());
         for name in [
             "machines_total",

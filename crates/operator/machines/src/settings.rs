@@ -1,15 +1,15 @@
-//! Settings of the machine layer.
+//! Settings of this crate's controllers.
 
 use crate::{configuration, machine};
 
-/// Settings of the machine layer, with the defaults of the specification.
+/// Settings of the Machine and NixosConfiguration controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// How machines are probed.
+    /// Settings of the Machine controller.
     pub machines: machine::Settings,
-    /// How configurations are applied.
+    /// Settings of the NixosConfiguration controller.
     pub configurations: configuration::Settings,
-    /// Whether objects may refer to Secrets of other namespaces
+    /// Whether objects may refer to Secrets in other namespaces
     /// (`NIO_ALLOW_CROSS_NAMESPACE_SECRETS`).
     pub allow_cross_namespace_secrets: bool,
 }

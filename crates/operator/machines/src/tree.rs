@@ -1,21 +1,21 @@
-//! Trees of files on the operator's disk.
+//! Copies directory trees on the operator's disk.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// A file or directory that cannot be copied.
+/// An error while copying a file or directory.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot copy to {}: {source}", path.display())]
 pub(crate) struct CopyError {
-    /// Where it should go.
+    /// The path that could not be read or written.
     pub(crate) path: PathBuf,
-    /// What the operating system said.
+    /// The I/O error.
     pub(crate) source: io::Error,
 }
 
-/// Copies a tree by hard links, or byte for byte where the file system does not allow them. `to`
-/// is made; it may be an empty directory already.
+/// Copies a tree using hard links, or by copying the contents if the file system does not support
+/// them. Creates `to`, which may already exist as an empty directory.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<(), CopyError> {
     let failed = |path: &Path| {
         let path = path.to_owned();

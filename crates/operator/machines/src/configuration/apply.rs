@@ -1,9 +1,10 @@
-//! One attempt to change a host, step by step, each visible in the status before it begins.
+//! Runs one attempt to apply a configuration to a host. Each step is written to the status before
+//! it starts.
 //!
-//! Any step may be the last one of this process. The next process asks the host what became of
-//! an attempt that got so far, and otherwise starts it from its first step: what is fetched,
-//! evaluated, built and copied already costs nothing again, and a host runs an attempt at most
-//! once.
+//! The operator can be killed during any step. If the attempt had reached activation, the next
+//! process reads the result from the host. Otherwise it restarts from the first step, which is
+//! cheap because fetches, evaluations, builds and copies are cached. A host activates each attempt
+//! at most once.
 
 mod activating;
 mod building;
@@ -44,25 +45,25 @@ use crate::nix::host::Cause;
 use crate::nix::{Provenance, Tell, Tree};
 use crate::program::Redactor;
 
-/// After this many rollbacks nothing more is tried until something changes: each one may have
-/// cut the host off for as long as a confirmation is waited for.
+/// Retries stop after this many rollbacks, until the input changes. Each rollback may have left the
+/// host unreachable for the whole confirm timeout.
 const MAX_ROLLBACKS: i64 = 3;
 
-/// How an attempt ended without success.
+/// The ways in which an attempt can be unsuccessful.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ApplyError {
-    /// A step failed; the status says so.
+    /// A step failed, and the failure is recorded in the status.
     #[error("{}", .0.message)]
     Failed(Failure),
-    /// The attempt was put down between two steps, to be taken up again or not.
+    /// The attempt was canceled between two steps. A later reconcile may resume it.
     #[error("the attempt was interrupted: {0}")]
     Interrupted(&'static str),
-    /// The API server did not take the progress.
-    #[error("cannot record the progress: {0}")]
+    /// The status could not be written.
+    #[error("cannot update the status: {0}")]
     Api(#[from] kube::Error),
 }
 
-/// An attempt under way.
+/// An attempt in progress.
 struct Run<'a> {
     world: &'a World,
     configuration: &'a NixosConfiguration,
@@ -70,27 +71,27 @@ struct Run<'a> {
     progress: Progress,
     step: Step,
     redactor: Redactor,
-    /// Takes the progress of the step under way.
+    /// Receives progress messages from the current step.
     tell: Tell,
-    /// The attempt of which the host remembers more than that it went well.
+    /// The attempt whose record on the host still has to be acknowledged.
     told: Option<String>,
-    /// How many commits lead to the one that is applied, where its flake asks for that.
+    /// The `revCount` of the commit, if the flake uses it.
     revisions: Option<u64>,
-    /// Cancelled when the attempt is to be put down before it touches the host.
+    /// Canceled to abort the attempt before it changes the host.
     stop: CancellationToken,
-    /// Keeps disruptive operations away from the host until the attempt has ended.
+    /// Blocks disruptive MachineOperations on the host until the attempt has finished.
     lock: Option<HostLock>,
 }
 
-/// What became of a system that was brought to a host.
+/// The state of a system after it was delivered to a host.
 enum Delivery {
-    /// It runs, or the host was about to run it.
+    /// The system is active, or its activation has started.
     Active(StorePath),
-    /// It waits.
+    /// The system is staged and has not been activated.
     Staged(StagedSystem),
 }
 
-/// Makes an attempt.
+/// Runs an attempt.
 ///
 /// # Errors
 /// [`ApplyError`].
@@ -154,14 +155,15 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Whether the host runs something of the configuration that no status tells of.
+    /// Returns whether the object was restored from a backup and its status does not yet say which
+    /// system the host runs.
     fn is_restored(&self) -> bool {
         let notes = self.configuration.annotations();
         notes.contains_key(RESTORED) && self.progress.status().system_path.is_none()
     }
 
-    /// The system that this attempt activated, or began to, before it was taken up again by this
-    /// process: the host may be waiting for its confirmation.
+    /// Returns the system that this attempt activated, or started to activate, before the operator
+    /// restarted. The host may still be waiting for the confirmation.
     async fn left_on_the_host(&self) -> Option<StorePath> {
         if self.attempt.resumed_from < Some(Step::Activate) {
             return None;
@@ -171,7 +173,7 @@ impl Run<'_> {
         Some(record.system)
     }
 
-    /// Brings the system to the host, and lets it run unless it is to wait.
+    /// Builds the system and copies it to the host, then activates it unless `spec.hold` is set.
     async fn deliver(&mut self) -> Result<Delivery, StepError> {
         self.enter(Step::Source).await?;
         let export = self.cancellable(self.export()).await?;
@@ -199,7 +201,7 @@ impl Run<'_> {
             self.enter(Step::Install).await?;
             self.install(&installation, &workspace).await?;
         }
-        // An installer brings no files along that are for the host alone.
+        // The installer does not deliver host files, so they need a separate activation.
         let has_files = !self.attempt.wanted.files.host.is_empty();
         if installation != Installation::Begin || has_files {
             self.progress
@@ -233,7 +235,7 @@ impl Run<'_> {
         Ok(workspaces.create(export, directory, files).await?)
     }
 
-    /// What the tree is a copy of.
+    /// Identifies the source of the tree that is evaluated.
     fn provenance(&self) -> Provenance {
         self.attempt.wanted.provenance(self.revisions)
     }
@@ -263,7 +265,7 @@ impl Run<'_> {
             .await?)
     }
 
-    /// Runs a step that may be cut off: its programs end with it.
+    /// Runs a step that can be canceled. Canceling kills its child processes.
     async fn cancellable<T>(
         &self,
         work: impl Future<Output = Result<T, StepError>>,
@@ -276,14 +278,14 @@ impl Run<'_> {
 
     fn interrupted(&self) -> StepError {
         StepError::Interrupted(if self.world.context.shutdown.is_cancelled() {
-            "the operator is ending"
+            "the operator is shutting down"
         } else {
-            "the object was changed"
+            "the NixosConfiguration was modified"
         })
     }
 
-    /// Writes that a step begins. Up to the one that changes the host, an attempt that is out
-    /// of date goes no further.
+    /// Records in the status that a step starts. Up to and including activation, a canceled attempt
+    /// stops here instead.
     async fn enter(&mut self, step: Step) -> Result<(), StepError> {
         if step <= Step::Activate && self.stop.is_cancelled() {
             return Err(self.interrupted());
@@ -293,8 +295,8 @@ impl Run<'_> {
         Ok(self.write().await?)
     }
 
-    /// Stops the attempt when the spec is changed or, of an installation, the object deleted.
-    /// Watches for as long as the handle lives.
+    /// Cancels the attempt when the spec changes or, unless this is a removal, when the object is
+    /// deleted. The watch runs until the handle is dropped.
     fn stop_when_out_of_date(&self) -> AbortOnDropHandle<()> {
         let client = self.world.context.client.clone();
         let namespace = self.configuration.namespace().unwrap_or_default();
@@ -311,14 +313,14 @@ impl Run<'_> {
                     seen.metadata.generation > generation && !is_deleted || is_deleted && is_install
                 })
             };
-            // Without the watch, the change is seen when the attempt has ended.
+            // If the watch fails, the next reconcile sees the change after the attempt.
             if await_condition(api, &name, is_out_of_date).await.is_ok() {
                 stop.cancel();
             }
         }))
     }
 
-    /// Writes that the attempt failed, and gives the failure.
+    /// Records the failure in the status and returns it.
     async fn fail(&mut self, error: &StepError) -> Result<ApplyError, kube::Error> {
         let reason = error.reason(self.step);
         let mut message = chain(error);
@@ -338,15 +340,16 @@ impl Run<'_> {
         };
         self.progress.fail(&failure, Timestamp::now());
         self.write().await?;
-        // A host that did not go back remembers it, so that nobody takes what it runs for proven.
+        // A host that did not roll back keeps its record, so that its current system is not
+        // mistaken for a confirmed one.
         if let StepError::RolledBack(record) | StepError::NeedsReboot(record) = error {
             self.acknowledge(&record.attempt).await;
         }
         Ok(ApplyError::Failed(failure))
     }
 
-    /// Whether another try would only do harm: the host went back too often, or runs what was
-    /// asked for as it is, and units fail there.
+    /// Returns whether a retry would only do harm: either the host has rolled back too often, or
+    /// rollback is disabled and the desired system is running with failed units.
     fn is_hopeless(&self, error: &StepError) -> bool {
         let (record, is_enough) = match error {
             StepError::RolledBack(record) => {
@@ -361,8 +364,8 @@ impl Run<'_> {
         is_enough && trouble::of_the_host(&record.said).is_none()
     }
 
-    /// Writes what the host runs: on the Machine first, so that a configuration that is Ready
-    /// is one whose Machine says so too.
+    /// Records the system that the host runs. The Machine is updated first, so that its status is
+    /// current by the time the configuration is Ready.
     async fn record(&mut self, applied: &Applied) -> Result<(), StepError> {
         let now = Timestamp::now();
         if self.attempt.wanted.request.purpose == Purpose::Install {

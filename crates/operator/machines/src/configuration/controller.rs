@@ -1,5 +1,5 @@
-//! Triggers of reconciles: a changed configuration, Machine or Secret, the schedule, and retries after
-//! failures.
+//! Sets up the NixosConfiguration controller. A reconcile is triggered by a change to a
+//! configuration, Machine or Secret, by the reconcile interval, or by a retry.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -40,19 +40,19 @@ use crate::metrics::ReconcileMetrics;
 use crate::metrics::configurations::ConfigurationMetrics;
 use crate::nix::Nix;
 
-/// The kind, as metrics name it.
+/// The value of the `kind` label in metrics.
 const KIND: &str = "NixosConfiguration";
 
-/// Unused mirrors are looked for at least this often.
+/// Maximum interval between cleanups of unused Git mirrors.
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A write that lost against another one is made again from what is true then.
+/// Delay before reconciling again after a write conflict.
 const CONFLICT: Backoff = Backoff {
     base: Duration::from_millis(200),
     max: Duration::from_millis(200),
 };
 
-/// Why the controller did not start, or ended.
+/// An error that prevents the controller from starting or stops it.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The directory for mirrors cannot be used.
@@ -63,11 +63,11 @@ pub enum Error {
     Storage {
         /// The directory.
         path: String,
-        /// What the operating system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// The watch ended, though nobody asked for it.
-    #[error("the NixosConfiguration controller ended by itself")]
+    /// The watch stopped without a shutdown request.
+    #[error("the NixosConfiguration controller stopped unexpectedly")]
     Ended,
 }
 
@@ -80,7 +80,7 @@ impl Categorized for Error {
     }
 }
 
-/// What every reconcile works with.
+/// State shared by all reconciles.
 pub(super) struct World {
     pub(super) context: Context,
     pub(super) access: Access,
@@ -97,7 +97,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// Lets go of what is remembered of an object that is gone.
+    /// Drops the cached state and metrics of a deleted object.
     fn forget(&self, object: &Guarded) {
         let uid = object.uid().unwrap_or_default();
         self.observer.forget(&uid);
@@ -117,12 +117,12 @@ impl World {
     }
 }
 
-/// A reconcile that was not finished.
+/// An error that aborts a reconcile.
 #[derive(Debug, thiserror::Error)]
 enum ReconcileError {
-    #[error("cannot read the configuration and what belongs to it")]
+    #[error("cannot read the NixosConfiguration and its related objects")]
     Observe(#[source] kube::Error),
-    #[error("cannot report on an object that is no NixosConfiguration")]
+    #[error("cannot report that the NixosConfiguration is invalid")]
     Report(#[source] kube::Error),
     #[error(transparent)]
     Execute(#[from] ExecuteError),
@@ -137,11 +137,11 @@ impl Categorized for ReconcileError {
     }
 }
 
-/// Runs the controller until the shutdown of `context`. What is in hand then is finished, if
-/// the host is just being changed, or left as it is, to be taken up by the next process.
+/// Runs the controller until `context` shuts down. At shutdown, attempts that are already changing
+/// a host run to completion. All others are left for the next process to resume.
 ///
 /// # Errors
-/// [`Error`] when it cannot start, or ends by itself.
+/// Returns [`Error`] if the controller cannot start or stops unexpectedly.
 pub(crate) async fn run(
     context: Context,
     access: Access,
@@ -195,7 +195,7 @@ pub(crate) async fn run(
         .take_until(before_sync(context.shutdown.clone(), store))
         .for_each(|result| async move {
             if let Err(error) = result {
-                tracing::debug!(%error, "reconcile of a configuration");
+                tracing::debug!(%error, "NixosConfiguration reconcile failed");
             }
         })
         .await;
@@ -211,8 +211,7 @@ fn storage(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
     |source| Error::Storage { path, source }
 }
 
-/// Removes mirrors that nobody uses, and what nobody uses of the others, for as long as the
-/// controller runs.
+/// Periodically removes unused Git mirrors and compacts the others.
 async fn clean_mirrors(world: Arc<World>) {
     let kept = world.settings.keep_unused_mirrors;
     let mut turns = tokio::time::interval((kept / 8).clamp(Duration::from_millis(100), HOUR));
@@ -222,10 +221,10 @@ async fn clean_mirrors(world: Arc<World>) {
         let removed =
             tokio::task::spawn_blocking(move || mirrors.observer.mirrors.remove_unused()).await;
         if let Ok(Err(error)) = removed {
-            tracing::warn!(%error, "a mirror that nobody uses was not removed");
+            tracing::warn!(%error, "cannot remove an unused Git mirror");
         }
         if let Err(error) = world.observer.mirrors.compact().await {
-            tracing::warn!(%error, "a mirror was not cleaned up");
+            tracing::warn!(%error, "cannot compact a Git mirror");
         }
     }
 }
@@ -262,8 +261,7 @@ async fn reconcile(object: Arc<Guarded>, world: Arc<World>) -> Result<Action, Re
         Ok(()) => Ok(plan
             .requeue
             .map_or_else(Action::await_change, Action::requeue)),
-        // The failure is in the status by now, and from there the time of the next attempt
-        // follows.
+        // The failure is already in the status, from which the next reconcile computes the backoff.
         Err(ExecuteError::Apply(ApplyError::Failed(failure))) => {
             world.reconciles.error(KIND, &namespace, failure.category);
             Ok(Action::requeue(Duration::ZERO))
@@ -275,7 +273,7 @@ async fn reconcile(object: Arc<Guarded>, world: Arc<World>) -> Result<Action, Re
 
 #[expect(
     clippy::needless_pass_by_value,
-    reason = "the signature is that of kube"
+    reason = "kube requires this signature"
 )]
 fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Action {
     let namespace = object.namespace().unwrap_or_default();
@@ -287,7 +285,7 @@ fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Act
         name,
         error = chain(error),
         category = category.as_str(),
-        "will try again"
+        "reconcile failed; retrying"
     );
     let backoff = match category {
         Category::Conflict => CONFLICT,
@@ -296,8 +294,8 @@ fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Act
     Action::requeue(backoff.delay(1, rand::random()))
 }
 
-/// Reports an object that does not fit the schema, and leaves it alone. The reason `Unreadable` is older than
-/// the one that all controllers share, and is kept for those who look for it.
+/// Reports an object that does not match the schema, and otherwise ignores it. The Event reason
+/// `Unreadable` predates the reason that all controllers share and is kept for compatibility.
 async fn report_unreadable(
     world: &World,
     object: &Guarded,
@@ -318,7 +316,7 @@ async fn report_unreadable(
     Ok(())
 }
 
-/// The configurations in the watch cache for which `uses` holds.
+/// Returns the cached configurations that match `uses`.
 fn referring(
     store: &Store<Guarded>,
     changed: bool,
@@ -357,8 +355,8 @@ fn uses_secret(configuration: &NixosConfiguration, secret: &PartialObjectMeta<Se
         && (credentials == Some(&name) || files.any(|file| *file == name))
 }
 
-/// What of the Machines was seen: probes write their status all the time, and most of that
-/// concerns no configuration.
+/// Filters Machine watch events. Probes update a Machine's status constantly, and most updates are
+/// irrelevant to its configuration.
 #[derive(Default)]
 struct MachineChanges(Mutex<HashMap<String, MachineView>>);
 
@@ -369,12 +367,12 @@ struct MachineView {
     is_discoverable: bool,
     holder: Option<String>,
     has_report: bool,
-    /// What runs and what was booted: a host that was changed by hand is put back.
+    /// The current and booted systems, which are needed to detect drift.
     nixos: Option<serde_json::Value>,
 }
 
 impl MachineChanges {
-    /// Whether something changed that a configuration may care about.
+    /// Returns whether a field that is relevant to configurations has changed.
     fn notice(&self, machine: &Machine) -> bool {
         let status = machine.status.as_ref();
         let view = MachineView {
@@ -391,7 +389,7 @@ impl MachineChanges {
     }
 }
 
-/// A number from 0 to 1 that is the same for an object as long as it lives.
+/// Returns a number from 0 to 1 that is stable for the lifetime of an object.
 fn jitter(uid: &str) -> f64 {
     let digest = Sha256::digest(uid.as_bytes());
     f64::from(digest[0]) / 255.0
@@ -403,7 +401,7 @@ mod tests {
     use nico_api::MachineStatus;
 
     #[test]
-    fn a_probe_that_changes_nothing_wakes_nobody() {
+    fn a_probe_without_relevant_changes_triggers_no_reconcile() {
         let changes = MachineChanges::default();
         let mut machine = Machine::default();
         assert!(changes.notice(&machine));

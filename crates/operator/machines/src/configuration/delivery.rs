@@ -1,9 +1,10 @@
-//! Files on a host that are in no Nix store: written before an activation, settled after it.
+//! Delivers host files, which are kept out of the Nix store. They are written before an activation
+//! and finalized after it.
 //!
-//! The content goes over standard input of one command, from memory to the host's disk. All
-//! files of a configuration are one set, and become visible together: `/var/lib/nio/files` is a
-//! symbolic link, which the guard of the activation points to the set, and back to the one
-//! before when it goes back. Other sets are removed when the host is seen to run what is wanted.
+//! The content is streamed from memory to the host's disk over the standard input of one command.
+//! All files of a configuration form one set and become visible atomically: `/var/lib/nio/files` is
+//! a symbolic link that the activation guard points at the new set, and back at the previous set on
+//! rollback. Other sets are removed once the host is confirmed to run the desired system.
 
 use std::time::Duration;
 
@@ -16,45 +17,46 @@ use crate::program::{Redactor, tail};
 
 const SCRIPT: &str = include_str!("files.sh");
 
-/// How long a host may take. A set has at most 64 files of at most 1 MiB.
+/// Timeout for one command. A set has at most 64 files of at most 1 MiB each.
 const DEADLINE: Duration = Duration::from_secs(120);
 
-/// The line after the last file.
+/// Terminates the input after the last file.
 const END: &[u8] = b"end\n";
 
-/// Files that are not on the host as they should be.
+/// An error while writing or removing host files.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DeliveryError {
     /// The host cannot be reached.
     #[error("cannot {task} on the host: {source}")]
     Connect {
-        /// What was to be done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// Why not.
+        /// The underlying error.
         source: ConnectError,
     },
     /// The command could not be run, or the connection was lost.
     #[error("cannot {task} on the host: {source}")]
     Session {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// How it failed.
+        /// The underlying error.
         source: RunError,
     },
-    /// The host refused.
-    #[error("cannot {task} on the host (status {status}):\n{tail}")]
+    /// The command failed on the host.
+    #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
     Refused {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// Exit status.
+        /// The exit code.
         status: u32,
-        /// Its last words.
+        /// The last lines of the error output.
         tail: String,
     },
 }
 
 impl Categorized for DeliveryError {
-    /// A disk may be emptied and an owner be created out of sight, so it is tried again.
+    /// All errors are retried: freeing disk space or creating a missing user triggers no watch
+    /// event.
     fn category(&self) -> Category {
         match self {
             Self::Connect { .. } | Self::Session { .. } | Self::Refused { .. } => {
@@ -64,18 +66,18 @@ impl Categorized for DeliveryError {
     }
 }
 
-/// Writes `files` to the host as a set, and gives what the host calls it. It is shown when a
-/// guard is told to.
+/// Writes `files` to the host as a set and returns the set's name. The set becomes visible when the
+/// activation guard switches to it.
 ///
 /// # Errors
-/// [`DeliveryError`]; then nothing is left of the set.
+/// Returns [`DeliveryError`], in which case no part of the set is left on the host.
 pub(super) async fn deliver(
     session: &Session,
     attempt: &str,
     files: &[HostFile],
     redactor: &Redactor,
 ) -> Result<String, DeliveryError> {
-    // An attempt that is taken up again after a restart delivers once more.
+    // An attempt that is resumed after a restart delivers again, so each set needs a unique name.
     let set = format!("{}.{:08x}", set_of(attempt), rand::random::<u32>());
     let mut input = Vec::new();
     for file in files {
@@ -88,13 +90,13 @@ pub(super) async fn deliver(
     Ok(set)
 }
 
-/// How the host calls the sets of an attempt, or of all attempts whose names begin so.
+/// Returns the name prefix of the file sets of an attempt. `attempt` may itself be a prefix.
 pub(super) fn set_of(attempt: &str) -> String {
     format!("sets/{attempt}")
 }
 
-/// Gives the files that are shown to their owners, whom an activation may have created, and
-/// removes what is left of other attempts. Without files, nothing is left at all.
+/// Sets the owners of the active files, since the activation may have just created those users, and
+/// removes the sets of other attempts. If `files` is empty, removes all sets.
 ///
 /// # Errors
 /// [`DeliveryError`].
@@ -107,11 +109,11 @@ pub(super) async fn settle(
     for file in files {
         describe(file, &mut input);
     }
-    let task = "give the files to their owners";
+    let task = "set the owners of the files";
     run(session, task, &["settle"], input, redactor).await
 }
 
-/// Removes what attempts that were undone left on the host.
+/// Removes the file sets of attempts that were rolled back.
 ///
 /// # Errors
 /// [`DeliveryError`].
@@ -120,10 +122,10 @@ pub(super) async fn tidy(session: &Session) -> Result<(), DeliveryError> {
     run(session, task, &["tidy"], Vec::new(), &redactor).await
 }
 
-/// Removes all files from a machine.
+/// Removes all host files from a machine.
 ///
 /// # Errors
-/// [`DeliveryError`]; then some may still be there.
+/// Returns [`DeliveryError`], in which case some files may remain.
 pub(super) async fn remove(access: &Access, machine: &Machine) -> Result<(), DeliveryError> {
     let session = access.connect(machine, &Deadlines::default()).await;
     let session = session.map_err(|source| DeliveryError::Connect {
@@ -135,7 +137,7 @@ pub(super) async fn remove(access: &Access, machine: &Machine) -> Result<(), Del
     Ok(())
 }
 
-/// What the host is to know of a file besides its content.
+/// Appends a file's mode, owner and path to the script's input.
 fn describe(file: &HostFile, input: &mut Vec<u8>) {
     let HostFile {
         path, mode, owner, ..

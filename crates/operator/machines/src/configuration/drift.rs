@@ -1,12 +1,12 @@
-//! Detects drift: a host that no longer runs what was applied. Pure: the facts come from the probe
-//! of the machine, so this costs the host nothing.
+//! Detects drift: a host that no longer runs the applied system. Uses only the facts from the
+//! Machine's probe and performs no I/O.
 
 use nico_api::nixos_configuration::ActivationAction;
 use nico_api::{Machine, NixosConfigurationStatus};
 use serde_json::Value;
 
-/// What the host runs instead of what was applied; `None` when nothing is known to differ, or
-/// the host waits for a reboot that it may not be given.
+/// Describes the drift of a host. Returns `None` if no drift is known, or if the host only needs a
+/// reboot that NICO is not allowed to perform.
 pub(super) fn of(
     status: &NixosConfigurationStatus,
     machine: &Machine,
@@ -19,8 +19,8 @@ pub(super) fn of(
     if may_reboot && let Some(current) = runs_before_reboot(status, machine, action) {
         let applied = status.system_path.as_deref().unwrap_or_default();
         return Some(format!(
-            "the machine runs {current}, and not yet {applied}, which was applied for the next \
-             boot; it is rebooted"
+            "the machine still runs {current}, and {applied} was applied for the next boot; \
+             rebooting"
         ));
     }
     match action {
@@ -31,26 +31,27 @@ pub(super) fn of(
                 current == applied || status.running_system_path.as_deref() == Some(current);
             (!is_expected).then(|| {
                 format!(
-                    "the machine runs {current} instead of {applied}, which was applied; somebody \
-                     changed it by hand, or booted another generation; it is put back"
+                    "the machine runs {current} instead of the applied system {applied} (it was \
+                     changed manually or booted into another generation); reapplying"
                 )
             })
         }
-        // What runs is not what was applied before the next boot.
+        // With `Boot`, the running system is expected to differ until the next boot.
         ActivationAction::Boot => {
             let applied = status.generation?;
             let current = machine.fact("nixos.generation").and_then(Value::as_i64)?;
             (current != applied).then(|| {
                 format!(
-                    "generation {current} of the system profile is next to boot instead of \
-                     {applied}, which was applied; somebody changed it by hand; it is put back"
+                    "the machine will boot generation {current} of the system profile instead \
+                     of the applied generation {applied} (the profile was changed manually); \
+                     reapplying"
                 )
             })
         }
     }
 }
 
-/// What a host runs that was not booted into what was applied for its next boot.
+/// Returns the running system of a host that still has to reboot into the applied system.
 pub(super) fn runs_before_reboot<'a>(
     status: &NixosConfigurationStatus,
     machine: &'a Machine,
@@ -64,7 +65,7 @@ pub(super) fn runs_before_reboot<'a>(
     (is_for_next_boot && current != applied && is_seen_since(status, machine)).then_some(current)
 }
 
-/// Whether the facts are newer than what was applied.
+/// Returns whether the facts were gathered after the last apply.
 fn is_seen_since(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
     let scanned = machine.status.as_ref();
     let scanned = scanned.and_then(|status| status.last_hardware_scan_time.as_ref());
@@ -72,7 +73,7 @@ fn is_seen_since(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
     applied.is_some_and(|applied| scanned.is_some_and(|scanned| scanned.0 > applied.0))
 }
 
-/// Whether a host that needed a reboot was booted into what was applied.
+/// Returns whether a host that required a reboot has booted the applied system.
 pub(super) fn is_rebooted(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
     let booted = text(machine, "nixos.bootedSystem");
     status.reboot_required == Some(true)
@@ -96,7 +97,7 @@ mod tests {
         Some(Time(Timestamp::from_second(second).unwrap()))
     }
 
-    /// Generation 7, which is `/new`, was applied at second 100.
+    /// Returns a status in which generation 7 (`/new`) was applied at second 100.
     fn applied() -> NixosConfigurationStatus {
         NixosConfigurationStatus {
             last_applied_time: at(100),
@@ -127,9 +128,9 @@ mod tests {
         let cases = [
             (101, "/new", 7, [false, false, false]),
             (101, "/other", 8, [true, true, true]),
-            // Rebooted, or not: what is to be booted is as it was applied.
+            // The generation that boots next is still the applied one.
             (101, "/other", 7, [true, false, true]),
-            // What was seen before it was applied says nothing.
+            // Facts from before the apply are ignored.
             (99, "/other", 6, [false, false, false]),
         ];
         for (scanned_at, current, generation, expected) in cases {
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_for_a_reboot_has_not_drifted_and_is_rebooted_where_it_may_be() {
+    fn a_pending_reboot_is_drift_only_if_reboots_are_allowed() {
         use ActivationAction::{Boot, Switch};
         let mut deferred = applied();
         deferred.running_system_path = Some("/old".to_owned());
@@ -149,17 +150,17 @@ mod tests {
             assert_eq!(runs_before_reboot(status, &waits, action), Some("/old"));
             assert_eq!(of(status, &waits, action, false), None);
             let rebooted = of(status, &waits, action, true).unwrap();
-            assert!(rebooted.ends_with("it is rebooted"), "{rebooted}");
+            assert!(rebooted.ends_with("rebooting"), "{rebooted}");
             let done = machine(101, "/new", 7);
             assert_eq!(runs_before_reboot(status, &done, action), None);
             assert_eq!(of(status, &done, action, true), None);
         }
-        // Somebody installed the machine anew meanwhile.
+        // The machine was reinstalled in the meantime.
         assert!(of(&deferred, &machine(101, "/other", 1), Switch, false).is_some());
     }
 
     #[test]
-    fn what_is_not_known_has_not_drifted() {
+    fn missing_facts_or_status_are_not_drift() {
         let action = ActivationAction::Switch;
         assert_eq!(of(&applied(), &Machine::default(), action, true), None);
         let never = NixosConfigurationStatus::default();
@@ -167,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reboot_into_what_was_applied_is_noticed() {
+    fn a_reboot_into_the_applied_system_is_detected() {
         assert!(is_rebooted(&applied(), &machine(101, "/new", 7)));
         assert!(!is_rebooted(&applied(), &machine(101, "/old", 7)));
         assert!(!is_rebooted(&applied(), &Machine::default()));

@@ -1,4 +1,4 @@
-//! Performs a plan: each action in turn, until one fails.
+//! Executes the actions of a plan in order, until one fails.
 
 mod departing;
 
@@ -24,21 +24,21 @@ use super::wanted::{Obstacle, Purpose};
 use crate::claim;
 use crate::departure;
 
-/// A plan that was not performed to its end.
+/// An error that aborts a plan.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ExecuteError {
-    /// The API server did not take a write.
+    /// A request to the API server failed.
     #[error("cannot {task}")]
     Api {
-        /// What was to be written.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// What came back.
+        /// The API error.
         source: kube::Error,
     },
-    /// The attempt did not end well.
+    /// The attempt failed or was interrupted.
     #[error(transparent)]
     Apply(#[from] ApplyError),
-    /// Files are still on the host.
+    /// The host files could not be removed.
     #[error(transparent)]
     RemoveFiles(DeliveryError),
     /// The machine cannot leave its cluster yet.
@@ -58,7 +58,7 @@ impl Categorized for ExecuteError {
     }
 }
 
-/// Performs the actions in their order; the first failure stops the rest.
+/// Executes the actions in order and stops at the first failure.
 ///
 /// # Errors
 /// [`ExecuteError`].
@@ -75,7 +75,7 @@ pub(super) async fn execute(
             Action::Report(progress) => report(world, configuration, &progress).await?,
             Action::Claim(machine) => claim::take(client, &machine, &configuration.name_any())
                 .await
-                .map_err(failed("take the machine"))?,
+                .map_err(failed("claim the Machine"))?,
             Action::Apply(attempt) => change_host(world, configuration, &attempt).await?,
             Action::RemoveFiles { machine, progress } => {
                 remove_files(world, configuration, &machine, *progress).await?;
@@ -103,7 +103,8 @@ pub(super) async fn execute(
     Ok(())
 }
 
-/// Gives a machine back, marked for this reason when something is left on it, and tells people.
+/// Releases a Machine and publishes an Event. If `left` describes leftovers on the host, sets
+/// `NeedsCleanup` with `reason`.
 async fn give_back(
     world: &World,
     configuration: &NixosConfiguration,
@@ -113,14 +114,14 @@ async fn give_back(
 ) -> Result<(), ExecuteError> {
     let mark = left.as_deref().map(|left| (reason, left));
     let given = claim::give_back(&world.context.client, machine, mark, Timestamp::now()).await;
-    unless_gone(given).map_err(failed("give the machine back"))?;
+    unless_gone(given).map_err(failed("release the Machine"))?;
     let namespace = configuration.namespace().unwrap_or_default();
     world.metrics.forget(&namespace, &machine.name_any());
     let (kind, note) = match left {
         Some(left) => (EventKind::Warning, left),
         None => (
             EventKind::Normal,
-            format!("Machine {} is free again", machine.name_any()),
+            format!("Machine {} was released", machine.name_any()),
         ),
     };
     let event = Event {
@@ -133,7 +134,7 @@ async fn give_back(
     Ok(())
 }
 
-/// Tells of a host that nobody can reach any more. Its namespace may be going with everything in it.
+/// Publishes an Event about a host whose Machine was deleted, for example with its whole namespace.
 async fn report_abandoned_host(world: &World, configuration: &NixosConfiguration) {
     let (name, machine) = (
         configuration.name_any(),
@@ -144,14 +145,16 @@ async fn report_abandoned_host(world: &World, configuration: &NixosConfiguration
         reason: "HostAbandoned",
         action: "Release",
         note: format!(
-            "Machine {machine} was deleted before NixosConfiguration {name}, so its host goes on with what it \
-             runs: switch it off, or clean it by hand before it is used again"
+            "Machine {machine} was deleted before NixosConfiguration {name}, so the host keeps \
+             running its current system; power it off, or clean it up manually before reusing \
+             it"
         ),
     };
     world.context.events.publish(configuration, event).await;
 }
 
-/// Writes a status that differs from what is there, and says so when the reason is a new one.
+/// Writes the status if it changed, and publishes an Event if the object is not Ready for a new
+/// reason.
 async fn report(
     world: &World,
     configuration: &NixosConfiguration,
@@ -185,7 +188,7 @@ async fn report(
     Ok(())
 }
 
-/// Takes all files of a configuration off its host, or says why that cannot be done.
+/// Removes the configuration's host files, and reports a failure in the status.
 async fn remove_files(
     world: &World,
     configuration: &NixosConfiguration,
@@ -199,7 +202,7 @@ async fn remove_files(
     Err(ExecuteError::RemoveFiles(error))
 }
 
-/// Says that the machine keeps a removal from going on.
+/// Reports in the status that the removal is blocked by the machine.
 async fn held_up(
     world: &World,
     configuration: &NixosConfiguration,
@@ -218,7 +221,7 @@ async fn held_up(
     report(world, configuration, &progress).await
 }
 
-/// Makes an attempt, counts it, and tells people how it went.
+/// Runs an attempt, updates the metrics and publishes the result as an Event.
 async fn change_host(
     world: &World,
     configuration: &NixosConfiguration,
@@ -237,12 +240,12 @@ async fn change_host(
             let (reason, note) = match request.purpose {
                 Purpose::Install if request.hold => (
                     "Staged",
-                    format!("commit {commit} is on Machine {machine} and waits"),
+                    format!("commit {commit} is staged on Machine {machine}"),
                 ),
                 Purpose::Install => ("Applied", format!("Machine {machine} runs commit {commit}")),
                 Purpose::Remove => (
                     "Removed",
-                    format!("Machine {machine} runs {} now", request.attribute),
+                    format!("Machine {machine} now runs {}", request.attribute),
                 ),
             };
             if !request.hold {
@@ -277,8 +280,8 @@ async fn change_host(
     Ok(result?)
 }
 
-/// Puts the finalizer on, or takes it off. The plan may have written the status meanwhile, so the metadata is
-/// read again.
+/// Adds or removes the finalizer. The metadata is read again because earlier actions may have
+/// written the status and so changed the `resourceVersion`.
 async fn set_finalizer(
     client: &Client,
     configuration: &NixosConfiguration,
@@ -305,7 +308,7 @@ async fn set_finalizer(
     .map_err(failed("write the finalizers"))
 }
 
-/// A write to an object that is gone has nothing left to do.
+/// Treats a write to a deleted object as a success.
 fn unless_gone<T>(result: Result<T, kube::Error>) -> Result<(), kube::Error> {
     match result {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),

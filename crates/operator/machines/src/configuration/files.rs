@@ -1,7 +1,7 @@
-//! The additional files of a configuration: gathered from the spec, from Secrets and from facts.
+//! Collects a configuration's additional files from the spec, Secrets and machine facts.
 //!
-//! Those for the flake go into the tree that is evaluated; those for the host are only ever in
-//! memory here, and are [delivered](super::delivery) over SSH.
+//! Flake files are added to the tree that is evaluated. Host files are kept only in memory and are
+//! [delivered](super::delivery) over SSH.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,12 +17,12 @@ use nico_runtime::category::{Categorized, Category};
 use crate::hash::FieldHash;
 use crate::program::Redactor;
 
-/// A file that goes beside the sources. `Debug` does not show the content.
+/// A file that is added to the flake's source tree. `Debug` omits the content.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct File {
-    /// Where it goes, below the directory of the flake.
+    /// The path, relative to the flake's directory.
     pub(super) path: String,
-    /// What is in it.
+    /// The content.
     pub(super) content: Vec<u8>,
 }
 
@@ -37,12 +37,12 @@ impl fmt::Debug for File {
     }
 }
 
-/// A file that goes to the host, and nowhere else. `Debug` does not show the content.
+/// A file that is delivered only to the host. `Debug` omits the content.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct HostFile {
-    /// Where it goes, below the directory for such files.
+    /// The path, relative to `/var/lib/nio/files`.
     pub(super) path: String,
-    /// What is in it.
+    /// The content.
     pub(super) content: Vec<u8>,
     /// Octal permissions.
     pub(super) mode: String,
@@ -63,25 +63,25 @@ impl fmt::Debug for HostFile {
     }
 }
 
-/// Permissions of a file on a host for which none are set.
+/// Default permissions of a host file.
 const DEFAULT_MODE: &str = "0400";
 
-/// Owner of a file on a host for which none is set.
+/// Default owner of a host file.
 const DEFAULT_OWNER: &str = "root:root";
 
 /// All files of a configuration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Files {
-    /// Those beside the sources, in the order of their paths.
+    /// The flake files, sorted by path.
     pub(super) files: Vec<File>,
-    /// Those for the host, in the order of their paths.
+    /// The host files, sorted by path.
     pub(super) host: Vec<HostFile>,
-    /// What must not be repeated of them.
+    /// Redacts the contents that came from Secrets.
     pub(super) redactor: Redactor,
 }
 
 impl Files {
-    /// Hash over everything that a file has, whatever the order in the spec.
+    /// Hashes the paths, contents, modes and owners, independently of their order in the spec.
     pub(super) fn hash(&self) -> String {
         let flake = self.files.iter().fold(FieldHash::default(), |hash, file| {
             hash.field(&file.path).field(&file.content)
@@ -96,16 +96,16 @@ impl Files {
         host.finish()
     }
 
-    /// The paths of the files for the host.
+    /// Returns the paths of the host files.
     pub(super) fn host_paths(&self) -> Vec<String> {
         self.host.iter().map(|file| file.path.clone()).collect()
     }
 }
 
-/// A file that cannot be had.
+/// An error while collecting an additional file.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FileError {
-    /// The Secret is not there.
+    /// The Secret does not exist.
     #[error("Secret {namespace}/{name} does not exist; the additional file {file:?} needs it")]
     SecretNotFound {
         /// Path of the file.
@@ -129,12 +129,13 @@ pub(super) enum FileError {
         name: String,
         /// The key.
         key: String,
-        /// The keys that are there.
+        /// The keys that the Secret has.
         present: Vec<String>,
     },
-    /// No key is named, and the Secret has none or several.
+    /// No key is specified, and the Secret does not have exactly one.
     #[error(
-        "additional file {file:?} names no key of Secret {namespace}/{name}, which has {}; set secretRef.key",
+        "additional file {file:?} does not specify a key of Secret {namespace}/{name}, which \
+         has {}; set secretRef.key",
         keys(present)
     )]
     KeyNotNamed {
@@ -144,12 +145,13 @@ pub(super) enum FileError {
         namespace: String,
         /// Name of the Secret.
         name: String,
-        /// The keys that are there.
+        /// The keys that the Secret has.
         present: Vec<String>,
     },
-    /// The machine has no report of `nixos-facter`.
+    /// The Machine has no `nixos-facter` report.
     #[error(
-        "Machine {machine} has no nixos-facter report, which the additional file {file:?} needs; put nixos-facter on the host"
+        "Machine {machine} has no nixos-facter report, which the additional file {file:?} \
+         needs; install nixos-facter on the host"
     )]
     FactsNotFound {
         /// Path of the file.
@@ -157,28 +159,28 @@ pub(super) enum FileError {
         /// Name of the Machine.
         machine: String,
     },
-    /// The spec contradicts itself.
+    /// The file's spec is invalid.
     #[error("additional file {file:?} {problem}")]
     Invalid {
         /// Path of the file.
         file: String,
-        /// What is wrong.
+        /// The problem.
         problem: &'static str,
     },
-    /// The API server did not give the Secret.
+    /// The Secret could not be read from the API server.
     #[error("cannot read Secret {namespace}/{name}: {source}")]
     Api {
         /// Namespace of the Secret.
         namespace: String,
         /// Name of the Secret.
         name: String,
-        /// What came back.
+        /// The API error.
         source: kube::Error,
     },
 }
 
 impl FileError {
-    /// The reason that a condition gives.
+    /// Returns the condition reason for this error.
     pub(super) fn reason(&self) -> ConfigurationReason {
         match self {
             Self::SecretNotFound { .. } | Self::KeyNotFound { .. } => {
@@ -211,20 +213,20 @@ impl Categorized for FileError {
     }
 }
 
-/// What to do about a Secret that is not there.
+/// The handling of a missing Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Missing {
-    /// Nothing is applied without it.
+    /// Fail, so that nothing is applied.
     Refuse,
-    /// The file is left out: the configuration is on its way out, and its Secrets may have gone
-    /// before it. Files for the host are left out altogether, for none of them stays there.
+    /// Omit the file. Used during deletion, when the Secrets may already be gone. Host files are
+    /// always omitted, because all of them are removed from the host.
     LeaveOut,
 }
 
-/// Gathers all files.
+/// Collects all additional files.
 ///
 /// # Errors
-/// [`FileError`] for the first that cannot be had.
+/// Returns [`FileError`] for the first file that is unavailable.
 pub(super) async fn gather(
     client: &Client,
     namespace: &str,
@@ -252,7 +254,7 @@ pub(super) async fn gather(
     assemble(namespace, specs, &secrets, machine, missing)
 }
 
-/// What the schema of the CRD cannot say.
+/// Checks the rules that the CRD schema cannot express.
 fn validate(specs: &[AdditionalFile]) -> Result<(), FileError> {
     let mut paths = BTreeSet::new();
     for file in specs {
@@ -270,7 +272,7 @@ fn validate(specs: &[AdditionalFile]) -> Result<(), FileError> {
             return invalid("has a line break or another control character in its path");
         }
         if !paths.insert((is_for_host, file.path.as_str())) {
-            return invalid("is there twice");
+            return invalid("is listed twice");
         }
     }
     for (is_for_host, path) in &paths {
@@ -279,7 +281,7 @@ fn validate(specs: &[AdditionalFile]) -> Result<(), FileError> {
             if *is_for_host && paths.contains(&(true, &path[..end])) {
                 return Err(FileError::Invalid {
                     file: path[..end].to_owned(),
-                    problem: "is the directory of another one",
+                    problem: "is also the parent directory of another file",
                 });
             }
         }
@@ -342,7 +344,7 @@ fn content(
             let text = file
                 .inline
                 .as_ref()
-                .ok_or_else(|| invalid("has no inline"))?;
+                .ok_or_else(|| invalid("has no inline value"))?;
             Ok(text.clone().into_bytes())
         }
         ValueType::SecretRef => {
@@ -362,7 +364,7 @@ fn content(
                     file: file.path.clone(),
                     machine: machine.metadata.name.clone().unwrap_or_default(),
                 })?;
-            serde_json::to_vec_pretty(report).map_err(|_| invalid("is no JSON"))
+            serde_json::to_vec_pretty(report).map_err(|_| invalid("is not valid JSON"))
         }
     }
 }
@@ -460,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_secret_and_a_missing_key_are_named_and_nothing_goes_on_without_them() {
+    fn a_missing_secret_or_key_is_an_error_that_names_it() {
         let file = [secret_file(Some("token"))];
         let error = gathered(&file, None, Missing::Refuse).unwrap_err();
         assert_eq!(
@@ -478,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_key_only_a_secret_with_exactly_one_will_do() {
+    fn the_key_may_be_omitted_only_if_the_secret_has_exactly_one() {
         let file = [secret_file(None)];
         let one = secret(&[("any", "value")]);
         let files = gathered(&file, Some(one), Missing::Refuse).unwrap();
@@ -489,7 +491,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_on_its_way_out_goes_without_lost_secrets() {
+    fn a_removal_omits_files_whose_secrets_are_missing() {
         let specs = [secret_file(Some("token")), inline("kept", "text")];
         let files = gathered(&specs, None, Missing::LeaveOut).unwrap();
         assert_eq!(files.files.len(), 1);
@@ -503,7 +505,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_for_the_host_is_root_s_unless_the_spec_says_otherwise() {
+    fn a_host_file_is_owned_by_root_by_default() {
         let mut owned = for_host("b", "2");
         owned.owner = Some("k3s:k3s".to_owned());
         owned.mode = Some("640".to_owned());
@@ -524,15 +526,15 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_meant_is_refused_by_name() {
+    fn invalid_file_specs_are_rejected() {
         let mut owned = inline("file", "text");
         owned.owner = Some("root".to_owned());
         let twice = [for_host("a", "1"), for_host("a", "2")];
         let nested = [for_host("a/b", "1"), for_host("a", "2")];
         for (specs, expected) in [
             (&[owned][..], "has a mode or an owner"),
-            (&twice[..], "is there twice"),
-            (&nested[..], "is the directory of another one"),
+            (&twice[..], "is listed twice"),
+            (&nested[..], "is also the parent directory of another file"),
             (&[for_host("a\nb", "1")][..], "line break"),
         ] {
             let error = gathered(specs, None, Missing::Refuse).unwrap_err();
@@ -542,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_of_a_file_for_the_host_is_in_the_hash() {
+    fn the_hash_covers_every_field_of_a_host_file() {
         let hash = |spec: AdditionalFile| gathered(&[spec], None, Missing::Refuse).unwrap().hash();
         let mut others = vec![for_host("a", "2"), for_host("b", "1"), inline("a", "1")];
         for change in [
@@ -559,7 +561,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_follows_paths_and_contents_but_not_the_order() {
+    fn the_hash_depends_on_paths_and_contents_but_not_on_order() {
         let hash =
             |specs: &[AdditionalFile]| gathered(specs, None, Missing::Refuse).unwrap().hash();
         let one = hash(&[inline("a", "1"), inline("b", "2")]);

@@ -1,7 +1,7 @@
-//! Flake URLs of full references: `github:owner/repo/ref`, `git+https://…?dir=…`. Pure.
+//! Parses full flake references such as `github:owner/repo/ref` and `git+https://…?dir=…`.
 //!
-//! Those that are Git repositories lead to a mirror like any other; everything else is refused,
-//! for NICO deploys commits.
+//! References to Git repositories are mirrored like `spec.gitRepo`. All other types are rejected,
+//! because NICO deploys commits.
 
 use nico_api::names::{CommitId, GitUrl};
 
@@ -16,7 +16,7 @@ pub(super) struct FlakeUrl {
     pub(super) directory: Option<String>,
 }
 
-/// The parameters of a reference that mean something here.
+/// The supported query parameters of a flake reference.
 #[derive(Default)]
 struct Parameters {
     reference: Option<String>,
@@ -25,10 +25,10 @@ struct Parameters {
     host: Option<String>,
 }
 
-/// Reads what stands before `#`.
+/// Parses the part of a flake reference before `#`.
 ///
 /// # Errors
-/// What is wrong with it, as the end of a sentence.
+/// Returns the problem, worded to follow the reference in a sentence.
 pub(super) fn read(flake: &str) -> Result<FlakeUrl, String> {
     let (place, query) = flake.split_once('?').unwrap_or((flake, ""));
     let parameters = parameters(query)?;
@@ -41,53 +41,53 @@ pub(super) fn read(flake: &str) -> Result<FlakeUrl, String> {
         }
         "path" | "file" => {
             return Err(
-                "is a directory without commits; use git+file:// and a Git repository, which the \
-                 operator must allow"
+                "is a plain directory without commits; use a Git repository with git+file://, \
+                 which must be enabled in the operator"
                     .to_owned(),
             );
         }
         "flake" | "" => {
             return Err(
-                "is a name in a registry, which may mean something else tomorrow; name the \
-                 repository, as in github:owner/repo"
+                "is a flake registry name, whose target can change; specify the repository, as \
+                 in github:owner/repo"
                     .to_owned(),
             );
         }
         _ => {
             return Err(format!(
-                "is of the kind {scheme:?}; allowed are github:, gitlab:, sourcehut:, \
-                 git+https://, git+http://, git+ssh:// and git+file://"
+                "has the unsupported type {scheme:?}; use github:, gitlab:, sourcehut:, \
+                 git+https://, git+http://, git+ssh:// or git+file://"
             ));
         }
     };
     if parameters.host.is_some() && scheme.starts_with("git+") {
-        return Err("has the parameter host, which its URL has already".to_owned());
+        return Err("has a host parameter, but its URL already includes the host".to_owned());
     }
     if in_path.is_some() && (parameters.reference.is_some() || parameters.commit.is_some()) {
-        return Err("names a branch, tag or commit twice".to_owned());
+        return Err("specifies a branch, tag or commit twice".to_owned());
     }
     if let Some(commit) = &parameters.commit
         && commit.parse::<CommitId>().is_err()
     {
-        return Err(format!("has rev={commit}, which is no full commit"));
+        return Err(format!("has rev={commit}, which is not a full commit hash"));
     }
     let reference = parameters.commit.or(parameters.reference).or(in_path);
     let reference = reference.unwrap_or_else(|| "HEAD".to_owned());
     if reference.is_empty() || reference.starts_with('-') {
         return Err(format!(
-            "names {reference:?}, which is no branch, tag or commit"
+            "refers to {reference:?}, which is not a valid branch, tag or commit"
         ));
     }
     Ok(FlakeUrl {
         repository: repository
             .parse()
-            .map_err(|error| format!("leads nowhere: {error}"))?,
+            .map_err(|error| format!("has an invalid repository URL: {error}"))?,
         reference,
         directory: parameters.directory,
     })
 }
 
-/// The clone URL of a repository on a hosting service, and the branch, tag or commit.
+/// Returns the clone URL of a repository on a hosting service, and the branch, tag or commit.
 fn hosted(
     scheme: &str,
     path: &str,
@@ -107,9 +107,9 @@ fn hosted(
     let host = host.unwrap_or(default);
     let is_host = |letter: char| letter.is_ascii_alphanumeric() || ".-:".contains(letter);
     if host.is_empty() || !host.chars().all(is_host) {
-        return Err(format!("has host={host}, which is no host"));
+        return Err(format!("has host={host}, which is not a valid host name"));
     }
-    // Groups within groups are written with an encoded slash.
+    // GitLab subgroups are written with a percent-encoded slash.
     let (owner, name) = (decode(owner)?, decode(name)?);
     let name = name.trim_end_matches(".git");
     Ok((format!("https://{host}/{owner}/{name}{end}"), reference))
@@ -125,12 +125,13 @@ fn parameters(query: &str) -> Result<Parameters, String> {
             "rev" => found.commit = Some(value),
             "dir" => found.directory = Some(value),
             "host" => found.host = Some(value),
-            // Submodules are always there, and a mirror is as shallow as the server lets it be.
+            // Ignored: submodules are always fetched, and mirrors are shallow if the server allows
+            // it.
             "submodules" | "shallow" | "allRefs" => {}
             _ => {
                 return Err(format!(
-                    "has the parameter {name:?}; allowed are ref, rev, dir, host, submodules, \
-                     shallow and allRefs"
+                    "has the unsupported parameter {name:?}; use ref, rev, dir, host, \
+                     submodules, shallow or allRefs"
                 ));
             }
         }
@@ -151,10 +152,10 @@ fn decode(text: &str) -> Result<String, String> {
             .get(..2)
             .and_then(|digits| std::str::from_utf8(digits).ok());
         let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.ok_or_else(|| format!("has a % in {text:?} that encodes nothing"))?);
+        bytes.push(byte.ok_or_else(|| format!("has an invalid percent-encoding in {text:?}"))?);
         rest = &after[2..];
     }
-    String::from_utf8(bytes).map_err(|_| format!("has bytes in {text:?} that are no UTF-8"))
+    String::from_utf8(bytes).map_err(|_| format!("has invalid UTF-8 in {text:?}"))
 }
 
 #[cfg(test)]
@@ -163,7 +164,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn references_to_git_repositories_lead_to_clone_urls() {
+    fn git_references_are_converted_to_clone_urls() {
         let commit = "a1".repeat(20);
         let pinned = format!("github:owner/repo/{commit}");
         let by_parameter = format!("git+https://g.example/a?rev={commit}");
@@ -221,23 +222,23 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_is_refused_with_what_to_do() {
+    fn other_references_are_rejected_with_a_hint() {
         for (flake, expected) in [
             ("path:/srv/a", "git+file://"),
             ("flake:nixpkgs", "github:owner/repo"),
-            ("tarball+https://e.example/a.tar.gz", "allowed are github:"),
-            ("https://e.example/a.tar.gz", "allowed are github:"),
-            ("hg+https://e.example/a", "allowed are github:"),
+            ("tarball+https://e.example/a.tar.gz", "use github:"),
+            ("https://e.example/a.tar.gz", "use github:"),
+            ("hg+https://e.example/a", "use github:"),
             ("github:owner", "github:owner/repo"),
             ("github:/repo", "github:owner/repo"),
             ("github:o/r/main?ref=other", "twice"),
-            ("git+https://e.example/a?rev=abc", "no full commit"),
-            ("git+https://e.example/a?narHash=x", "allowed are ref"),
+            ("git+https://e.example/a?rev=abc", "not a full commit"),
+            ("git+https://e.example/a?narHash=x", "use ref"),
             ("git+https://e.example/a?host=b", "already"),
-            ("github:o/r?host=evil.example/x", "no host"),
-            ("github:o/r/--upload-pack=x", "no branch"),
+            ("github:o/r?host=evil.example/x", "not a valid host"),
+            ("github:o/r/--upload-pack=x", "not a valid branch"),
             ("git+https://-x", "a Git URL"),
-            ("github:o/r?dir=%zz", "encodes nothing"),
+            ("github:o/r?dir=%zz", "invalid percent-encoding"),
         ] {
             let error = read(flake).unwrap_err();
             assert!(error.contains(expected), "{flake}: {error}");
@@ -246,7 +247,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_the_reader_panic(text in "(github|git\\+https|path)?:?.*") {
+        fn the_parser_never_panics(text in "(github|git\\+https|path)?:?.*") {
             let _ = read(&text);
         }
     }

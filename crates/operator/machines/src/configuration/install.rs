@@ -1,12 +1,13 @@
-//! Installation from scratch: whether there is one, and what must be true of the machine. Pure.
+//! Decides whether to perform a full installation, and checks its prerequisites. Performs no I/O.
 //!
-//! It wipes the disk, so it happens once. That it began is written down before it does, and a
-//! process that finds such a mark without a success never begins again by itself: it looks
-//! whether the machine runs the system, and else says what a person can do. Where nothing is
-//! written down, the disks are asked whether it began before.
+//! A full installation erases the disk, so it happens only once. Its start time is written to the
+//! status beforehand. If the operator finds a start time but no success, it never installs again
+//! automatically: it checks whether the machine runs the installed system, and otherwise reports
+//! how the user can recover. If the status has no start time, the disks are inspected for an
+//! earlier installation.
 //!
-//! - `disks`: what is installed on the disks, seen from the machine
-//! - `occupied`: what of that nobody asked to wipe
+//! - `disks`: detects the systems installed on the machine's disks
+//! - `occupied`: decides which of those systems must not be erased
 
 pub(super) mod disks;
 pub(super) mod occupied;
@@ -20,34 +21,36 @@ use serde_json::{Map, Value};
 use self::occupied::Occupied;
 use super::wanted::Purpose;
 
-/// What an attempt does about an installation from scratch.
+/// The full installation work that an attempt has to do.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Installation {
-    /// Nothing: the configuration is copied and activated.
+    /// No installation: the system is only copied and activated.
     NotWanted,
-    /// Begins it.
+    /// Start an installation.
     Begin,
-    /// Only looks how one ended that began before and of which no end is known.
+    /// Only check the result of an earlier installation whose outcome is unknown.
     FindOut {
-        /// When it began.
+        /// The start time of that installation.
         began: Time,
     },
 }
 
-/// Why a machine is not installed from scratch.
+/// A reason to refuse a full installation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
-    /// The facts that were recorded are those of another machine.
+    /// The host does not match the facts recorded for the Machine.
     #[error(
-        "the machine at this address is not the recorded one: its system.uuid is {seen}, and {recorded} was recorded; correct the address; if the mainboard was replaced, delete the Machine and make it again"
+        "a different machine responds at this address: its system.uuid is {seen}, but \
+         {recorded} was recorded; correct the address, or delete and recreate the Machine if \
+         the mainboard was replaced"
     )]
     OtherMachine {
-        /// What the machine says now.
+        /// The UUID that the host reports now.
         seen: String,
-        /// What the Machine's facts say.
+        /// The UUID in the Machine's facts.
         recorded: String,
     },
-    /// The installer runs from memory.
+    /// The machine has too little memory for the installer, which runs from RAM.
     #[error(
         "the machine has {has} MB of memory; the installer runs from memory and needs {MEMORY_MB} MB"
     )]
@@ -55,24 +58,21 @@ pub(super) enum Refusal {
         /// Memory in MB.
         has: u64,
     },
-    /// There is nothing to install to.
-    #[error(
-        "the machine has no disk that could be installed to; look whether its driver is loaded"
-    )]
+    /// The machine has no disk.
+    #[error("the machine has no disk to install to; check that the disk's driver is loaded")]
     NoDisk,
-    /// There is something on a disk that nobody asked to wipe.
+    /// A disk contains a system that the user has not agreed to erase.
     #[error(transparent)]
     Occupied(#[from] Occupied),
 }
 
-/// What nixos-anywhere asks for, in MB.
+/// The memory that nixos-anywhere requires, in MB.
 const MEMORY_MB: u64 = 1000;
 
-/// Decides by what is known of configuration and machine. `status` is what is known of this
-/// configuration on this machine.
+/// Decides whether to install. `status` is the status of this configuration on this machine.
 ///
-/// What was applied already is never wiped, however it came there: whoever wants that deletes
-/// the configuration and makes a new one.
+/// A machine to which the configuration was already applied is never erased, regardless of how it
+/// was installed. To reinstall it, the user must delete and recreate the configuration.
 pub(super) fn decide(
     configuration: &NixosConfiguration,
     machine: &Machine,
@@ -103,7 +103,7 @@ pub(super) fn decide(
     }
 }
 
-/// The value by which a user asks for another installation.
+/// Returns the value of the annotation that requests a repeated installation.
 pub(super) fn repeat_wish(configuration: &NixosConfiguration) -> Option<&str> {
     let annotations = configuration.metadata.annotations.as_ref()?;
     annotations
@@ -111,16 +111,17 @@ pub(super) fn repeat_wish(configuration: &NixosConfiguration) -> Option<&str> {
         .map(|value| value.trim())
 }
 
-/// What a person can do about an installation that began and did not end well.
+/// Describes how to recover from an installation that started but did not complete.
 pub(super) fn way_out(began: &Time) -> String {
     format!(
-        "look at the console of the machine; to wipe its disk and install again, annotate this \
-         object with {REPEAT_FULL_INSTALL}={}; if NixOS is on it, set spec.fullInstall to false",
+        "check the machine's console; to erase its disk and install again, annotate this object \
+         with {REPEAT_FULL_INSTALL}={}; if NixOS is already installed, set spec.fullInstall to \
+         false",
         written(began)
     )
 }
 
-/// A time as it stands in the status.
+/// Formats a time exactly as it appears in the status.
 pub(super) fn written(time: &Time) -> String {
     match serde_json::to_value(time) {
         Ok(Value::String(text)) => text,
@@ -128,7 +129,7 @@ pub(super) fn written(time: &Time) -> String {
     }
 }
 
-/// Looks at `facts` that were gathered just now. Gives what will be installed to, for people.
+/// Checks freshly gathered `facts` and returns a human-readable summary of the hardware.
 ///
 /// # Errors
 /// [`Refusal`].
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn it_happens_only_where_the_spec_asks_for_it_and_not_on_removal() {
+    fn installs_only_if_the_spec_requests_it_and_never_on_removal() {
         let fresh = NixosConfigurationStatus::default();
         assert_eq!(decided(&wanted(), &fresh), Installation::Begin);
         assert_eq!(
@@ -237,7 +238,7 @@ mod tests {
         let decided = decide(&wanted(), &machine, &fresh, Purpose::Install);
         assert_eq!(decided, Installation::NotWanted);
 
-        // Its own status was lost, and that of the machine was not.
+        // The configuration's status was lost, but the Machine's status was not.
         let mut web = wanted();
         web.metadata.name = Some("web".to_owned());
         let cases = [
@@ -261,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_began_is_repeated_only_for_the_annotation_that_names_it() {
+    fn an_installation_is_repeated_only_if_the_annotation_matches_its_start_time() {
         let look = Installation::FindOut { began: began() };
         assert_eq!(decided(&wanted(), &interrupted()), look);
         let annotated = |value: &str| {
@@ -275,7 +276,7 @@ mod tests {
         for other in ["true", "", "2023-11-14T22:13:21Z"] {
             assert_eq!(decided(&annotated(other), &interrupted()), look, "{other}");
         }
-        // The wish is used up by the installation that it brings about.
+        // The repeated installation has a new start time, so the annotation no longer matches.
         let again = NixosConfigurationStatus {
             full_install_started_time: Some(Time(Timestamp::from_second(1_700_000_900).unwrap())),
             ..NixosConfigurationStatus::default()
@@ -289,7 +290,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_status_with_a_mark_begins_one_without_the_wish(
+        fn a_started_installation_is_never_repeated_without_the_annotation(
             completed in any::<Option<bool>>(), applied in any::<bool>(), second in 0_i64..4_000_000_000,
         ) {
             let status = NixosConfigurationStatus {
@@ -350,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn the_disks_are_listed_for_people() {
+    fn the_summary_lists_memory_and_disks() {
         assert_eq!(
             flight(&Machine::default(), &good()).unwrap(),
             "memory 2000 MB, disks nvme0n1 512 GB Samsung serial S6, vda"

@@ -1,17 +1,18 @@
-//! The NixosConfiguration controller: one flake output on one machine, proven.
+//! The NixosConfiguration controller: applies one flake output to one machine and verifies that it
+//! runs.
 //!
-//! A reconcile reads the world (`observe`), decides (`plan`, pure) and acts (`execute`). The long
-//! action is an attempt to change a host (`apply`), whose steps are visible in the status as
-//! they happen and can be resumed by another process.
+//! A reconcile reads the current state (`observe`), decides without I/O (`plan`) and acts
+//! (`execute`). The long-running action is an attempt to change a host (`apply`). Its steps appear
+//! in the status as they happen, and another operator process can resume it.
 //!
-//! - `wanted`, `files`, `flake_url`: what a configuration asks for
-//! - `delivery`: files on the host that are in no Nix store
-//! - `drift`: whether a host still runs what was applied
-//! - `progress`: the status, from one moment of an attempt to the next
-//! - `install`: whether a machine is installed from scratch, which happens once
-//! - `trouble`: what is wrong with a host, rather than with what is put on it
-//! - `related`: which outputs of one tree will be wanted by others
-//! - `workspace`: the private directory of one attempt
+//! - `desired`, `files`, `flake_url`: the desired state, read from the spec
+//! - `delivery`: host files, which are kept out of the Nix store
+//! - `drift`: detects hosts that no longer run the applied system
+//! - `progress`: status transitions during an attempt
+//! - `install`: decides on the one-time full installation
+//! - `host_errors`: recognizes problems of the host itself, such as a full disk
+//! - `related`: finds outputs of the same source tree that other configurations need
+//! - `workspace`: the private directory of an attempt
 
 mod apply;
 mod controller;
@@ -36,5 +37,5 @@ pub use controller::Error;
 pub(crate) use controller::run;
 pub use settings::{BuildOn, Settings};
 
-/// A configuration as it comes out of a watch: perhaps not decodable.
+/// A watched NixosConfiguration that may have failed to deserialize.
 pub(crate) type Guarded = kube::core::DeserializeGuard<nico_api::NixosConfiguration>;

@@ -1,4 +1,5 @@
-//! Reads the world once: the object, its machine, who has it, and what should run there.
+//! Reads the inputs of a reconcile: the object, its Machine, the Machine's holder and the desired
+//! state.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -18,28 +19,30 @@ use super::wanted::{Obstacle, Purpose, Request, Wanted, reconcile_at};
 use crate::claim::{self, Holder};
 use crate::git::{Freshness, Mirrors};
 
-/// The world as one reconcile sees it.
+/// The inputs of one reconcile.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
     pub(super) configuration: NixosConfiguration,
-    /// The machine of the spec, or, of an object that is being deleted, the one that carries it.
+    /// The Machine in the spec or, during deletion, the Machine that the configuration was applied
+    /// to.
     pub(super) machine: Option<Machine>,
     pub(super) holder: Holder,
-    /// A machine that the spec named before, and that this configuration still has.
+    /// A Machine that the spec used to refer to and that this configuration has not released yet.
     pub(super) left_machine: Option<Machine>,
-    /// What should run on the machine. Absent where it does not matter.
+    /// The desired state of the machine. `None` if this reconcile does not need it.
     pub(super) wanted: Option<Result<Wanted, Obstacle>>,
 }
 
-/// What observing needs.
+/// Reads the inputs of reconciles.
 pub(super) struct Observer {
     pub(super) client: Client,
     pub(super) mirrors: Mirrors,
-    /// The wishes that were seen: a new one makes a lookup that others shared too old.
+    /// The last seen trigger of each object, by UID. A new trigger bypasses the cached Git lookup.
     seen: Mutex<HashMap<String, Wish>>,
 }
 
-/// What makes a user expect a fresh look: generation and the annotation `reconcile-at`.
+/// The generation and the `reconcile-at` annotation. After changing either, a user expects a fresh
+/// Git lookup.
 type Wish = (Option<i64>, Option<String>);
 
 impl Observer {
@@ -51,10 +54,10 @@ impl Observer {
         }
     }
 
-    /// Reads everything that concerns a configuration; `None` when it is gone.
+    /// Reads a configuration and its related objects. Returns `None` if it no longer exists.
     ///
     /// # Errors
-    /// What the API says.
+    /// Returns any API error.
     pub(super) async fn observe(
         &self,
         namespace: &str,
@@ -85,7 +88,7 @@ impl Observer {
             _ => None,
         };
         let wanted = match (&machine, purpose(&configuration)) {
-            // A Git server that hangs must not be waited for before that.
+            // Stopping Kubernetes must not wait for an unresponsive Git server.
             (Some(machine), _) if stops_kubernetes_first(&configuration, machine) => None,
             (Some(machine), Some(purpose)) => {
                 Some(self.wanted(&configuration, machine, purpose).await?)
@@ -101,14 +104,14 @@ impl Observer {
         }))
     }
 
-    /// Forgets an object that is gone.
+    /// Drops the state kept for a deleted object.
     pub(super) fn forget(&self, uid: &str) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.remove(uid);
     }
 
-    /// Who has the machine. A configuration that is gone, or that neither names the machine nor
-    /// still has to leave it, has it no more.
+    /// Determines the holder of the Machine. A claim is stale, and ignored, if its configuration no
+    /// longer exists or refers to the Machine in neither its spec nor its status.
     async fn holder(
         &self,
         machine: &Machine,
@@ -198,7 +201,7 @@ impl Observer {
         let name = &reference.name;
         Ok(match api.get_opt(name).await? {
             None => Err(missing(format!(
-                "Secret {namespace}/{name} does not exist; spec.credentialsRef names it"
+                "Secret {namespace}/{name} in spec.credentialsRef does not exist"
             ))),
             Some(secret) => {
                 Credentials::from_secret(&secret).map_err(|error| missing(error.to_string()))
@@ -206,7 +209,7 @@ impl Observer {
         })
     }
 
-    /// Whether the user did something since the last look that makes a shared answer too old.
+    /// Requires a fresh Git lookup if the user changed the object since the last reconcile.
     fn freshness(&self, configuration: &NixosConfiguration) -> Freshness {
         let wish = (
             configuration.metadata.generation,
@@ -221,7 +224,7 @@ impl Observer {
     }
 }
 
-/// What is to be done with the host; `None` when nothing is.
+/// Returns the purpose of changing the host, or `None` if nothing has to be applied.
 fn purpose(configuration: &NixosConfiguration) -> Option<Purpose> {
     if configuration.metadata.deletion_timestamp.is_none() {
         return Some(Purpose::Install);
@@ -231,7 +234,7 @@ fn purpose(configuration: &NixosConfiguration) -> Option<Purpose> {
     (has_flake && has_finalizer(configuration)).then_some(Purpose::Remove)
 }
 
-/// Whether the object waits for this controller before it goes.
+/// Returns whether the object has this controller's finalizer.
 pub(super) fn has_finalizer(configuration: &NixosConfiguration) -> bool {
     let mut finalizers = configuration.metadata.finalizers.iter().flatten();
     finalizers.any(|finalizer| finalizer == CONFIGURATION_FINALIZER)

@@ -1,4 +1,4 @@
-//! Plans the actions for a configuration. Pure.
+//! Plans the actions for a configuration. Performs no I/O.
 
 pub(super) mod removal;
 
@@ -20,59 +20,60 @@ use super::progress::{Progress, touched_the_host};
 use super::wanted::{Obstacle, Purpose, Wanted};
 use crate::claim::Holder;
 
-/// A rolled back attempt is followed by the wait that comes after so many more failures.
+/// A rollback lengthens the backoff by as much as this many additional failures.
 const AFTER_ROLLBACK: u32 = 4;
 
-/// What to do, in this order, and when to look again.
+/// The actions to execute in order, and the delay until the next reconcile.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) actions: Vec<Action>,
-    /// `None`: when something changes.
+    /// `None` waits for the next watch event.
     pub(super) requeue: Option<Duration>,
 }
 
-/// One thing to do. Carries all that it needs.
+/// One action of a plan, with all the data needed to execute it.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
-    /// Put the finalizer on the object.
+    /// Add the finalizer.
     AddFinalizer,
-    /// Take the finalizer off: the object goes.
+    /// Remove the finalizer, which lets the deletion complete.
     RemoveFinalizer,
-    /// Write the status, where it differs.
+    /// Write the status if it changed.
     Report(Progress),
-    /// Take the machine, on condition that it did not change.
+    /// Claim the Machine, provided that it has not changed since it was read.
     Claim(Machine),
     /// Change the host.
     Apply(Box<Apply>),
-    /// Take the files of the configuration off the host. They are in no Nix store, so no other
-    /// configuration would replace them.
+    /// Remove the configuration's host files. They are not in the Nix store, so activating another
+    /// configuration would not remove them.
     RemoveFiles {
         /// The machine.
         machine: Machine,
-        /// The status, to say why it cannot be done.
+        /// The status in which to report a failure.
         progress: Box<Progress>,
     },
-    /// End Kubernetes on the machine, and keep it from starting until the machine is given back.
+    /// Stop Kubernetes on the machine and prevent it from starting until the Machine is released.
     StopKubernetes {
         /// The machine.
         machine: Machine,
-        /// The status, to say that it was done, or why it cannot be.
+        /// The status in which to report the result.
         progress: Box<Progress>,
     },
-    /// Give back a machine that leaves a cluster, after a look at what is left of it.
+    /// Check a machine that leaves a cluster for leftovers, then release it.
     Leave {
         /// The machine.
         machine: Machine,
-        /// The status, to say why it cannot be done.
+        /// The status in which to report a failure.
         progress: Box<Progress>,
     },
-    /// Tell people of a host that goes on with the configuration, for its Machine is no more.
+    /// Publish an Event that the host keeps running the configuration because its Machine was
+    /// deleted.
     ReportAbandonedHost,
-    /// Give the machine back.
+    /// Release the Machine.
     Release {
         /// The machine.
         machine: Machine,
-        /// What is still on the host, if something is.
+        /// A description of the leftovers on the host, if any.
         left_behind: Option<String>,
     },
 }
@@ -86,20 +87,20 @@ pub(super) struct Apply {
     pub(super) started_at: Timestamp,
     /// Failed attempts for the same input before this one.
     pub(super) failures: u32,
-    /// The step that this attempt had reached when a process was killed at it.
+    /// The step that the attempt had reached when the previous operator process was killed.
     pub(super) resumed_from: Option<Step>,
 }
 
-/// How often to look, and how long to wait after failures.
+/// The reconcile interval and the backoff after failures.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rhythm {
     pub(super) interval: Duration,
     pub(super) backoff: Backoff,
-    /// 0 to 1, the same for an object as long as it lives: spreads the waits of many objects.
+    /// A number from 0 to 1, stable for each object, that spreads the requeues of many objects.
     pub(super) jitter: f64,
 }
 
-/// What to do about what was observed.
+/// Plans the actions for the observed state.
 pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
     if configuration.metadata.deletion_timestamp.is_some() {
@@ -120,7 +121,8 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
                 .is_some_and(touched_the_host)
                 .then(|| {
                     format!(
-                        "NixosConfiguration {} moved to another machine; this one still runs it",
+                        "NixosConfiguration {} was moved to another machine, but this machine \
+                         still runs its system",
                         configuration.name_any()
                     )
                 }),
@@ -170,7 +172,7 @@ fn plan_install(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
     attempt(observed, machine, wanted, progress, rhythm, now)
 }
 
-/// Brings the system to the host, once, and leaves it there.
+/// Plans for `spec.hold`: stages the system on the host once, without activating it.
 fn hold(
     observed: &Observed,
     machine: &Machine,
@@ -195,7 +197,7 @@ fn hold(
     attempt(observed, machine, wanted, progress, rhythm, now)
 }
 
-/// The machine and what it should run, if nothing stands in the way.
+/// Returns the Machine and its desired state, or the blocker that prevents an attempt.
 fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &Wanted), Obstacle> {
     let configuration = &observed.configuration;
     let name = &configuration.spec.machine_ref.name;
@@ -209,15 +211,16 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &W
     let Some(machine) = &observed.machine else {
         return Err(waiting(
             ConfigurationReason::MachineNotFound,
-            format!("there is no Machine {name} in this namespace; spec.machineRef names it"),
+            format!("Machine {name} in spec.machineRef does not exist in this namespace"),
         ));
     };
     if let Holder::Other(other) = &observed.holder {
         return Err(waiting(
             ConfigurationReason::MachineInUse,
             format!(
-                "Machine {name} belongs to NixosConfiguration {other}; name another machine, or delete \
-                 that one, which takes off the machine what it runs"
+                "Machine {name} is in use by NixosConfiguration {other}; choose another \
+                 Machine, or delete that configuration, which removes its system from the \
+                 machine"
             ),
         ));
     }
@@ -227,7 +230,7 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &W
         None => {
             return Err(waiting(
                 ConfigurationReason::Pending,
-                "what should run is not known yet".to_owned(),
+                "the desired state is not known yet".to_owned(),
             ));
         }
     };
@@ -237,20 +240,20 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &W
     if machine.spec.maintenance && !is_settled {
         return Err(waiting(
             ConfigurationReason::MachineInMaintenance,
-            format!("Machine {name} is in maintenance and is not changed before that ends"),
+            format!("Machine {name} is in maintenance; changes are applied when maintenance ends"),
         ));
     }
     Ok((machine, wanted))
 }
 
-/// Whether the host was seen to run exactly what is wanted, and nothing was begun since.
+/// Returns whether the desired state was confirmed on the host and no activation has started since.
 fn is_up_to_date(status: &NixosConfigurationStatus, wanted: &Wanted) -> bool {
     status.configuration_hash.as_deref() == Some(wanted.configuration_hash.as_str())
         && status.applied_commit.as_deref() == Some(wanted.commit.as_str())
         && condition::is_true(&status.conditions, ACTIVATED)
 }
 
-/// Makes an attempt, or waits for the time of the next one.
+/// Plans an attempt, or a requeue if the backoff has not expired.
 fn attempt(
     observed: &Observed,
     machine: &Machine,
@@ -297,8 +300,8 @@ enum Turn {
     AfterChange,
 }
 
-/// Whether it is time for an attempt. One that a killed process left behind goes on as the same
-/// attempt, so that the host does not run it twice.
+/// Decides when the next attempt is due. An attempt that was interrupted by a killed operator is
+/// resumed under the same name, so that the host does not activate it twice.
 fn turn(
     observed: &Observed,
     wanted: &Wanted,
@@ -333,7 +336,7 @@ fn turn(
             if condition::is_true(&status.conditions, STALLED) {
                 return Turn::AfterChange;
             }
-            // A host that went back may have been cut off for as long as it waited.
+            // Back off longer: the host may have been unreachable for the whole confirm timeout.
             let is_rolled_back = last.outcome == Some(Outcome::RolledBack);
             let further = if is_rolled_back { AFTER_ROLLBACK } else { 0 };
             let wait = rhythm.backoff.delay(failures + further, rhythm.jitter);
@@ -352,7 +355,7 @@ fn turn(
     }
 }
 
-/// Whether the machine that could not be reached was reached since.
+/// Returns whether a machine that was unreachable has been probed successfully since the failure.
 fn came_back(observed: &Observed, status: &NixosConfigurationStatus, failed_at: Timestamp) -> bool {
     let reason = ConfigurationReason::MachineNotReachable.as_str();
     let was_unreachable = status.conditions.iter().any(|it| it.reason == reason);
@@ -371,8 +374,8 @@ fn until(from: Timestamp, wait: Duration, now: Timestamp) -> Duration {
     Duration::try_from(wait.saturating_sub(passed)).unwrap_or(Duration::ZERO)
 }
 
-/// Says what stands in the way, and looks again: when the obstacle says so, else after as long
-/// as it has stood there, so that a new one is looked at often and an old one rarely.
+/// Reports a blocker and requeues. Unless the blocker specifies a delay, the delay is the time for
+/// which the object has not been Ready, so new blockers are checked often and old ones rarely.
 fn blocked(
     observed: &Observed,
     purpose: Purpose,
@@ -415,8 +418,8 @@ fn is_of(attempt: &Attempt, wanted: &Wanted) -> bool {
     attempt.input_hash.as_deref() == Some(wanted.input_hash.as_str())
 }
 
-/// The interval, shortened by up to a tenth, so that objects that were made together do not
-/// come up together for ever.
+/// Returns the interval shortened by up to 10%, so that objects that were created together are not
+/// always reconciled together.
 fn spread(rhythm: &Rhythm) -> Duration {
     rhythm
         .interval

@@ -1,4 +1,4 @@
-//! The rules of a plan, by tables.
+//! Tests the planning rules.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::labels::{CLUSTER, CONFIGURATION_FINALIZER, FORCE_REMOVE, RECONCILE_AT, ROLE};
@@ -23,7 +23,7 @@ fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-/// A configuration of `web` that asks for commit aaa… on machine `m`, which nobody has.
+/// Returns a configuration `web` that requests commit aaa… on the unclaimed Machine `m`.
 fn observed() -> Observed {
     let spec = NixosConfigurationSpec {
         git_repo: Some("https://git.example/a.git".to_owned()),
@@ -61,7 +61,7 @@ fn wanted_of(observed: &Observed) -> &Wanted {
     observed.wanted.as_ref().unwrap().as_ref().unwrap()
 }
 
-/// The same, some way into an attempt that began at second 100.
+/// Returns the same configuration during an attempt that started at second 100.
 fn attempted(step: impl FnOnce(&mut Progress, &Wanted)) -> Observed {
     let mut observed = observed();
     observed.holder = Holder::Me;
@@ -111,7 +111,7 @@ fn deleted(mut observed: Observed) -> Observed {
     observed
 }
 
-/// The actions of a plan, one word each.
+/// Returns the short names of the planned actions.
 fn actions(observed: &Observed, now: i64) -> Vec<&'static str> {
     names(&plan(observed, &RHYTHM, at(now)))
 }
@@ -137,7 +137,7 @@ fn names(plan: &Plan) -> Vec<&'static str> {
         .collect()
 }
 
-/// The reason of `Ready` in the status that a plan writes.
+/// Returns the reason and message of the `Ready` condition that the plan writes.
 fn reported(observed: &Observed, now: i64) -> (String, String) {
     let plan = plan(observed, &RHYTHM, at(now));
     let Some(Action::Report(progress)) = plan.actions.last() else {
@@ -165,7 +165,7 @@ fn a_machine_of_another_configuration_is_left_alone() {
 }
 
 #[test]
-fn a_machine_that_is_not_there_is_named() {
+fn a_missing_machine_is_reported_by_name() {
     let mut lost = observed();
     lost.machine = None;
     let (reason, message) = reported(&lost, 0);
@@ -191,7 +191,7 @@ fn a_machine_in_maintenance_is_not_changed_and_stays_ready_as_it_is() {
 }
 
 #[test]
-fn an_obstacle_is_reported_and_nothing_is_applied() {
+fn a_blocker_is_reported_and_nothing_is_applied() {
     let mut observed = observed();
     observed.wanted = Some(Err(Obstacle {
         step: Some(Step::Files),
@@ -205,7 +205,7 @@ fn an_obstacle_is_reported_and_nothing_is_applied() {
 }
 
 #[test]
-fn an_obstacle_is_looked_at_often_at_first_and_at_the_interval_later() {
+fn the_requeue_delay_of_a_blocker_grows_up_to_the_interval() {
     let mut observed = observed();
     observed.machine = None;
     let first = plan(&observed, &RHYTHM, at(0));
@@ -235,7 +235,7 @@ fn a_git_server_that_is_down_does_not_make_a_running_host_unready() {
 }
 
 #[test]
-fn what_runs_as_wanted_is_only_looked_at_again() {
+fn an_up_to_date_host_is_only_requeued() {
     let observed = applied();
     let plan = plan(&observed, &RHYTHM, at(200));
     assert_eq!(names(&plan), ["report"]);
@@ -258,7 +258,7 @@ fn a_new_commit_and_a_lost_claim_are_applied() {
 }
 
 #[test]
-fn an_attempt_that_a_killed_process_left_goes_on_as_the_same_attempt() {
+fn an_attempt_interrupted_by_a_killed_operator_is_resumed() {
     for step in [Step::Source, Step::Build, Step::Activate, Step::Confirm] {
         let left = attempted(|progress, _| progress.enter(step, at(105)));
         let plan = plan(&left, &RHYTHM, at(500));
@@ -271,7 +271,7 @@ fn an_attempt_that_a_killed_process_left_goes_on_as_the_same_attempt() {
 }
 
 #[test]
-fn a_failure_that_may_pass_is_tried_again_after_its_wait() {
+fn a_transient_failure_is_retried_after_the_backoff() {
     let failed = failed(Step::Copy, Category::Transient);
     let early = plan(&failed, &RHYTHM, at(112));
     assert_eq!(names(&early), [""; 0]);
@@ -284,7 +284,7 @@ fn a_failure_that_may_pass_is_tried_again_after_its_wait() {
 }
 
 #[test]
-fn what_may_pass_is_tried_for_ever_and_at_most_ten_minutes_apart() {
+fn transient_failures_are_retried_indefinitely_at_most_ten_minutes_apart() {
     let mut observed = failed(Step::Copy, Category::Transient);
     let mut now = 110;
     let mut waits = Vec::new();
@@ -311,7 +311,7 @@ fn what_may_pass_is_tried_for_ever_and_at_most_ten_minutes_apart() {
 type Change = fn(&mut NixosConfiguration);
 
 #[test]
-fn a_new_spec_commit_or_wish_is_tried_at_once_and_its_failures_counted_anew() {
+fn a_new_spec_commit_or_annotation_resets_the_backoff() {
     let spec: Change = |it| it.spec.flake = "#other".to_owned();
     let wish: Change = |it| {
         let now = (RECONCILE_AT.to_owned(), "now".to_owned());
@@ -335,7 +335,7 @@ fn a_new_spec_commit_or_wish_is_tried_at_once_and_its_failures_counted_anew() {
 }
 
 #[test]
-fn a_host_that_went_back_is_left_alone_for_longer_than_one_that_failed() {
+fn a_rollback_has_a_longer_backoff_than_a_failure() {
     let rolled_back = attempted(|progress, _| {
         progress.enter(Step::Confirm, at(105));
         let failure = Failure {
@@ -352,7 +352,7 @@ fn a_host_that_went_back_is_left_alone_for_longer_than_one_that_failed() {
 }
 
 #[test]
-fn a_host_that_was_changed_by_hand_is_said_to_have_drifted_and_then_put_back() {
+fn drift_is_reported_and_then_corrected() {
     let mut drifted = applied();
     let facts = serde_json::json!({"nixos": {"currentSystem": "/nix/store/other"}});
     drifted.machine.as_mut().unwrap().status = Some(MachineStatus {
@@ -375,7 +375,7 @@ fn a_host_that_was_changed_by_hand_is_said_to_have_drifted_and_then_put_back() {
 }
 
 #[test]
-fn a_mistake_of_the_user_is_not_tried_again_before_something_changes() {
+fn invalid_input_is_not_retried_until_it_changes() {
     let mut failed = failed(Step::Evaluate, Category::InvalidInput);
     assert_eq!(actions(&failed, 1_000_000), [""; 0]);
     failed.wanted = Some(Ok(wanted(&failed.configuration, Purpose::Install, 'b')));
@@ -383,7 +383,7 @@ fn a_mistake_of_the_user_is_not_tried_again_before_something_changes() {
 }
 
 #[test]
-fn a_machine_that_answers_again_is_tried_at_once() {
+fn a_machine_that_becomes_reachable_is_retried_immediately() {
     let mut failed = attempted(|progress, _| {
         progress.enter(Step::Copy, at(105));
         let failure = Failure {
@@ -404,7 +404,7 @@ fn a_machine_that_answers_again_is_tried_at_once() {
 }
 
 #[test]
-fn a_removal_applies_its_flake_then_frees_the_machine_then_lets_go() {
+fn a_removal_applies_its_flake_releases_the_machine_and_removes_the_finalizer() {
     let expected = ["apply", "release", "let go"];
     assert_eq!(actions(&deleted(applied()), 200), expected);
 }
@@ -438,14 +438,14 @@ fn a_host_that_was_never_touched_needs_no_removal() {
 }
 
 #[test]
-fn without_a_flake_for_removal_only_the_machine_is_freed() {
+fn without_a_removal_flake_the_machine_is_only_released() {
     let mut plain = deleted(applied());
     plain.wanted = None;
     assert_eq!(actions(&plain, 200), ["release", "let go"]);
 }
 
 #[test]
-fn without_a_flake_for_removal_the_files_on_the_host_still_go() {
+fn without_a_removal_flake_host_files_are_still_removed() {
     let mut delivered = attempted(|progress, _| {
         progress.deliver(vec!["token".to_owned()]);
         progress.enter(Step::Copy, at(105));
@@ -459,7 +459,7 @@ fn without_a_flake_for_removal_the_files_on_the_host_still_go() {
 }
 
 #[test]
-fn force_gives_the_host_up_and_says_that_it_needs_cleanup() {
+fn a_forced_removal_releases_the_machine_and_marks_it_for_cleanup() {
     let force = |mut observed: Observed| {
         let forced = (FORCE_REMOVE.to_owned(), "true".to_owned());
         observed.configuration.metadata.annotations = Some([forced].into());
@@ -471,7 +471,7 @@ fn force_gives_the_host_up_and_says_that_it_needs_cleanup() {
     assert_eq!(actions(&untouched, 200), ["release", "let go"]);
 }
 
-/// The same, of a machine with this role in a cluster.
+/// Adds the labels of a cluster member with the given role.
 fn of_cluster(role: &str, mut observed: Observed) -> Observed {
     let labels = [(CLUSTER, "home"), (ROLE, role)];
     let labels = labels.map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -480,7 +480,7 @@ fn of_cluster(role: &str, mut observed: Observed) -> Observed {
 }
 
 #[test]
-fn a_control_plane_that_leaves_is_stopped_before_anything_is_asked_or_evaluated() {
+fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
     let mut leaving = of_cluster("control-plane", deleted(applied()));
     let machine = leaving.machine.clone().unwrap();
     assert!(removal::stops_kubernetes_first(
@@ -492,7 +492,7 @@ fn a_control_plane_that_leaves_is_stopped_before_anything_is_asked_or_evaluated(
     assert_eq!(names(&first), ["stop kubernetes"]);
     assert_eq!(first.requeue, Some(Duration::ZERO));
 
-    // That is kept, also when the host was rebooted before the next attempt.
+    // Each attempt stops Kubernetes again, in case the host has rebooted.
     let status = leaving.configuration.status.as_mut().unwrap();
     status.kubernetes_stopped = Some(true);
     let leaving = deleted(leaving);
@@ -505,7 +505,7 @@ fn a_control_plane_that_leaves_is_stopped_before_anything_is_asked_or_evaluated(
 }
 
 #[test]
-fn nothing_is_stopped_on_a_worker_in_maintenance_or_where_nothing_ever_ran() {
+fn kubernetes_is_not_stopped_on_a_worker_in_maintenance_or_on_an_untouched_host() {
     let worker = of_cluster("worker", deleted(applied()));
     assert_eq!(actions(&worker, 200), ["apply", "leave", "let go"]);
     let mut maintained = of_cluster("control-plane", deleted(applied()));
@@ -517,7 +517,7 @@ fn nothing_is_stopped_on_a_worker_in_maintenance_or_where_nothing_ever_ran() {
 }
 
 #[test]
-fn a_machine_that_is_gone_or_of_another_holds_up_no_removal() {
+fn a_deleted_or_foreign_machine_does_not_block_a_removal() {
     let mut gone = deleted(applied());
     gone.machine = None;
     assert_eq!(actions(&gone, 200), ["tell of the host", "let go"]);
@@ -527,7 +527,7 @@ fn a_machine_that_is_gone_or_of_another_holds_up_no_removal() {
 }
 
 #[test]
-fn a_removal_that_hangs_says_how_to_force_it() {
+fn a_blocked_removal_explains_how_to_force_it() {
     let mut stuck = deleted(applied());
     stuck.wanted = Some(Err(Obstacle {
         step: Some(Step::Source),
@@ -541,7 +541,7 @@ fn a_removal_that_hangs_says_how_to_force_it() {
 }
 
 #[test]
-fn a_configuration_that_moves_frees_the_machine_that_it_leaves() {
+fn a_moved_configuration_releases_its_previous_machine() {
     let mut moved = applied();
     moved.configuration.spec.machine_ref.name = "n".to_owned();
     moved.wanted = Some(Ok(wanted(&moved.configuration, Purpose::Install, 'a')));
@@ -551,7 +551,7 @@ fn a_configuration_that_moves_frees_the_machine_that_it_leaves() {
 }
 
 proptest! {
-    /// Whatever happened before, a host is only changed by the holder of its machine.
+    /// In any state, only the holder of a Machine changes its host.
     #[test]
     fn no_apply_without_a_claim(
         is_deleted in any::<bool>(),

@@ -1,4 +1,4 @@
-//! The status of a configuration, from one moment of an attempt to the next. Pure.
+//! Status transitions of a configuration during an attempt. Performs no I/O.
 
 mod steps;
 
@@ -19,41 +19,41 @@ use nico_runtime::category::Category;
 use super::wanted::{Obstacle, Purpose, Wanted};
 use steps::{STEPS, condition_of, doing, success_of};
 
-/// A status that is being written on.
+/// A configuration's status while it is being updated.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Progress {
     status: NixosConfigurationStatus,
     purpose: Purpose,
 }
 
-/// What a host runs after a success.
+/// The state of a host after a successful activation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Applied {
     pub(super) system: StorePath,
     pub(super) generation: Option<i64>,
     pub(super) reboot_required: Option<bool>,
-    /// What runs until the reboot, where that is another system.
+    /// The system that runs until the next reboot, if it differs from `system`.
     pub(super) runs_until_reboot: Option<StorePath>,
-    /// Units that failed before and still do.
+    /// Units that had failed before the activation and are still failing.
     pub(super) failed_units: Vec<String>,
-    /// What is to be told of an activation that was not perfect.
+    /// A warning about an activation that succeeded with problems.
     pub(super) remark: Option<String>,
 }
 
-/// A failure of a step, as it is reported.
+/// The failure of a step, as reported in the status.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Failure {
     pub(super) reason: ConfigurationReason,
     pub(super) message: String,
-    /// `InvalidInput` is not tried again before something changes.
+    /// `InvalidInput` is not retried until the input changes.
     pub(super) category: Category,
-    /// Whether the host runs again what it ran before.
+    /// Whether the host rolled back to its previous system.
     pub(super) is_rolled_back: bool,
 }
 
 impl Progress {
-    /// A status that says that the spec was seen. What is known of another machine than
-    /// `machine` is left behind.
+    /// Starts from the previous status and updates `observedGeneration`. A previous status that
+    /// refers to a Machine other than `machine` is discarded.
     pub(super) fn of(
         previous: Option<&NixosConfigurationStatus>,
         generation: Option<i64>,
@@ -77,12 +77,12 @@ impl Progress {
         Self { status, purpose }
     }
 
-    /// The status as it is to be written.
+    /// Returns the status to write.
     pub(super) fn status(&self) -> &NixosConfigurationStatus {
         &self.status
     }
 
-    /// An attempt begins, or is taken up again after a restart.
+    /// Records that an attempt starts, or resumes after an operator restart.
     pub(super) fn start(
         &mut self,
         wanted: &Wanted,
@@ -117,7 +117,7 @@ impl Progress {
         self.enter(Step::Source, now);
     }
 
-    /// A step begins; those before it are done.
+    /// Records that a step starts and that all earlier steps are complete.
     pub(super) fn enter(&mut self, step: Step, now: Timestamp) {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(step);
@@ -141,52 +141,52 @@ impl Progress {
         self.set(READY, Truth::False, reason, message, now);
     }
 
-    /// These files are about to be delivered to the host, beside those that are there.
+    /// Adds files that are about to be delivered to the list of host files.
     pub(super) fn deliver(&mut self, paths: Vec<String>) {
         self.status.host_files.extend(paths);
         self.status.host_files.sort();
         self.status.host_files.dedup();
     }
 
-    /// The host is not changed before this MachineOperation has finished.
+    /// Records that the attempt is waiting for a MachineOperation to finish.
     pub(super) fn waiting_for_operation(&mut self, operation: &str, now: Timestamp) {
         let message = format!("waiting for MachineOperation {operation} to finish");
         let reason = ConfigurationReason::InProgress;
         self.set(READY, Truth::False, reason, &message, now);
     }
 
-    /// The host has not booted yet, and is not changed before.
+    /// Records that the attempt is waiting for the host to finish booting.
     pub(super) fn booting(&mut self, now: Timestamp) {
-        let message = "the host is still booting; it is waited for";
+        let message = "waiting for the host to finish booting";
         let reason = ConfigurationReason::InProgress;
         self.set(ACTIVATED, Truth::Unknown, reason, message, now);
         self.set(READY, Truth::False, reason, message, now);
     }
 
-    /// The host is being rebooted into what was confirmed.
+    /// Records that the host is rebooting into the confirmed system.
     pub(super) fn rebooting(&mut self, is_new_kernel: bool, now: Timestamp) {
         let message = if is_new_kernel {
-            "the host is being rebooted into the new kernel"
+            "rebooting the host into the new kernel"
         } else {
-            "the host is being rebooted into the new system"
+            "rebooting the host into the new system"
         };
         let reason = ConfigurationReason::InProgress;
         self.set(ACTIVATED, Truth::Unknown, reason, message, now);
         self.set(READY, Truth::False, reason, message, now);
     }
 
-    /// Kubernetes is kept from running on the machine.
+    /// Records that Kubernetes is stopped on the machine.
     pub(super) fn kubernetes_stopped(&mut self) {
         self.status.kubernetes_stopped = Some(true);
     }
 
-    /// How many attempts for what is attempted now were rolled back.
+    /// Returns the number of rollbacks for the current input.
     pub(super) fn rollbacks(&self) -> i64 {
         let attempt = self.status.last_attempt.as_ref();
         attempt.and_then(|it| it.rollbacks).unwrap_or_default()
     }
 
-    /// The step that was entered last failed.
+    /// Records that the current step failed.
     pub(super) fn fail(&mut self, failure: &Failure, now: Timestamp) {
         let step = self
             .status
@@ -215,22 +215,22 @@ impl Progress {
         self.set_stalled(failure.category, now);
     }
 
-    /// An installation from scratch is about to begin: from here on the disk may be wiped.
+    /// Records the start of a full installation. From this point on, the disk may have been erased.
     pub(super) fn install_begins(&mut self, now: Timestamp, machine: &str) {
         self.status.full_install_started_time = Some(Time(now));
         self.status.full_disk_install_completed = Some(false);
-        let message = format!("the machine is being installed from scratch: {machine}");
+        let message = format!("installing NixOS on the machine: {machine}");
         let reason = ConfigurationReason::InProgress;
         self.set(COPIED, Truth::Unknown, reason, &message, now);
         self.set(READY, Truth::False, reason, &message, now);
     }
 
-    /// The machine was seen to run what was installed on it from scratch.
+    /// Records that the machine has booted the installed system.
     pub(super) fn installed(&mut self) {
         self.status.full_disk_install_completed = Some(true);
     }
 
-    /// The host runs what is wanted, and says so over a new connection.
+    /// Records that the desired system was confirmed over a new connection.
     pub(super) fn succeed(&mut self, wanted: &Wanted, applied: &Applied, now: Timestamp) {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Record);
@@ -263,12 +263,12 @@ impl Progress {
         }
     }
 
-    /// The host runs this system, and nothing says since when.
+    /// Records the system that the host was found running, without an apply time.
     pub(super) fn found(&mut self, system: Option<StorePath>) {
         self.status.system_path = system.map(|system| system.to_string());
     }
 
-    /// The system is on the host and waits there.
+    /// Records that the system is staged on the host.
     pub(super) fn stage(&mut self, staged: StagedSystem, now: Timestamp) {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Copy);
@@ -284,13 +284,13 @@ impl Progress {
         self.waiting(now);
     }
 
-    /// What is on the host waits there still.
+    /// Sets the conditions for a system that is staged and waiting for activation.
     pub(super) fn waiting(&mut self, now: Timestamp) {
         let reason = ConfigurationReason::Staged;
         self.set(STALLED, Truth::False, reason, "", now);
         let staged = self.status.staged.as_ref();
         let message = format!(
-            "{} is on the host and is activated when spec.hold is false",
+            "{} is staged on the host and will be activated when spec.hold is false",
             staged
                 .map(|staged| staged.system_path.as_str())
                 .unwrap_or_default()
@@ -298,7 +298,7 @@ impl Progress {
         self.set(READY, Truth::False, reason, &message, now);
     }
 
-    /// Everything is as it should be.
+    /// Sets the conditions for a host that is up to date.
     pub(super) fn ready(&mut self, now: Timestamp) {
         for kind in STEPS {
             self.set(kind, Truth::True, success_of(kind), "", now);
@@ -307,7 +307,10 @@ impl Progress {
         let mut message = match &self.status.running_system_path {
             None => format!("{system} is applied and confirmed"),
             Some(before) => {
-                format!("{system} is applied and runs after a reboot; until then {before} does")
+                format!(
+                    "{system} is applied and takes effect after a reboot; until then {before} is \
+                 running"
+                )
             }
         };
         if let Some(remark) = self.status.remark.clone() {
@@ -320,14 +323,14 @@ impl Progress {
         self.set(READY, Truth::True, reason, &message, now);
     }
 
-    /// The host was seen to run something else than what was applied.
+    /// Records that the host no longer runs the applied system.
     pub(super) fn drifted(&mut self, message: &str, now: Timestamp) {
         let reason = ConfigurationReason::Drifted;
         self.set(ACTIVATED, Truth::False, reason, message, now);
         self.set(READY, Truth::False, reason, message, now);
     }
 
-    /// The host was booted since, and runs the system and the kernel that it should.
+    /// Records that the host has rebooted into the applied system and kernel.
     pub(super) fn rebooted(&mut self) {
         self.status.reboot_required = Some(false);
         self.status.running_system_path = None;
@@ -335,27 +338,27 @@ impl Progress {
         self.status.remark = None;
     }
 
-    /// The host was seen to run another system than the one that is next to boot, as it may.
+    /// Records that the host runs another system until its next reboot, which is not drift.
     pub(super) fn reboot_is_due(&mut self, running: &str) {
         self.status.reboot_required = Some(true);
         self.status.running_system_path = Some(running.to_owned());
     }
 
-    /// Something keeps an attempt from being made. What the host runs is not touched by it.
+    /// Records a blocker that prevents an attempt. The fields that describe the host are kept.
     pub(super) fn blocked(&mut self, obstacle: &Obstacle, now: Timestamp) {
         let message = self.with_advice(&obstacle.message);
         if let Some(step) = obstacle.step {
             let kind = condition_of(step);
             self.set(kind, Truth::False, obstacle.reason, &message, now);
         }
-        // A Git server that is down for a while says nothing about what the host runs.
+        // A transient error, such as a Git server outage, does not make an up-to-date host unready.
         if obstacle.category != Category::Transient || !self.was_ready_for_this_spec() {
             self.set(READY, Truth::False, obstacle.reason, &message, now);
         }
         self.set_stalled(obstacle.category, now);
     }
 
-    /// How long the configuration has not been Ready; zero when it is.
+    /// Returns the time for which the configuration has not been Ready, or zero if it is Ready.
     pub(super) fn unready_for(&self, now: Timestamp) -> Duration {
         condition::find(&self.status.conditions, READY)
             .filter(|ready| ready.status != "True")
@@ -375,25 +378,25 @@ impl Progress {
             Category::InvalidInput => (
                 Truth::True,
                 ConfigurationReason::WaitingForChange,
-                "nothing more is tried until spec, commit, Secrets or the annotation \
-                 nio.homystack.com/reconcile-at change",
+                "retries are suspended until the spec, the commit, a Secret or the annotation \
+                 nio.homystack.com/reconcile-at changes",
             ),
             Category::Transient | Category::Waiting | Category::Conflict | Category::Bug => (
                 Truth::False,
                 ConfigurationReason::Retrying,
-                "it is tried again by itself",
+                "retrying automatically",
             ),
         };
         self.set(STALLED, truth, reason, message, now);
     }
 
-    /// A removal that hangs needs a way out.
+    /// Appends instructions for forcing a removal that is blocked.
     fn with_advice(&self, message: &str) -> String {
         match self.purpose {
             Purpose::Install => message.to_owned(),
             Purpose::Remove => format!(
-                "{message}\nto give the host up as it is, annotate this object with \
-                 nio.homystack.com/force-remove=true"
+                "{message}\nto skip the removal and leave the host as it is, annotate this \
+                 object with nio.homystack.com/force-remove=true"
             ),
         }
     }
@@ -419,7 +422,8 @@ impl Progress {
     }
 }
 
-/// Whether the host was ever changed, or may have been: a step that changes it was entered.
+/// Returns whether the host may have been changed, that is, whether a step that changes it was ever
+/// started.
 pub(super) fn touched_the_host(status: &NixosConfigurationStatus) -> bool {
     status.applied_commit.is_some()
         || status.full_install_started_time.is_some()

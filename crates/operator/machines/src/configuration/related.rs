@@ -1,4 +1,5 @@
-//! Outputs of one tree that other configurations will need, too. Pure.
+//! Finds the outputs of a source tree that other configurations will need, so that they can be
+//! evaluated together. Performs no I/O.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +10,11 @@ use nico_api::nixos_configuration::{AdditionalFile, Delivery, ValueType};
 
 use super::wanted::{Purpose, Request, Wanted};
 
-/// The outputs that other configurations will ask for, of the tree that `configuration` is about
-/// to evaluate: those with the same source and the same files, which did not get that far with
-/// the commit yet.
+/// Returns the outputs that other configurations will request from the tree that `configuration` is
+/// about to evaluate. These configurations have the same source and flake files, and have not yet
+/// finished an attempt for the commit.
 ///
-/// What is given is not sure to be asked for: a push, a spec or a Secret may change first.
+/// The result is only a prediction: a push or a change to a spec or Secret can invalidate it.
 pub(super) fn outputs<'a>(
     configuration: &NixosConfiguration,
     wanted: &Wanted,
@@ -23,7 +24,7 @@ pub(super) fn outputs<'a>(
     if wanted.request.purpose == Purpose::Remove || files.clone().any(is_of_the_machine) {
         return BTreeSet::new();
     }
-    // A Secret of the same name in another namespace is another one.
+    // Secrets with the same name in different namespaces can have different contents.
     let is_shared = |other: &NixosConfiguration| {
         files.clone().all(|file| file.secret_ref.is_none())
             || other.namespace() == configuration.namespace()
@@ -45,18 +46,18 @@ pub(super) fn outputs<'a>(
         .collect()
 }
 
-/// The files that are put into the tree.
+/// Returns the additional files that are added to the source tree.
 fn tree_files(configuration: &NixosConfiguration) -> impl Iterator<Item = &AdditionalFile> + Clone {
     let files = configuration.spec.additional_files.iter();
     files.filter(|file| file.deliver == Delivery::Flake)
 }
 
-/// Whether a file is another one for each machine.
+/// Returns whether a file's content differs for each machine.
 fn is_of_the_machine(file: &AdditionalFile) -> bool {
     file.value_type == ValueType::NixosFacter
 }
 
-/// Whether a configuration has nothing more to evaluate of a commit.
+/// Returns whether a configuration has already applied a commit or finished an attempt for it.
 fn is_through_with(configuration: &NixosConfiguration, commit: &str) -> bool {
     configuration.status.as_ref().is_some_and(|status| {
         let last = status.last_attempt.as_ref();
@@ -115,7 +116,7 @@ mod tests {
         })
     }
 
-    /// Of `other`, whether its output goes along with that of `mine`.
+    /// Returns whether the output of `other` is evaluated together with that of `mine`.
     fn goes_along(mine: &NixosConfiguration, other: &NixosConfiguration) -> bool {
         let request = Request::read(mine, Purpose::Install).unwrap();
         let commit = COMMIT.parse().unwrap();
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn outputs_of_the_same_source_go_along() {
+    fn outputs_of_the_same_source_are_evaluated_together() {
         assert!(goes_along_if(|_| {}));
         assert!(goes_along_if(|it| it.spec.reference = COMMIT.to_owned()));
         assert!(!goes_along_if(|it| it.spec.reference = "other".to_owned()));
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_evaluated_of_the_commit_is_not_evaluated_for_others() {
+    fn configurations_that_finished_the_commit_are_excluded() {
         let with = |status: NixosConfigurationStatus| goes_along_if(|it| it.status = Some(status));
         let ended = |outcome, commit: &str| NixosConfigurationStatus {
             last_attempt: Some(Attempt {
@@ -156,7 +157,7 @@ mod tests {
             }),
             ..NixosConfigurationStatus::default()
         };
-        assert!(with(ended(None, COMMIT)), "it is under way");
+        assert!(with(ended(None, COMMIT)), "the attempt is in progress");
         assert!(with(ended(Some(Outcome::Failed), "b")));
         assert!(!with(ended(Some(Outcome::Failed), COMMIT)));
         assert!(!with(NixosConfigurationStatus {
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn trees_with_other_files_in_them_are_other_trees() {
+    fn configurations_with_different_flake_files_are_excluded() {
         let with = |files: Vec<AdditionalFile>| {
             move |it: &mut NixosConfiguration| it.spec.additional_files = files
         };
@@ -176,7 +177,7 @@ mod tests {
         );
         assert!(goes_along(&mine, &other));
         assert!(!goes_along(&mine, &configuration("other", |_| {})));
-        // A file for the host is in no tree.
+        // Host files are not part of the tree.
         let for_host = file("b", |file| file.deliver = Delivery::Host);
         let other = configuration("other", with(vec![for_host, file("a", |_| {})]));
         assert!(goes_along(&mine, &other));

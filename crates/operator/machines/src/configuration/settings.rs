@@ -7,46 +7,46 @@ use nico_runtime::backoff::Backoff;
 
 use crate::{git, nix};
 
-/// How configurations are applied.
+/// Settings of the NixosConfiguration controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Directory for mirrors, exports and the private trees of attempts
-    /// (`NIO_BASE_CONFIG_PATH`). Only the operator may enter it.
+    /// Directory for Git mirrors, exports and the workspaces of attempts (`NIO_BASE_CONFIG_PATH`).
+    /// Only the operator's user may access it.
     pub base_path: PathBuf,
-    /// How long the answer of a Git server is shared, and how often a configuration is looked
-    /// at when nothing happens (`NIO_CONFIG_RECONCILE_INTERVAL`).
+    /// Interval between periodic reconciles, which is also the time for which a Git lookup is
+    /// cached (`NIO_CONFIG_RECONCILE_INTERVAL`).
     pub reconcile_interval: Duration,
-    /// How long a build, a copy, an installation or an activation may take (`NIO_NIXOS_APPLY_TIMEOUT`).
+    /// Timeout for each build, copy, installation and activation (`NIO_NIXOS_APPLY_TIMEOUT`).
     pub apply_timeout: Duration,
-    /// How long to wait after failures.
+    /// Backoff after failures.
     pub backoff: Backoff,
     /// Whether `file` URLs may be read (`NIO_ALLOW_FILE_URLS`).
     pub allow_file_urls: bool,
-    /// How long a Git mirror is kept that no configuration uses (`NIO_KEEP_UNUSED_MIRRORS`).
+    /// Retention time of a Git mirror that no configuration uses (`NIO_KEEP_UNUSED_MIRRORS`).
     pub keep_unused_mirrors: Duration,
-    /// How many evaluations may run at once.
+    /// Maximum number of concurrent evaluations.
     pub evaluations: usize,
-    /// How much memory an evaluation may have, in bytes (`NIO_EVAL_MEMORY`).
+    /// Memory limit of one evaluation, in bytes (`NIO_EVAL_MEMORY`).
     pub evaluation_memory: u64,
-    /// Where systems are built (`NIO_BUILD_ON`).
+    /// The location of builds (`NIO_BUILD_ON`).
     pub build_on: BuildOn,
-    /// How many builds may run at once.
+    /// Maximum number of concurrent builds.
     pub builds: usize,
-    /// How many closures may be copied at once.
+    /// Maximum number of concurrent closure copies.
     pub copies: usize,
-    /// The program that installs from scratch; looked for in `PATH` unless it is a path.
+    /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
-    /// Whether hosts fetch what they can from their own substituters.
+    /// Whether hosts download store paths from their own substituters when possible.
     pub substitute_on_destination: bool,
 }
 
-/// Where systems are built.
+/// The location where systems are built.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BuildOn {
-    /// Where the operator runs, once for all hosts.
+    /// On the operator's machine, once for all hosts.
     #[default]
     Operator,
-    /// On the host that will run it.
+    /// On the host that will run the system.
     Target,
 }
 
@@ -71,7 +71,7 @@ impl Default for Settings {
     }
 }
 
-/// No evaluation takes longer than this, however long an apply may take.
+/// Upper limit for the evaluation timeout, regardless of the apply timeout.
 const LONGEST_EVALUATION: Duration = Duration::from_secs(1200);
 
 impl Settings {
@@ -103,12 +103,12 @@ impl Settings {
         }
     }
 
-    /// Home directory of `nix`: its caches, and a `nix.conf` if somebody puts one there.
+    /// Returns the home directory for `nix`, which contains its caches and an optional `nix.conf`.
     pub fn home(&self) -> PathBuf {
         self.base_path.join("home")
     }
 
-    /// Directory of the private trees of attempts.
+    /// Returns the directory that contains the workspaces of attempts.
     pub(super) fn attempts(&self) -> PathBuf {
         self.base_path.join("attempts")
     }

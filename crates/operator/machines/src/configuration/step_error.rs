@@ -18,7 +18,7 @@ use crate::git::MirrorError;
 use crate::nix::NixError;
 use crate::nix::host::{HostError, Record};
 
-/// What can go wrong in a step.
+/// An error in a step of an attempt.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum StepError {
     #[error(transparent)]
@@ -33,44 +33,44 @@ pub(super) enum StepError {
     Host(#[from] HostError),
     #[error(transparent)]
     Refused(#[from] Refusal),
-    #[error("cannot look at the machine before it is installed from scratch: {0}")]
+    #[error("cannot inspect the machine before the full installation: {0}")]
     Preflight(String),
     #[error("{cause}; {}", way_out(.began))]
     NotInstalled { cause: Box<StepError>, began: Time },
-    #[error("an installation from scratch began at {} and did not end well; now {seen}", .began.0)]
+    #[error("a full installation started at {} and did not complete: {seen}", .began.0)]
     Unfinished { began: Time, seen: Box<StepError> },
-    #[error("the machine answers, but does not run from the disk that was to be installed")]
+    #[error("the machine is reachable, but has not booted from the newly installed disk")]
     NoMark,
     #[error(transparent)]
     Delivery(#[from] DeliveryError),
     #[error("the host does not run {system}: {state}")]
     NotRunning { system: StorePath, state: String },
-    #[error("{} was not kept, the host runs again what it ran before: {}", .0.system, .0.describe())]
+    #[error("the host rolled back from {} to its previous system: {}", .0.system, .0.describe())]
     RolledBack(Box<Record>),
     #[error("{}", .0.describe_failure())]
     NotActivated(Box<Record>),
     #[error(
-        "{} was not tried out: {}\nwith spec.activation.action Switch or Boot it comes with the next \
-         reboot", .0.system, .0.describe()
+        "cannot activate {} with the action Test: {}\nset spec.activation.action to Switch or \
+         Boot to apply it at the next reboot", .0.system, .0.describe()
     )]
     NeedsReboot(Box<Record>),
-    #[error("the host did not come back within {} s after its reboot", .0.as_secs())]
+    #[error("the host is still unreachable {} s after its reboot", .0.as_secs())]
     NotBack(Duration),
     #[error(
-        "the host was rebooted and still does not run {system} with its kernel; look at its boot \
+        "the host was rebooted but still does not run {system} and its kernel; check the boot \
          loader, or set spec.activation.reboot to Never"
     )]
     RebootIneffective { system: StorePath },
-    /// Not a failure: the attempt is put down.
+    /// The attempt was canceled. This does not count as a failure.
     #[error("the attempt was interrupted: {0}")]
     Interrupted(&'static str),
-    /// Not a failure of the step: the progress could not be written.
-    #[error("cannot record the progress: {0}")]
+    /// The status could not be written. This does not count as a failure of the step.
+    #[error("cannot update the status: {0}")]
     Api(#[from] kube::Error),
 }
 
 impl StepError {
-    /// The reason that the conditions give, for an error in `step`.
+    /// Returns the condition reason for this error in `step`.
     pub(super) fn reason(&self, step: Step) -> ConfigurationReason {
         match self {
             Self::Mirror(error) => error.reason(),
@@ -109,19 +109,19 @@ impl StepError {
 }
 
 impl Categorized for StepError {
-    /// Whatever keeps a host from being reached may be repaired on the host, out of sight, so it
-    /// is tried for ever.
+    /// Connection errors are retried indefinitely, because a fix on the host triggers no watch
+    /// event.
     fn category(&self) -> Category {
         match self {
             Self::Mirror(error) => error.category(),
-            // A disk that may be wiped already, or has something on it, is not wiped by itself.
+            // Never retry automatically on a disk that contains data or may already be erased.
             Self::Workspace(WorkspaceError::Occupied { .. })
             | Self::Refused(Refusal::Occupied(_))
             | Self::NotInstalled { .. }
             | Self::Unfinished { .. }
             | Self::NeedsReboot(_)
             | Self::RebootIneffective { .. } => Category::InvalidInput,
-            // Whoever corrects that does it on other objects, or on the machine, out of sight.
+            // These are fixed in other objects or on the machine, which triggers no watch event.
             Self::Nix(NixError::Agent(_) | NixError::Bridge(_)) | Self::Refused(_) => {
                 Category::Waiting
             }

@@ -1,9 +1,10 @@
-//! Troubles of a host that have nothing to do with what is put on it, told by what its tools say.
+//! Recognizes problems of the host itself, such as a full disk, in the error output of its
+//! commands.
 
 use nico_api::reason::ConfigurationReason;
 
-/// What is wrong with a host, if its tools say so. It heals by itself once somebody corrected
-/// it, so it is tried again for ever.
+/// Returns the reason for a host problem that appears in `stderr`. Such problems are retried
+/// indefinitely, so the configuration recovers once the host is fixed.
 pub(super) fn of_the_host(said: &str) -> Option<ConfigurationReason> {
     const SIGNS: &[(&str, ConfigurationReason)] = &[
         ("no space left on device", ConfigurationReason::HostDiskFull),
@@ -29,22 +30,22 @@ pub(super) fn of_the_host(said: &str) -> Option<ConfigurationReason> {
     sign.map(|(_, reason)| *reason)
 }
 
-/// What a person can do about it.
+/// Returns instructions for fixing a host problem.
 pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
     match reason {
         ConfigurationReason::HostDiskFull => Some(
-            "free space on the machine: `nix-collect-garbage --delete-older-than 30d` as root, \
-             or look with `df -h`; it goes on by itself",
+            "free up disk space on the machine, for example with `nix-collect-garbage \
+             --delete-older-than 30d` as root (`df -h` shows the usage); NICO retries \
+             automatically",
         ),
         ConfigurationReason::HostReadOnly => Some(
-            "look on the machine with `findmnt -t notmpfs` and `dmesg` why the file system is \
-             read-only (a broken disk often is the cause), and mount it for writing; it goes on \
-             by itself",
+            "use `findmnt -t notmpfs` and `dmesg` on the machine to find out why the file \
+             system is read-only (often a failing disk), and remount it read-write; NICO \
+             retries automatically",
         ),
         ConfigurationReason::RootRequired => Some(
-            "let the user use sudo without a password \
-             (security.sudo.wheelNeedsPassword = false), or set spec.sshUser of the Machine to \
-             root; it goes on by itself",
+            "allow the user to run sudo without a password (security.sudo.wheelNeedsPassword = \
+             false), or set spec.sshUser of the Machine to root; NICO retries automatically",
         ),
         _ => None,
     }
@@ -55,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_trouble_is_told_by_what_the_tools_say() {
+    fn host_problems_are_recognized_in_error_output() {
         use ConfigurationReason::{HostDiskFull, HostReadOnly, RootRequired};
         let cases = [
             (
@@ -70,7 +71,7 @@ mod tests {
                 "error: executing SQLite statement: attempt to write a readonly database",
                 Some(HostReadOnly),
             ),
-            // Nix 2.8 and 2.26, and 2.34.
+            // The wording of Nix 2.8 and 2.26, then that of 2.34.
             (
                 "error: remounting /nix/store writable: Invalid argument",
                 Some(HostReadOnly),

@@ -18,64 +18,64 @@ use crate::git;
 use crate::hash::FieldHash;
 use crate::nix::Provenance;
 
-/// Why a host is changed.
+/// The purpose of changing a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// To run the configuration.
+    /// Apply the configuration.
     Install,
-    /// To get rid of it.
+    /// Remove the configuration by applying `spec.onRemoveFlake`.
     Remove,
 }
 
-/// A spec that was checked.
+/// A validated spec.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Request {
     pub(super) purpose: Purpose,
     pub(super) repository: GitUrl,
     pub(super) reference: String,
-    /// The repository that the credentials of the spec are for.
+    /// The repository for which the spec's credentials are intended.
     credentials_for: GitUrl,
     /// Directory of `flake.nix`; empty for the root.
     pub(super) directory: String,
     pub(super) attribute: FlakeAttribute,
     pub(super) action: ActivationAction,
     pub(super) confirm_timeout: Duration,
-    /// Whether the host goes back by itself.
+    /// Whether the host rolls back automatically.
     pub(super) rollback: bool,
     /// Whether the host may be rebooted into a new kernel.
     pub(super) may_reboot: bool,
-    /// Whether the system is to wait on the host.
+    /// Whether the system is only staged, not activated.
     pub(super) hold: bool,
 }
 
-/// All that decides what a host should run.
+/// The desired state of a host.
 #[derive(Clone, Debug)]
 pub(super) struct Wanted {
     pub(super) request: Request,
     pub(super) credentials: Credentials,
     pub(super) commit: CommitId,
     pub(super) files: Files,
-    /// Everything but the commit.
+    /// Hash of the desired state without the commit.
     pub(super) configuration_hash: String,
     pub(super) files_hash: String,
-    /// Everything, and the user's wish to try again.
+    /// Hash of the whole desired state and of the annotations that request a retry.
     pub(super) input_hash: String,
 }
 
-/// What keeps an attempt from being made.
+/// A problem that prevents an attempt from starting.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Obstacle {
-    /// The step that is held up; none when it is the object itself.
+    /// The step that is blocked, or `None` if the whole object is.
     pub(super) step: Option<Step>,
     pub(super) reason: ConfigurationReason,
     pub(super) message: String,
     pub(super) category: Category,
-    /// When to look again, if nothing happens before.
+    /// The delay until the next reconcile, unless a watch event comes first.
     pub(super) retry_in: Option<Duration>,
 }
 
 impl Obstacle {
-    /// An obstacle that only a change of the spec removes.
+    /// Creates a blocker that only a change to the spec can resolve.
     fn in_spec(reason: ConfigurationReason, message: impl Into<String>) -> Self {
         Self {
             step: None,
@@ -88,10 +88,10 @@ impl Obstacle {
 }
 
 impl Request {
-    /// Reads the spec.
+    /// Reads and validates the spec.
     ///
     /// # Errors
-    /// An [`Obstacle`] when something in it is wrong, or is not done by this version.
+    /// Returns a [`Blocker`] if the spec is invalid or uses an unsupported feature.
     pub(super) fn read(
         configuration: &NixosConfiguration,
         purpose: Purpose,
@@ -99,7 +99,8 @@ impl Request {
         use ConfigurationReason::InvalidSpec;
         let spec = &configuration.spec;
         let activation = spec.activation();
-        // A commit that only waits on the host may be why somebody gives up: what runs has worked.
+        // The staged commit may be broken, and may be the reason for the deletion. Remove with the
+        // applied commit, which is known to work.
         let status = configuration.status.as_ref();
         let runs = status.and_then(|status| status.applied_commit.as_ref());
         let reference = runs
@@ -131,7 +132,7 @@ impl Request {
         } = flake;
         let credentials_for = match purpose {
             Purpose::Install => repository.clone(),
-            // What was written for one server is not sent to another.
+            // Credentials for one server must not be sent to another.
             Purpose::Remove => {
                 own().map_or_else(|_| repository.clone(), |(flake, _)| flake.repository)
             }
@@ -147,7 +148,7 @@ impl Request {
             confirm_timeout: activation.confirm_timeout.into(),
             rollback: activation.rollback,
             hold: spec.hold && purpose == Purpose::Install,
-            // What is only tried out is gone after a reboot.
+            // A reboot would undo a `Test` activation.
             may_reboot: activation.reboot == RebootPolicy::IfNeeded
                 && activation.action != ActivationAction::Test,
         })
@@ -155,14 +156,14 @@ impl Request {
 }
 
 impl Request {
-    /// What to log in to the repository with, of the credentials of the spec.
+    /// Returns the spec's credentials if they apply to the requested repository.
     pub(super) fn credentials(&self, given: &Credentials) -> Credentials {
         git::credentials_for(&self.credentials_for, &self.repository, given)
     }
 }
 
-/// Where the flake of a field is, and its output. `own` is the repository of the spec, for a
-/// field that names no other.
+/// Resolves a flake field to its location and output. `own` provides the spec's repository if the
+/// field does not specify one.
 fn source(
     spec: &NixosConfigurationSpec,
     field: &str,
@@ -190,7 +191,7 @@ fn source(
     Ok((url, attribute))
 }
 
-/// The directory without what does not change it: `./a//b/` is `a/b`.
+/// Validates and normalizes a directory: `./a//b/` becomes `a/b`.
 fn directory(field: &str, text: &str) -> Result<String, Obstacle> {
     let parts: Vec<&str> = text
         .split('/')
@@ -199,14 +200,14 @@ fn directory(field: &str, text: &str) -> Result<String, Obstacle> {
     if text.starts_with('/') || parts.contains(&"..") {
         return Err(Obstacle::in_spec(
             ConfigurationReason::InvalidSpec,
-            format!("{field} has the directory {text:?}; it must be relative and without '..'"),
+            format!("{field} has the directory {text:?}; it must be a relative path without '..'"),
         ));
     }
     Ok(parts.join("/"))
 }
 
 impl Wanted {
-    /// Puts together what was found.
+    /// Combines the resolved inputs and computes their hashes.
     pub(super) fn new(
         configuration: &NixosConfiguration,
         request: Request,
@@ -244,13 +245,13 @@ impl Wanted {
 }
 
 impl Wanted {
-    /// What the tree that is evaluated is a copy of. `revisions` lead to its commit.
+    /// Identifies the source of the tree that is evaluated. `revisions` is the commit's `revCount`.
     pub(super) fn provenance(&self, revisions: Option<u64>) -> Provenance {
         let sources = FieldHash::default()
             .field(self.request.repository.as_str())
             .field(self.commit.as_str())
             .field(&self.request.directory)
-            // What somebody may read of the inputs is not evaluated for others.
+            // Credentials give access to private inputs, so evaluations are not shared across them.
             .field(git::fingerprint(&self.credentials));
         let files = self.files.files.iter();
         let hash = files.fold(sources, |hash, file| {
@@ -266,19 +267,19 @@ impl Wanted {
     }
 }
 
-/// A host that may be rebooted is looked at anew; what was applied before there was this wish
-/// keeps its hash.
+/// Returns the hash input for the reboot policy. Allowing reboots changes the hash, so the host is
+/// checked again. The default adds nothing, so hashes from before this option existed stay valid.
 fn reboot(request: &Request) -> &'static str {
     if request.may_reboot { ", reboot" } else { "" }
 }
 
-/// The value by which a user asks for another try.
+/// Returns the value of the annotation that requests a retry.
 pub(super) fn reconcile_at(configuration: &NixosConfiguration) -> Option<&str> {
     let annotations = configuration.metadata.annotations.as_ref()?;
     annotations.get(RECONCILE_AT).map(String::as_str)
 }
 
-/// What names an attempt on the host, so that the host runs each at most once.
+/// Returns the name that identifies an attempt on the host, which activates each name at most once.
 pub(super) fn attempt_name(
     uid: &str,
     input_hash: &str,
@@ -289,7 +290,7 @@ pub(super) fn attempt_name(
     format!("{}{seconds}.{failures}", attempts_prefix(uid, input_hash))
 }
 
-/// How the names of all attempts of an object for the same wanted state begin.
+/// Returns the name prefix shared by an object's attempts for the same desired state.
 pub(super) fn attempts_prefix(uid: &str, input_hash: &str) -> String {
     let input = input_hash.trim_start_matches("sha256:");
     let input = input.get(..12).unwrap_or(input);
@@ -320,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn what_this_version_does_not_do_is_refused() {
+    fn unsupported_flake_references_are_rejected() {
         use ConfigurationReason::NotSupported;
         let flake = |spec: &mut NixosConfigurationSpec| {
             spec.flake = "path:/etc/nixos#web".to_owned();
@@ -329,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_only_tried_out_is_not_rebooted_away() {
+    fn a_test_activation_never_reboots() {
         let may_reboot = |action| {
             let configuration = configuration(|spec| {
                 spec.activation = Some(nico_api::nixos_configuration::Activation {
@@ -364,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_waits_on_the_host_is_not_needed_to_remove_it() {
+    fn a_removal_uses_the_applied_commit_instead_of_the_staged_one() {
         for (hold, purpose, reference) in [
             (true, Purpose::Remove, "proven"),
             (true, Purpose::Install, "main"),
@@ -438,7 +439,7 @@ mod tests {
     }
 
     #[test]
-    fn another_guard_is_a_reason_to_try_again_and_none_to_activate_what_runs() {
+    fn new_rollback_settings_trigger_a_retry_but_no_reactivation() {
         let (configuration, input) = hashes(|_| {}, 'a');
         let longer = |it: &mut nico_api::nixos_configuration::Activation| {
             it.confirm_timeout = Duration::from_secs(300).into();
@@ -461,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wish_to_try_again_is_new_input() {
+    fn the_reconcile_annotation_changes_the_input_hash() {
         let annotated = |configuration: &mut NixosConfiguration| {
             let wish = (RECONCILE_AT.to_owned(), "now".to_owned());
             configuration.metadata.annotations = Some([wish].into());

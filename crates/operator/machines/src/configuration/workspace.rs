@@ -1,8 +1,10 @@
-//! The private directory of one attempt: the exported commit with the additional files in it.
+//! The private directory of an attempt, which contains the exported commit and the additional
+//! files.
 //!
-//! Only the operator's user may enter it; it is removed when the attempt ends, and what a killed
-//! process left is removed when the next one starts. A `nix` that outlives its operator makes the
-//! directory of its result anew, so each end of an attempt looks for what belongs to none.
+//! Only the operator's user can access a workspace. It is removed when the attempt finishes, or at
+//! the next start if the operator was killed. A `nix` process that outlives the operator can
+//! recreate the directory for its result link, so every finished attempt also removes orphaned
+//! workspaces.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -18,15 +20,15 @@ use super::files::File;
 use crate::nix::set_time;
 use crate::tree;
 
-/// The directory of all attempts.
+/// The directory that contains all workspaces.
 #[derive(Clone, Debug)]
 pub(super) struct Workspaces {
     directory: PathBuf,
-    /// How the names of this process's own begin.
+    /// The name prefix of the workspaces of this process.
     prefix: String,
-    /// Names that an earlier process left.
+    /// The workspaces left by an earlier process.
     left: Arc<HashSet<OsString>>,
-    /// The names of those in use. Held while one is made or removed.
+    /// The workspaces in use. Locked while a workspace is created or removed.
     in_use: Arc<Mutex<HashSet<OsString>>>,
 }
 
@@ -37,37 +39,37 @@ pub(super) struct Workspace {
     all: Workspaces,
 }
 
-/// A tree that cannot be put together.
+/// An error while creating a workspace.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum WorkspaceError {
-    /// The operator's disk.
+    /// A write to the operator's disk failed.
     #[error("cannot write {}: {source}", path.display())]
     Storage {
         /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A file would leave the tree, or replace a directory.
-    #[error("additional file {file:?} cannot be put into the repository: {} {problem} there", at.display())]
+    /// An additional file would be outside the tree or would replace a directory.
+    #[error("cannot add the additional file {file:?} to the source tree: {} {problem}", at.display())]
     Occupied {
         /// Path of the additional file.
         file: String,
-        /// What is in its way, relative to the tree.
+        /// The conflicting path, relative to the tree.
         at: PathBuf,
-        /// What that is.
+        /// A description of the conflict.
         problem: &'static str,
     },
-    /// The thread that copies was stopped.
-    #[error("the copy of the sources was interrupted")]
+    /// The copy task was aborted.
+    #[error("copying the source tree was interrupted")]
     Interrupted,
 }
 
 impl Workspaces {
-    /// Makes the directory of all attempts, private and empty.
+    /// Creates the directory for workspaces with mode 0700, and empties it.
     ///
     /// # Errors
-    /// What the operating system says.
+    /// Returns any I/O error.
     pub(super) fn open(directory: PathBuf) -> io::Result<Self> {
         fs::create_dir_all(&directory)?;
         fs::set_permissions(&directory, Permissions::from_mode(0o700))?;
@@ -84,8 +86,8 @@ impl Workspaces {
         Ok(all)
     }
 
-    /// A new directory with the tree of `export` and `files` below `subdirectory` of it. It is as
-    /// old as the commit, whatever was put beside that and when.
+    /// Creates a workspace with a copy of `export`, and adds `files` under `subdirectory`. The
+    /// tree's modification time is set to the commit time, regardless of the added files.
     ///
     /// # Errors
     /// [`WorkspaceError`].
@@ -131,8 +133,8 @@ impl Workspaces {
         self.in_use.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Removes the directories of attempts that have ended. One that somebody still writes into,
-    /// who outlived the attempt, goes the next time.
+    /// Removes the workspaces of finished attempts. If an orphaned process is still writing to one,
+    /// a later sweep removes it.
     fn sweep(&self, in_use: &HashSet<OsString>) -> io::Result<()> {
         for entry in fs::read_dir(&self.directory)? {
             let entry = entry?;
@@ -140,7 +142,7 @@ impl Workspaces {
             let is_own = name.to_string_lossy().starts_with(&self.prefix);
             let has_ended = self.left.contains(&name) || is_own && !in_use.contains(&name);
             if has_ended && let Err(error) = fs::remove_dir_all(entry.path()) {
-                tracing::debug!(?name, %error, "the directory of an attempt was not removed");
+                tracing::debug!(?name, %error, "cannot remove the directory of an attempt");
             }
         }
         Ok(())
@@ -154,24 +156,24 @@ impl Drop for Workspace {
             in_use.remove(name);
         }
         if let Err(error) = self.all.sweep(&in_use) {
-            tracing::warn!(%error, "cannot look for what old attempts left");
+            tracing::warn!(%error, "cannot clean up the directories of finished attempts");
         }
     }
 }
 
 impl Workspace {
-    /// The directory itself, for files beside the tree.
+    /// Returns the workspace directory, for files that are not part of the source tree.
     pub(super) fn path(&self) -> &Path {
         &self.directory
     }
 
-    /// The tree.
+    /// Returns the root of the source tree.
     pub(super) fn tree(&self) -> PathBuf {
         self.path().join("tree")
     }
 
-    /// Writes a file into the tree, in place of one of the same name. Never follows a symbolic
-    /// link of the repository: it could lead out of the tree.
+    /// Writes a file into the tree, replacing any file with the same name. Symbolic links in the
+    /// repository are never followed, because they could point outside the tree.
     fn add(&self, subdirectory: &str, file: &File) -> Result<(), WorkspaceError> {
         let relative = Path::new(subdirectory).join(&file.path);
         let occupied = |at: &Path, problem| WorkspaceError::Occupied {
@@ -195,7 +197,7 @@ impl Workspace {
                 Ok(there) if is_last && there.is_dir() => {
                     return Err(occupied(&at, "is a directory"));
                 }
-                // Removed first: the file may be a hard link into the export that others share.
+                // Unlink first: the file may be a hard link into the shared export.
                 Ok(_) if is_last => fs::remove_file(&path).map_err(storage(&path))?,
                 Ok(there) if there.is_symlink() => {
                     return Err(occupied(&at, "is a symbolic link"));
@@ -286,7 +288,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_symbolic_link_of_the_repository_leads_nowhere() {
+    async fn symbolic_links_in_the_repository_are_not_followed() {
         let fixture = Fixture::new();
         let outside = fixture.directory.path().join("outside");
         fs::create_dir(&outside).unwrap();
@@ -309,7 +311,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_comes_back_after_its_attempt_goes_with_the_next_and_others_stay() {
+    async fn a_recreated_workspace_is_swept_and_others_are_kept() {
         let fixture = Fixture::new();
         let ended = fixture.workspace("file").await.unwrap();
         let path = ended.path().to_owned();
@@ -325,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_killed_process_left_is_removed() {
+    fn workspaces_of_a_killed_process_are_removed() {
         let directory = TempDir::new().unwrap();
         let attempts = directory.path().join("attempts");
         fs::create_dir_all(attempts.join("stale")).unwrap();

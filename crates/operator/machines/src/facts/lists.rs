@@ -1,15 +1,14 @@
-//! The facts of which there are many: disks, file systems, network interfaces.
+//! Parses the facts that are lists: disks, file systems, DNS servers and network interfaces.
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::{insert, number, text};
 
-/// No list gets longer, whatever a host prints.
+/// Maximum length of each list, regardless of the size of the output.
 const MAX_ENTRIES: usize = 64;
 
-/// The kernel counts the size of a block device in sectors of this many bytes, whatever the
-/// device itself does.
+/// The unit in which the kernel reports block device sizes, regardless of the real sector size.
 const SECTOR_BYTES: u64 = 512;
 
 const KIB: u64 = 1024;
@@ -62,7 +61,7 @@ struct Interface {
 }
 
 impl Lists {
-    /// Takes one line of the script's output; other lines are passed over.
+    /// Parses one line of the script's output. Unknown lines are ignored.
     pub(super) fn add(&mut self, fields: &[&str]) {
         match fields {
             ["filesystem", source, mount_point, size, used] => {
@@ -99,7 +98,7 @@ impl Lists {
                         name,
                         mac: text(mac).filter(|mac| mac != "00:00:00:00:00:00"),
                         mtu: number(mtu),
-                        // A link that is down has speed -1, which is no number here.
+                        // A link that is down reports speed -1, which does not parse as unsigned.
                         speed_mbps: number(speed).filter(|speed| *speed > 0),
                         addresses: Vec::new(),
                     };
@@ -111,7 +110,7 @@ impl Lists {
         }
     }
 
-    /// `eth0@if5`, as `ip` names one end of a pair, is the interface `eth0`.
+    /// Adds an address. `ip` prints one end of a veth pair as `eth0@if5`, which means `eth0`.
     fn add_address(&mut self, interface: &str, address: &str) {
         let name = interface.split('@').next().unwrap_or_default();
         let found = self
@@ -123,7 +122,7 @@ impl Lists {
         }
     }
 
-    /// Puts the lists where they belong; empty ones are left out.
+    /// Inserts the non-empty lists into `facts`.
     pub(super) fn insert_into(self, facts: &mut Map<String, Value>) {
         let lists = [
             ("storage.filesystems", list(&self.filesystems)),
@@ -150,6 +149,6 @@ fn scaled(value: &str, unit: u64) -> Option<u64> {
 }
 
 fn list(entries: &[impl Serialize]) -> Option<Value> {
-    let value = serde_json::to_value(entries).expect("texts and numbers are JSON");
+    let value = serde_json::to_value(entries).expect("strings and numbers serialize to JSON");
     (!entries.is_empty()).then_some(value)
 }

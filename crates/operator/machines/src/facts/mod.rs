@@ -1,7 +1,7 @@
-//! Facts about a host: the script that gathers them, and what it prints as JSON.
+//! Gathers facts about a host: provides the script and converts its output to JSON.
 //!
-//! The output of a host is not trusted: unknown lines are passed over, numbers are parsed,
-//! texts are bounded, and nothing in it can make the parser fail but a missing last line.
+//! The output is untrusted: unknown lines are ignored, numbers are validated and strings are
+//! truncated. The parser fails only if the last line is missing.
 
 mod lists;
 #[cfg(test)]
@@ -15,10 +15,11 @@ use lists::Lists;
 /// The script, for `sh -s`.
 pub(crate) const SCRIPT: &str = include_str!("facts.sh");
 
-/// The longest text that is taken over, in characters.
+/// Maximum length of a string value, in characters.
 const MAX_TEXT: usize = 256;
 
-/// What firmware says when its maker did not fill in a field. Unknown is absent.
+/// Placeholders that firmware reports for fields the vendor did not fill in. Such facts are
+/// omitted.
 const PLACEHOLDERS: &[&str] = &[
     "",
     "00000000-0000-0000-0000-000000000000",
@@ -33,12 +34,12 @@ const PLACEHOLDERS: &[&str] = &[
     "system product name",
     "system serial number",
     "to be filled by o.e.m.",
-    // What systemd writes until the first boot has made one.
+    // systemd's placeholder until the first boot has generated a machine ID.
     "uninitialized",
     "unknown",
 ];
 
-/// What a fact's value is.
+/// The type of a fact's value.
 #[derive(Clone, Copy)]
 enum Kind {
     Text,
@@ -79,17 +80,18 @@ const FACTS: &[(&str, Kind)] = &[
     ("security.tpm", Kind::Text),
 ];
 
-/// Why an output is no set of facts.
+/// An error while parsing the script's output.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub(crate) enum FactsError {
     /// The last line is missing.
     #[error(
-        "the output of the script that gathers facts ends early; a program in it hung or the disk is full"
+        "the output of the fact-gathering script is truncated; a command may have hung, or the \
+         disk may be full"
     )]
     CutOff,
 }
 
-/// Parses what [`SCRIPT`] printed into the value of `status.hardwareFacts`.
+/// Parses the output of [`SCRIPT`] into the value of `status.hardwareFacts`.
 pub(crate) fn parse(output: &[u8]) -> Result<Map<String, Value>, FactsError> {
     let output = String::from_utf8_lossy(output);
     let mut facts = Map::new();
@@ -126,7 +128,7 @@ fn insert_fact(facts: &mut Map<String, Value>, name: &str, value: &str) {
     }
 }
 
-/// Puts a value at a dotted name, making the objects on the way.
+/// Inserts a value at a dotted path, creating intermediate objects.
 fn insert(facts: &mut Map<String, Value>, dotted: &str, value: Value) {
     match dotted.split_once('.') {
         None => {
@@ -143,7 +145,7 @@ fn insert(facts: &mut Map<String, Value>, dotted: &str, value: Value) {
     }
 }
 
-/// A text that says something, trimmed, bounded and without control characters.
+/// Trims and truncates a string and removes control characters. Returns `None` for a placeholder.
 fn text(value: &str) -> Option<String> {
     let value: String = value
         .trim()
@@ -197,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_is_absent_never_a_word() {
+    fn placeholders_and_invalid_values_are_omitted() {
         let facts = parse(
             b"fact\tsystem.serial\tTo Be Filled By O.E.M.\nfact\tos.name\tunknown\nfact\tcpu.cores\t0\n\
               fact\tmemory.mb\tmany\nfact\tsecurity.apparmor\tperhaps\nend\n",
@@ -206,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_numbers_and_truths_are_truths() {
+    fn numbers_and_booleans_keep_their_json_types() {
         let facts = parse(
             b"fact\tmemory.mb\t2048\nfact\tuptime.days\t0\nfact\tsecurity.apparmor\tfalse\nend\n",
         );
@@ -216,29 +218,29 @@ mod tests {
         assert_eq!(facts.map(Value::Object), Ok(expected));
     }
 
-    /// By this fact the cluster layer tells that a disk may be installed anew.
+    /// The cluster controller uses this fact to decide whether a machine may be installed.
     #[test]
-    fn an_installer_is_told_from_an_installed_system() {
+    fn an_installer_is_distinguished_from_an_installed_system() {
         let facts = parse(b"fact\tos.id\tnixos\nfact\tos.variantId\tinstaller\nend\n");
         let expected = json!({"os": {"id": "nixos", "variantId": "installer"}});
         assert_eq!(facts.map(Value::Object), Ok(expected));
     }
 
     #[test]
-    fn an_output_that_was_cut_off_is_refused() {
+    fn truncated_output_is_rejected() {
         assert_eq!(parse(b""), Err(FactsError::CutOff));
         assert_eq!(parse(b"fact\tos.id\tdebian\nen"), Err(FactsError::CutOff));
     }
 
     #[test]
-    fn names_that_nobody_knows_are_passed_over() {
+    fn unknown_facts_are_ignored() {
         assert_eq!(
             parse(b"fact\tpassword\thunter2\nWelcome!\nend"),
             Ok(Map::new())
         );
     }
 
-    /// Lines that look like the real ones, with anything in their fields.
+    /// Generates well-formed lines with arbitrary field values.
     fn line() -> impl Strategy<Value = String> {
         let words = [
             "fact",
@@ -269,7 +271,7 @@ mod tests {
         }
 
         #[test]
-        fn whatever_a_host_prints_facts_stay_bounded(lines in proptest::collection::vec(line(), 0..60)) {
+        fn facts_stay_bounded_for_any_output(lines in proptest::collection::vec(line(), 0..60)) {
             let facts = parse(format!("{}end\n", lines.concat()).as_bytes()).expect("it is complete");
             let size = serde_json::to_string(&facts).expect("facts are JSON").len();
             prop_assert!(size < 512 * 1024, "{size} bytes");

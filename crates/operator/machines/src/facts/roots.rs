@@ -1,4 +1,4 @@
-//! The script on root file systems of several kinds, by their own shells and tools.
+//! Tests the facts script in several root file systems, each with its own shell and tools.
 
 use std::fs;
 use std::io::Write;
@@ -11,25 +11,25 @@ use tempfile::TempDir;
 
 use super::{SCRIPT, parse};
 
-/// A root file system with hardly anything in it.
+/// A minimal root file system.
 struct Root(TempDir);
 
-/// The shell of a root. That of busybox has all of its tools built in; the other one has none.
+/// The shell of a root file system. The busybox shell has all tools built in, and dash has none.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shell {
     Busybox,
     Dash,
 }
 
-/// Of all that busybox offers, what the script may look for.
+/// The busybox applets that the script may use.
 const APPLETS: &[&str] = &[
     "awk", "cat", "df", "grep", "head", "ip", "od", "readlink", "sed", "sort", "tr", "uname",
     "uniq",
 ];
 
 impl Root {
-    /// With these tools of busybox in `directory`. `None`, said loudly, where there is no
-    /// busybox, no dash, or no right to change the root.
+    /// Creates a root with the given busybox applets in `directory`. Returns `None` and reports the
+    /// test as skipped without busybox, dash or permission to chroot.
     fn new(shell: Shell, directory: &str, applets: &[&str]) -> Option<Self> {
         let find = |name: &str| crate::program::find(Path::new(name));
         let is_root = rustix::process::geteuid().is_root();
@@ -91,7 +91,7 @@ impl Root {
         symlink(target, self.path(path)).unwrap();
     }
 
-    /// Everything that is in it, without what the kernel shows.
+    /// Lists all files in the root, excluding kernel file systems.
     fn listing(&self) -> String {
         let output = Command::new("find")
             .arg(self.0.path())
@@ -100,7 +100,7 @@ impl Root {
         String::from_utf8(output.unwrap().stdout).unwrap()
     }
 
-    /// Runs the script as a session would: over stdin, by the shell of the root.
+    /// Runs the script like an SSH session does: on the standard input of the root's shell.
     fn facts(&self) -> Map<String, Value> {
         let enter = "mount -t proc proc \"$1/proc\" && mount -t sysfs -o ro sysfs \"$1/sys\" && \
                      : >\"$1/dev/null\" && mount --bind /dev/null \"$1/dev/null\" && \
@@ -136,7 +136,7 @@ fn feed_script_to(shell: &mut Command) -> Output {
     child.wait_with_output().unwrap()
 }
 
-/// What a program is linked to.
+/// Returns the shared libraries that a binary needs.
 fn libraries(program: &Path) -> Vec<PathBuf> {
     let output = Command::new("ldd").arg(program).output().unwrap();
     String::from_utf8(output.stdout)
@@ -147,7 +147,7 @@ fn libraries(program: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Lines of one listing that are not in the other; the folder of devices was touched by the test.
+/// Returns the new lines in `after`, ignoring `/dev`, which the test itself modifies.
 fn difference(before: &str, after: &str) -> Vec<String> {
     let is_new = |line: &&str| !before.contains(*line) && !line.contains("/dev d ");
     after.lines().filter(is_new).map(str::to_owned).collect()
@@ -158,7 +158,7 @@ fn at<'a>(facts: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     facts.get(group)?.get(name)
 }
 
-/// No value anywhere is a word for not knowing, or a number that is a text.
+/// Asserts that no value is a placeholder and that no number is encoded as a string.
 fn assert_is_honest(facts: &Map<String, Value>) {
     let text = serde_json::to_string(facts).unwrap().to_lowercase();
     for word in ["\"unknown\"", "\"n/a\"", "\"none\"", "\"\"", "null"] {
@@ -176,7 +176,7 @@ const ALPINE: &str = "NAME=\"Alpine Linux\"\nID=alpine\nVERSION_ID=3.20.3\n\
                       PRETTY_NAME=\"Alpine Linux v3.20\"\n";
 
 #[test]
-fn alpine_with_busybox_tells_all_that_can_be_known_there() {
+fn alpine_with_busybox_reports_all_available_facts() {
     let Some(root) = Root::new(Shell::Busybox, "bin", APPLETS) else {
         return;
     };
@@ -205,7 +205,7 @@ fn alpine_with_busybox_tells_all_that_can_be_known_there() {
 }
 
 #[test]
-fn a_container_with_hardly_a_program_still_gives_an_answer() {
+fn a_container_with_almost_no_tools_still_reports_facts() {
     let Some(root) = Root::new(Shell::Dash, "bin", &["cat"]) else {
         return;
     };
@@ -216,7 +216,7 @@ fn a_container_with_hardly_a_program_still_gives_an_answer() {
 }
 
 #[test]
-fn nixos_is_found_although_its_programs_are_elsewhere() {
+fn nixos_is_detected_although_its_binaries_are_not_in_bin() {
     let Some(root) = Root::new(Shell::Dash, "run/current-system-programs/sw/bin", APPLETS) else {
         return;
     };
@@ -259,7 +259,7 @@ fn nixos_is_found_although_its_programs_are_elsewhere() {
 }
 
 #[test]
-fn what_a_host_calls_itself_cannot_break_out_of_its_field() {
+fn a_value_cannot_inject_other_facts() {
     let Some(root) = Root::new(Shell::Busybox, "bin", APPLETS) else {
         return;
     };
@@ -274,7 +274,7 @@ fn what_a_host_calls_itself_cannot_break_out_of_its_field() {
 }
 
 #[test]
-fn this_machine_tells_what_it_is() {
+fn the_facts_of_the_test_machine_match_proc() {
     let output = feed_script_to(Command::new("sh").arg("-s"));
     let facts = parse(&output.stdout).unwrap();
     assert_is_honest(&facts);

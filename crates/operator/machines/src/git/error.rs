@@ -1,4 +1,4 @@
-//! A mirror that does not give what was asked for.
+//! Errors of Git mirrors.
 
 use std::path::PathBuf;
 
@@ -9,10 +9,10 @@ use nico_runtime::category::{Categorized, Category};
 
 use crate::program::ProgramError;
 
-/// A repository that does not give what was asked for.
+/// An error while resolving, fetching or exporting a commit.
 #[derive(Debug, thiserror::Error)]
 pub enum MirrorError {
-    /// `file` URLs are off.
+    /// `file` URLs are disabled.
     #[error(
         "{url} is a file URL, which the operator does not allow; use https or ssh, or start the operator with NIO_ALLOW_FILE_URLS=true"
     )]
@@ -20,20 +20,21 @@ pub enum MirrorError {
         /// The repository.
         url: String,
     },
-    /// The server, or the way to it.
+    /// The Git server returned an error or is unreachable.
     #[error(transparent)]
     Remote(#[from] GitError),
-    /// No such commit, or none that a branch or tag leads to.
+    /// The commit does not exist or is not reachable from a branch or tag.
     #[error(
-        "{url} has no commit {commit} that a branch or a tag leads to; push it, or correct spec.ref"
+        "{url} has no commit {commit} that is reachable from a branch or tag; push it, or \
+         correct spec.ref"
     )]
     CommitNotFound {
         /// The repository.
         url: String,
-        /// What was looked for.
+        /// The requested commit.
         commit: String,
     },
-    /// A submodule that `.gitmodules` does not name.
+    /// A submodule has no entry in `.gitmodules`.
     #[error(
         "commit {commit} of {url} has a submodule at {path:?} without a URL; correct .gitmodules"
     )]
@@ -42,42 +43,43 @@ pub enum MirrorError {
         url: String,
         /// The commit.
         commit: String,
-        /// Where the submodule is.
+        /// The path of the submodule.
         path: String,
     },
-    /// A submodule whose URL is none.
-    #[error("the submodule {path:?} of {url} has no URL that can be used: {source}")]
+    /// A submodule has an invalid URL.
+    #[error("the submodule {path:?} of {url} has an invalid URL: {source}")]
     SubmoduleUrl {
         /// The repository.
         url: String,
-        /// Where the submodule is.
+        /// The path of the submodule.
         path: String,
-        /// What is wrong.
+        /// The problem.
         source: InvalidName,
     },
-    /// A submodule that cannot be had.
-    #[error("cannot get the submodule {path:?} of {url}: {source}")]
+    /// A submodule could not be fetched.
+    #[error("cannot fetch the submodule {path:?} of {url}: {source}")]
     Submodule {
         /// The repository.
         url: String,
-        /// Where the submodule is.
+        /// The path of the submodule.
         path: String,
-        /// Why not.
+        /// The underlying error.
         source: Box<MirrorError>,
     },
-    /// Files in Git LFS that cannot be had.
-    #[error("cannot get {files} of {url}, whose content is in Git LFS: {source}")]
+    /// Git LFS files could not be fetched.
+    #[error("cannot fetch {files} of {url} from Git LFS: {source}")]
     LargeFiles {
         /// The repository.
         url: String,
         /// The files.
         files: String,
-        /// Why not.
+        /// The underlying error.
         source: LargeFileError,
     },
-    /// Files in Git LFS that only their owner's own program can read.
+    /// Git LFS files were transformed by an LFS extension.
     #[error(
-        "cannot read {files} of {url}: an extension of Git LFS has changed the content, which is not supported; store it without (git lfs ext)"
+        "cannot read {files} of {url}: Git LFS extensions are not supported; store the content \
+         without an extension (see git lfs ext)"
     )]
     LargeFileExtension {
         /// The repository.
@@ -85,40 +87,40 @@ pub enum MirrorError {
         /// The files.
         files: String,
     },
-    /// A server for Git LFS whose URL is none.
-    #[error("lfs.url in .lfsconfig of {url} cannot be used: {source}")]
+    /// The URL of the Git LFS server is invalid.
+    #[error("lfs.url in .lfsconfig of {url} is invalid: {source}")]
     LargeFileServer {
         /// The repository.
         url: String,
-        /// What is wrong.
+        /// The problem.
         source: InvalidName,
     },
-    /// The operator is ending.
-    #[error("the operator is ending")]
+    /// The operator is shutting down.
+    #[error("the operator is shutting down")]
     Ended,
-    /// `git` failed on the operator's own mirror.
+    /// `git` failed on the local mirror.
     #[error("cannot {task} the mirror of {url}: {source}")]
     Mirror {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
         /// The repository.
         url: String,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// The operator's own files.
+    /// A write to the operator's disk failed.
     #[error("cannot write {}: {source}", path.display())]
     Storage {
         /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The I/O error.
         source: std::io::Error,
     },
 }
 
 impl MirrorError {
-    /// Whether it may be the fault of the mirror and not of the server. Of a damaged mirror `git`
-    /// says many things, some of which sound as if the repository were not there.
+    /// Returns whether a corrupt mirror, rather than the server, could be the cause. For a corrupt
+    /// mirror `git` prints various errors, some of which look like a missing repository.
     pub(super) fn may_be_damage(&self) -> bool {
         matches!(
             self,
@@ -129,7 +131,7 @@ impl MirrorError {
         )
     }
 
-    /// The reason that a condition gives.
+    /// Returns the condition reason for this error.
     pub fn reason(&self) -> ConfigurationReason {
         match self {
             Self::FileUrlNotAllowed { .. } => ConfigurationReason::FileUrlNotAllowed,
@@ -153,7 +155,7 @@ impl MirrorError {
     }
 }
 
-/// The reason that a condition gives for what a server, or the way to it, does.
+/// Returns the condition reason for an error from the Git server or the connection to it.
 fn reason(error: &GitError) -> ConfigurationReason {
     match error {
         GitError::PasswordInUrl { .. } => ConfigurationReason::InvalidSpec,
@@ -178,12 +180,12 @@ fn reason(error: &GitError) -> ConfigurationReason {
 }
 
 impl Categorized for MirrorError {
-    /// A repository, a reference or a permission may appear without any change of the object,
-    /// so these wait; only what the operator itself refuses is final.
+    /// A repository, reference or permission can appear without any change to the object, so those
+    /// errors are retried. Only input that the operator itself rejects is final.
     fn category(&self) -> Category {
         match self {
             Self::CommitNotFound { .. } => Category::Waiting,
-            // Only another spec or another commit changes these.
+            // Only a different spec or commit can fix these.
             Self::FileUrlNotAllowed { .. }
             | Self::SubmoduleNotNamed { .. }
             | Self::SubmoduleUrl { .. }
@@ -197,7 +199,7 @@ impl Categorized for MirrorError {
     }
 }
 
-/// What only a server refuses may be allowed tomorrow.
+/// Makes a rejection by the server retryable, because the server's state can change.
 fn waiting(category: Category) -> Category {
     match category {
         Category::InvalidInput => Category::Waiting,

@@ -1,4 +1,4 @@
-//! The tree of a commit on the operator's disk, submodules included.
+//! Exports the tree of a commit to the operator's disk, including its submodules.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -12,8 +12,8 @@ use super::mirror::{Mirror, remove, storage};
 use super::submodules::{self, Submodule};
 use crate::tree;
 
-/// The tree of one commit on the operator's disk, read-only for all who share it. Its directory
-/// has the time of the commit. Removed when the last of them is done.
+/// A read-only checkout of one commit, shared by all attempts that need it and removed when the
+/// last reference is dropped. The directory's modification time is the commit time.
 #[derive(Debug)]
 pub struct Export {
     path: PathBuf,
@@ -21,12 +21,12 @@ pub struct Export {
 }
 
 impl Export {
-    /// The directory of the tree.
+    /// Returns the root directory of the checkout.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// How many commits lead to this one, when a Nix file of it asks for `revCount`.
+    /// Returns the commit's `revCount`, if one of its Nix files uses that attribute.
     #[must_use]
     pub fn revisions(&self) -> Option<u64> {
         self.revisions
@@ -36,17 +36,17 @@ impl Export {
 impl Drop for Export {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "export not removed");
+            tracing::warn!(path = %self.path.display(), %error, "cannot remove an exported commit");
         }
     }
 }
 
-/// What is put into the tree of a commit: the tree of a submodule, and where it goes.
+/// A submodule's path in the tree, and its export.
 type Part = (String, Arc<Export>);
 
 impl Mirror {
-    /// The tree of a commit, fetched when the mirror lacks it and written out when nobody else
-    /// uses it already.
+    /// Returns the export of a commit. Fetches the commit if the mirror lacks it, and checks it out
+    /// unless an export is already in use.
     ///
     /// # Errors
     /// [`MirrorError`].
@@ -66,8 +66,8 @@ impl Mirror {
                 submodules => submodules?,
             }
         };
-        // Another commit of this repository may be among them, so nothing is held meanwhile. No
-        // commit is within itself, so this ends.
+        // A submodule can be another commit of this repository, so no lock is held here. The
+        // recursion terminates because a commit cannot contain itself.
         let mut parts = Vec::new();
         for submodule in submodules {
             let export = Box::pin(self.export_submodule(&submodule)).await?;
@@ -136,17 +136,17 @@ impl Mirror {
             source: error,
         })?;
         let credentials = submodules::credentials(&self.url, &url, &self.credentials);
-        // The mirrors are there as long as somebody asks them for something.
+        // The set of mirrors is dropped only at shutdown.
         let siblings = self.siblings.upgrade().ok_or(MirrorError::Ended)?;
         let mirror = siblings.get(&url, &credentials).map_err(failed)?;
         mirror.export(&submodule.commit).await.map_err(failed)
     }
 
-    /// Writes the tree beside its final place first, so that an export is whole or not there.
+    /// Writes the tree to a temporary directory and renames it, so that an export is never partial.
     async fn write_tree(&self, commit: &CommitId, parts: &[Part]) -> Result<Export, MirrorError> {
         let revisions = self.revisions(commit).await?;
         let exports = self.settings.directory.join("exports");
-        // A new name each time: the last user of an earlier export may just be removing it.
+        // Use a unique name: an earlier export of this commit may be in the middle of its removal.
         let number = self.exported_before.fetch_add(1, Ordering::Relaxed);
         let name = format!("{}-{}-{number}", self.key, commit.short());
         let path = exports.join(&name);
@@ -201,7 +201,7 @@ impl Mirror {
             .map_err(storage(directory))
     }
 
-    /// When a commit was made, as Nix tells it to a flake.
+    /// Returns the commit time, which Nix passes to a flake as `lastModified`.
     async fn commit_time(&self, commit: &CommitId) -> Result<SystemTime, MirrorError> {
         let mut command = self.git_in(&self.path());
         command.args(["log", "-1", "--no-show-signature", "--format=%ct"]);

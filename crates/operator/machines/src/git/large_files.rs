@@ -1,7 +1,7 @@
-//! Files in Git LFS: the content that a tree has only pointers to.
+//! Replaces the Git LFS pointers in an export with their content.
 //!
-//! Owns what is a pointer, and the content that was fetched, which is kept beside the mirror where
-//! `git lfs` puts it. Who talks to the server is `git lfs`.
+//! This module detects pointers and manages the fetched content, which `git lfs` stores in the
+//! mirror's `lfs` directory. All communication with the server is left to `git lfs`.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
@@ -16,38 +16,38 @@ use super::error::MirrorError;
 use super::mirror::{Mirror, storage};
 use super::submodules;
 
-/// Pointers are smaller than this.
+/// Pointer files are smaller than this many bytes.
 const LARGEST_POINTER: u64 = 1024;
 
-/// What the first line of a pointer may be, as `git lfs` reads it; the second is older than its
-/// first release.
+/// The first lines that `git lfs` accepts in a pointer. The second one predates its first release.
 const VERSIONS: [&str; 2] = [
     "version https://git-lfs.github.com/spec/v1",
     "version https://hawser.github.com/spec/v1",
 ];
 
-/// What a pointer says about the content.
+/// A parsed Git LFS pointer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Pointer {
     /// SHA-256 of the content, as hexadecimal digits.
     object: String,
     /// Length of the content in bytes.
     size: u64,
-    /// Whether a program of the user has changed the content before it was stored.
+    /// Whether an LFS extension transformed the content before it was stored.
     is_extended: bool,
 }
 
-/// A pointer in a tree.
+/// A pointer file in a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LargeFile {
-    /// Where it is in the tree.
+    /// The path, relative to the tree.
     path: PathBuf,
     pointer: Pointer,
 }
 
 impl Pointer {
-    /// Reads a file by the [specification](https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md);
-    /// `None` when it is no pointer. Keys that nobody knows are allowed.
+    /// Parses a pointer according to the
+    /// [specification](https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md). Returns `None`
+    /// for any other file. Unknown keys are allowed.
     fn read(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text).ok()?;
         let mut lines = text.lines();
@@ -70,7 +70,7 @@ impl Pointer {
         })
     }
 
-    /// Where `git lfs` keeps the content below its directory.
+    /// Returns the path of the content in the LFS storage `directory`.
     fn stored_in(&self, directory: &Path) -> PathBuf {
         let (first, second) = (&self.object[..2], &self.object[2..4]);
         directory
@@ -80,8 +80,8 @@ impl Pointer {
             .join(&self.object)
     }
 
-    /// Whether the content is there. What a loss of power left of it is not; of nothing, nothing
-    /// is stored.
+    /// Returns whether the content is stored completely. The size check rejects files truncated by
+    /// a power loss. Empty content is never stored, so it always counts as present.
     fn is_stored_in(&self, directory: &Path) -> bool {
         let content = self.stored_in(directory).metadata();
         self.size == 0 || content.is_ok_and(|content| content.len() == self.size)
@@ -93,7 +93,7 @@ fn is_sha256(text: &str) -> bool {
     text.len() == 64 && text.bytes().all(is_digit)
 }
 
-/// All pointers below a directory of a tree.
+/// Collects all pointers under `directory` in `tree`.
 fn find(tree: &Path, directory: &Path, found: &mut Vec<LargeFile>) -> io::Result<()> {
     for entry in fs::read_dir(tree.join(directory))? {
         let entry = entry?;
@@ -110,7 +110,7 @@ fn find(tree: &Path, directory: &Path, found: &mut Vec<LargeFile>) -> io::Result
     Ok(())
 }
 
-/// Puts the content in the place of the pointers, with the permissions that they have.
+/// Overwrites the pointer files with their content, keeping their permissions.
 fn replace(tree: &Path, files: &[LargeFile], lfs: &Path) -> Result<(), MirrorError> {
     for file in files {
         let (from, to) = (file.pointer.stored_in(lfs), tree.join(&file.path));
@@ -120,8 +120,8 @@ fn replace(tree: &Path, files: &[LargeFile], lfs: &Path) -> Result<(), MirrorErr
                 return Ok(0);
             }
             let mut content = File::open(&from)?;
-            // Its time is that of its last use. A copy of a repository on this machine may belong
-            // to somebody else, who keeps it.
+            // The modification time records the last use. Setting it can fail if the content comes
+            // from a local repository that belongs to another user, who then keeps it anyway.
             let _ = content.set_modified(SystemTime::now());
             io::copy(&mut content, &mut pointer)
         };
@@ -130,7 +130,7 @@ fn replace(tree: &Path, files: &[LargeFile], lfs: &Path) -> Result<(), MirrorErr
     Ok(())
 }
 
-/// Removes what was not used for so long of what `git lfs` keeps in a directory.
+/// Removes the LFS objects in `directory` that have not been used for `age`.
 pub(super) fn remove_unused(directory: &Path, age: Duration) -> io::Result<()> {
     let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -147,7 +147,7 @@ pub(super) fn remove_unused(directory: &Path, age: Duration) -> io::Result<()> {
     Ok(())
 }
 
-/// The first few files, for people.
+/// Lists the first few files, for messages.
 fn names(files: &[LargeFile]) -> String {
     const SHOWN: usize = 3;
     let shown = files.iter().take(SHOWN);
@@ -160,12 +160,12 @@ fn names(files: &[LargeFile]) -> String {
 }
 
 impl Mirror {
-    /// Replaces the pointers in the tree of a commit by what they point to. The tree has been
-    /// written from `index`, and nothing else is in it.
+    /// Replaces the pointers in a commit's tree with their content. The tree must contain exactly
+    /// the files in `index`.
     ///
-    /// Every pointer counts, also where no `.gitattributes` says `filter=lfs`: mostly somebody
-    /// forgot to commit that, and has the content in front of him. One that is to stay as it is
-    /// has the attribute `-filter`.
+    /// Pointers are replaced even without `filter=lfs` in `.gitattributes`, because that usually
+    /// means the author forgot to commit the attribute and sees the real content locally. To keep a
+    /// pointer as text, give it the attribute `-filter`.
     pub(super) async fn fetch_large_files(
         &self,
         commit: &CommitId,
@@ -213,7 +213,8 @@ impl Mirror {
         if !wanted.is_empty() {
             let server = self.large_file_server(commit, tree).await?;
             let fetched = self.fetch_objects(commit, server.as_ref()).await;
-            // It also fetches for pointers that are to stay, which nobody needs.
+            // The fetch also covers pointers that are kept as text, so its error matters only if
+            // needed content is missing.
             let missing = missing(&wanted);
             if !missing.is_empty() {
                 return Err(MirrorError::LargeFiles {
@@ -229,12 +230,12 @@ impl Mirror {
             .unwrap_or(Err(MirrorError::Ended))
     }
 
-    /// Where the content is kept that was fetched.
+    /// Returns the LFS storage directory of this mirror.
     pub(super) fn large_files(&self) -> PathBuf {
         self.path().join("lfs")
     }
 
-    /// The server that `.lfsconfig` names, for a repository whose large files are elsewhere.
+    /// Returns the separate LFS server that `.lfsconfig` specifies, if any.
     async fn large_file_server(
         &self,
         commit: &CommitId,
@@ -267,8 +268,8 @@ impl Mirror {
         Ok(Some(server))
     }
 
-    /// Fetches what the pointers of a commit point to, with the credentials of the repository when
-    /// it is on the same server.
+    /// Fetches the LFS objects of a commit. The repository's credentials are used only if the LFS
+    /// server is the same as the Git server.
     async fn fetch_objects(
         &self,
         commit: &CommitId,
@@ -293,7 +294,7 @@ mod tests {
     const OBJECT: &str = "4d7a214614ab2935c943f9e0ff69d22eadbb8f32b1258daaa5e2ca24d17e2393";
 
     #[test]
-    fn a_pointer_is_what_the_specification_says() {
+    fn pointers_are_parsed_according_to_the_specification() {
         let oid = format!("oid sha256:{OBJECT}");
         let version = VERSIONS[0];
         for (text, is_pointer) in [
@@ -322,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_files_a_few_are_named() {
+    fn only_the_first_few_files_are_named() {
         let file = |name: &str| LargeFile {
             path: name.into(),
             pointer: Pointer {

@@ -1,4 +1,4 @@
-//! One bare mirror: its references looked up, its commits fetched.
+//! A bare mirror of one repository: resolves references and fetches commits.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -17,39 +17,39 @@ use super::mirrors::{Set, Settings};
 use crate::metrics::configurations::ConfigurationMetrics;
 use crate::program::{self, ProgramError, Redactor};
 
-/// How old the answer to a lookup may be.
+/// The maximum age of a cached lookup result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// As old as the interval in which lookups are shared.
+    /// A result from within the cache interval is acceptable.
     Shared,
-    /// Not older than this question.
+    /// The result must be newer than this request.
     Now,
 }
 
-/// A lookup that failed, for all who asked within the wait after it.
+/// A failed lookup. It is returned to all callers until its backoff expires.
 #[derive(Clone, Debug)]
 pub struct LookupFailure {
-    /// What went wrong.
+    /// The error.
     pub error: Arc<MirrorError>,
-    /// How long until it is tried again.
+    /// The time until the lookup is retried.
     pub retry_in: Duration,
 }
 
-/// One repository as seen with one set of credentials.
+/// The mirror of one repository, accessed with one set of credentials.
 pub struct Mirror {
     pub(super) key: String,
     pub(super) url: GitUrl,
     pub(super) credentials: Credentials,
     pub(super) settings: Arc<Settings>,
-    /// The mirrors of the submodules are among these.
+    /// The set of all mirrors, which provides the mirrors of submodules.
     pub(super) siblings: Weak<Set>,
     metrics: ConfigurationMetrics,
     lookups: Mutex<HashMap<String, Arc<tokio::sync::Mutex<Option<Lookup>>>>>,
-    /// Held while the mirror on disk is changed.
+    /// Locked while the mirror on disk is modified.
     pub(super) storage: tokio::sync::Mutex<()>,
     pub(super) exports: Mutex<HashMap<CommitId, Weak<Export>>>,
     pub(super) exported_before: AtomicU64,
-    /// When each commit was asked for last.
+    /// The time of the last use of each commit.
     used: Mutex<HashMap<CommitId, Instant>>,
     opened: Instant,
 }
@@ -86,10 +86,10 @@ impl Mirror {
         }
     }
 
-    /// The commit of a branch or tag; a full commit is itself and costs nothing.
+    /// Resolves a branch or tag to a commit. A full commit hash is returned without a request.
     ///
-    /// All who ask for the same reference within the interval share one `ls-remote`; a failure
-    /// is shared likewise, for a time that grows with each failure.
+    /// All lookups of the same reference within the interval share one `git ls-remote`. Failures
+    /// are cached too, with exponential backoff.
     ///
     /// # Errors
     /// [`LookupFailure`].
@@ -162,14 +162,14 @@ impl Mirror {
         Ok(answer?)
     }
 
-    /// Notes that a commit is in use, so that it stays in the mirror.
+    /// Records a use of a commit, which keeps it in the mirror.
     pub(super) fn note_use(&self, commit: &CommitId) {
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         used.insert(commit.clone(), Instant::now());
     }
 
-    /// Takes commits out of the mirror that nobody asked for as long as an unused mirror is kept,
-    /// and lets `git` clean up. A commit that is asked for again is fetched again.
+    /// Removes the commits that have been unused for `keep_unused`, and runs `git gc`. A removed
+    /// commit is fetched again when it is needed.
     pub(super) async fn compact(&self) -> Result<(), MirrorError> {
         const TASK: &str = "clean up";
         let _storage = self.storage.lock().await;
@@ -210,21 +210,21 @@ impl Mirror {
             .map_err(storage(&directory))
     }
 
-    /// Whether nobody asked for a commit lately. What was asked for before this process began is
-    /// not known, so that it is as if it had been asked for then.
+    /// Returns whether a commit has been unused for `keep_unused`. Uses by earlier processes are
+    /// unknown, so every commit counts as used when the mirror was opened.
     fn is_unused(&self, commit: &CommitId) -> bool {
         let used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         let last = used.get(commit).copied().unwrap_or(self.opened);
         last.elapsed() >= self.settings.keep_unused
     }
 
-    /// Brings a commit into the mirror, unless it is there.
+    /// Fetches a commit unless the mirror already has it.
     ///
-    /// A mirror that cannot take it may be one that a crash damaged, so a new one is tried. It
-    /// takes the place of the old one only when it has the commit: a server that is out of order
-    /// costs nothing that was fetched before.
+    /// If the fetch fails, a crash may have corrupted the mirror, so a new mirror is tried. It
+    /// replaces the old one only once it has the commit, so a server outage never discards fetched
+    /// commits.
     pub(super) async fn fetch(&self, commit: &CommitId) -> Result<(), MirrorError> {
-        // Also one that was never finished: a killed `git init` leaves its locks.
+        // An incomplete mirror counts too: a killed `git init` leaves lock files behind.
         let is_old = self.path().exists();
         if is_old && self.has(&self.path(), &marker(commit)).await? {
             return Ok(());
@@ -238,14 +238,14 @@ impl Mirror {
         fetched
     }
 
-    /// Fetches a commit into a new mirror, which then takes the place of this one.
+    /// Fetches a commit into a new mirror, which then replaces the existing one.
     pub(super) async fn make_anew(
         &self,
         commit: &CommitId,
         error: &MirrorError,
     ) -> Result<(), MirrorError> {
         let url = self.shown_url();
-        tracing::warn!(url, key = self.key, %error, "mirror cannot be used; making it anew");
+        tracing::warn!(url, key = self.key, %error, "the Git mirror may be corrupt; recreating it");
         let (new, old) = (self.path_with("new"), self.path_with("old"));
         remove(&new).await?;
         remove(&old).await?;
@@ -266,7 +266,7 @@ impl Mirror {
     async fn fetch_into(&self, mirror: &Path, commit: &CommitId) -> Result<(), MirrorError> {
         let mut command = self.git();
         command.args(["init", "--quiet", "--bare"]).arg(mirror);
-        self.run("make", command).await?;
+        self.run("create", command).await?;
 
         let git = Git::new(&self.url, &self.credentials).await?;
         let one = format!("+{commit}:{}", marker(commit));
@@ -274,7 +274,7 @@ impl Mirror {
             Err(MirrorError::Remote(GitError::Failed { .. })) => {}
             decided => return decided,
         }
-        // Old servers give no commit by its hash, so everything is fetched and searched.
+        // Old servers cannot send a commit by hash, so fetch all references and look for it.
         let all = [
             "+refs/heads/*:refs/nio/heads/*",
             "+refs/tags/*:refs/nio/tags/*",
@@ -310,7 +310,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Whether the mirror has an object.
+    /// Returns whether the mirror contains an object.
     async fn has(&self, mirror: &Path, object: &str) -> Result<bool, MirrorError> {
         let mut command = self.git_in(mirror);
         command.args(["cat-file", "-e", object]);
@@ -321,7 +321,7 @@ impl Mirror {
         }
     }
 
-    /// Runs a `git` that talks to nobody, and gives what it said.
+    /// Runs a local `git` command and returns its standard output.
     pub(super) async fn run(
         &self,
         task: &'static str,
@@ -332,7 +332,7 @@ impl Mirror {
             .map_err(|source| self.failure(task, source))
     }
 
-    /// `git` for the mirror on disk: it talks to nobody.
+    /// Creates a `git` command for local operations, without user configuration or hooks.
     fn git(&self) -> Command {
         let mut command = program::command("git", &self.settings.directory);
         command
@@ -342,14 +342,14 @@ impl Mirror {
         command
     }
 
-    /// The same, for one directory.
+    /// Creates a local `git` command for the repository at `mirror`.
     pub(super) fn git_in(&self, mirror: &Path) -> Command {
         let mut command = self.git();
         command.env("GIT_DIR", mirror);
         command
     }
 
-    /// Where the mirror is.
+    /// Returns the directory of the mirror.
     pub(super) fn path(&self) -> PathBuf {
         self.path_with("git")
     }
@@ -367,7 +367,7 @@ impl Mirror {
         }
     }
 
-    /// The URL without a user name and password that somebody may have put into it.
+    /// Returns the URL without any user name or password, for messages.
     pub(super) fn shown_url(&self) -> String {
         let url = self.url.as_str();
         let Some((scheme, rest)) = url.split_once("://") else {
@@ -391,10 +391,10 @@ impl Lookup {
     }
 }
 
-/// What the names of all [`marker`]s begin with.
+/// The prefix of all [`marker`] references.
 const MARKERS: &str = "refs/nio/commits/";
 
-/// The reference that keeps a commit in the mirror and tells that it is there as a whole.
+/// Returns the reference that keeps a commit in the mirror and marks it as completely fetched.
 pub(super) fn marker(commit: &CommitId) -> String {
     format!("{MARKERS}{commit}")
 }

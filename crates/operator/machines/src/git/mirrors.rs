@@ -14,29 +14,29 @@ use super::mirror::{Mirror, storage};
 use crate::hash::FieldHash;
 use crate::metrics::configurations::ConfigurationMetrics;
 
-/// How mirrors are kept.
+/// Settings of the Git mirrors.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Directory of the mirrors and exports; only this user may enter it.
+    /// Directory for mirrors and exports. Only the operator's user may access it.
     pub directory: PathBuf,
     /// Whether `file` URLs may be read.
     pub allow_file_urls: bool,
-    /// How long the answer of a server to "what is this reference" is shared.
+    /// Time for which a resolved reference is cached.
     pub interval: Duration,
-    /// How long a failed answer is shared.
+    /// Backoff for which a failed lookup is cached.
     pub backoff: Backoff,
-    /// How long one `ls-remote` may take.
+    /// Timeout for one `git ls-remote`.
     pub lookup_deadline: Duration,
-    /// How long one `fetch` or checkout may take.
+    /// Timeout for one fetch or checkout.
     pub fetch_deadline: Duration,
-    /// How long a mirror is kept that nobody asks for.
+    /// Retention time of unused mirrors and commits.
     pub keep_unused: Duration,
 }
 
 /// All mirrors of the operator.
 pub struct Mirrors(Arc<Set>);
 
-/// What the mirrors themselves know of each other, for their submodules.
+/// The shared state of [`Mirrors`]. Each mirror refers to it to find the mirrors of its submodules.
 pub(super) struct Set {
     settings: Arc<Settings>,
     metrics: ConfigurationMetrics,
@@ -52,7 +52,7 @@ impl Mirrors {
     /// Opens the directory, and removes the exports that an earlier process left there.
     ///
     /// # Errors
-    /// [`MirrorError::Storage`] when the directory cannot be made or cleaned.
+    /// Returns [`MirrorError::Storage`] if the directory cannot be created or cleaned.
     pub fn open(settings: Settings, metrics: ConfigurationMetrics) -> Result<Self, MirrorError> {
         let exports = settings.directory.join("exports");
         for (path, result) in [
@@ -72,7 +72,7 @@ impl Mirrors {
         })))
     }
 
-    /// The mirror of a repository as seen with these credentials.
+    /// Returns the mirror for a repository and a set of credentials.
     ///
     /// # Errors
     /// [`MirrorError::FileUrlNotAllowed`].
@@ -80,19 +80,18 @@ impl Mirrors {
         self.0.get(url, credentials)
     }
 
-    /// Removes the mirrors that nobody asked for lately, in this process or the one before.
+    /// Removes the mirrors that neither this process nor an earlier one has used for `keep_unused`.
     ///
     /// # Errors
-    /// [`MirrorError::Storage`]; then what could not be removed is tried again the next time.
+    /// Returns [`MirrorError::Storage`]. The next call retries the removal.
     pub fn remove_unused(&self) -> Result<(), MirrorError> {
         self.0.remove_unused()
     }
 
-    /// Takes out of the mirrors in use what nobody asked for lately, one after the other.
+    /// Removes unused commits from each mirror in turn.
     ///
     /// # Errors
-    /// [`MirrorError`] of the last one that could not be cleaned up; that keeps none of the
-    /// others from it.
+    /// Returns the last [`MirrorError`]. A failure in one mirror does not stop the others.
     pub async fn compact(&self) -> Result<(), MirrorError> {
         let mirrors: Vec<Arc<Mirror>> = {
             let mirrors = self.0.mirrors.lock();
@@ -142,9 +141,9 @@ impl Set {
         Ok(Arc::clone(&entry.mirror))
     }
 
-    /// Forgets mirrors under the lock, where nobody can ask for them; what is on the disk and
-    /// belongs to no mirror that is known goes when it is old enough. The time of a mirror's
-    /// directory is that of its last use, also for the process after this one.
+    /// Drops unused mirrors while holding the lock, so that they cannot be requested concurrently.
+    /// Directories that belong to no known mirror are removed once they are old enough. A
+    /// directory's modification time records its last use, so that it survives a restart.
     fn remove_unused(&self) -> Result<(), MirrorError> {
         let directory = self.settings.directory.join("mirrors");
         let mut unused = Vec::new();
@@ -169,7 +168,7 @@ impl Set {
             }
         }
         for path in unused {
-            tracing::info!(path = %path.display(), "removing a mirror that nobody uses");
+            tracing::info!(path = %path.display(), "removing an unused Git mirror");
             remove_all(&path).map_err(storage(&path))?;
         }
         Ok(())
@@ -180,15 +179,14 @@ fn touch(path: &Path) -> std::io::Result<()> {
     std::fs::File::open(path)?.set_modified(SystemTime::now())
 }
 
-/// Whether nothing was changed for so long. What cannot be told is young.
+/// Returns whether `path` is unmodified for at least `age`. Returns false if its time is unknown.
 fn is_older(path: &Path, age: Duration) -> bool {
     let changed = path.metadata().and_then(|metadata| metadata.modified());
     let passed = changed.ok().and_then(|changed| changed.elapsed().ok());
     passed.is_some_and(|passed| passed >= age)
 }
 
-/// What tells credentials from others, without giving them away: the key of a mirror is a hash
-/// over it.
+/// Returns a hash that identifies credentials without revealing them. It is part of a mirror's key.
 pub(crate) fn fingerprint(credentials: &Credentials) -> String {
     let hash = FieldHash::default();
     match credentials {

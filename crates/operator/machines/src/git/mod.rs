@@ -1,11 +1,11 @@
-//! Mirrors of Git repositories: commits fetched once and exported once.
+//! Mirrors Git repositories, so that each commit is fetched and exported only once.
 //!
-//! Owns one bare mirror for each pair of repository and credentials, shared by every
-//! configuration that uses it, and the exported trees that are in use. How a server is talked
-//! to, and how credentials reach `git`, is the business of `nico_git`.
+//! There is one bare mirror for each pair of repository and credentials, shared by all
+//! configurations that use it. This module also owns the exported trees. `nico_git` handles the
+//! communication with servers and passes credentials to `git`.
 //!
-//! - [`Mirrors`]: the set of mirrors; each has `resolve` and `export`
-//! - [`MirrorError`]: what went wrong, told apart
+//! - [`Mirrors`]: the set of mirrors, each of which provides `resolve` and `export`
+//! - [`MirrorError`]: the errors, by cause
 
 mod error;
 mod export;

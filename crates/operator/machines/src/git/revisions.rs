@@ -1,7 +1,7 @@
-//! `self.revCount`: how many commits lead to one, for the flakes that ask for it.
+//! Computes `self.revCount`, the number of commits in a commit's history.
 //!
-//! A mirror has commits without their history, which may be long. It is fetched when a Nix file of
-//! the commit names the attribute.
+//! Mirrors are shallow because histories can be long. The history is fetched only if a Nix file in
+//! the commit mentions `revCount`.
 
 use nico_api::names::CommitId;
 use nico_git::Git;
@@ -12,11 +12,11 @@ use crate::program::ProgramError;
 
 const TASK: &str = "count the commits of";
 
-/// What `git fetch --unshallow` stands for, which refuses a mirror that is complete.
+/// Equivalent to `git fetch --unshallow`, but does not fail on a complete mirror.
 const ALL_HISTORY: &str = "--depth=2147483647";
 
 impl Mirror {
-    /// The number of commits up to this one, itself included, if its flake wants to know.
+    /// Returns the number of commits up to and including `commit`, if its flake uses `revCount`.
     pub(super) async fn revisions(&self, commit: &CommitId) -> Result<Option<u64>, MirrorError> {
         if !self.names_rev_count(commit).await? {
             return Ok(None);
@@ -38,7 +38,7 @@ impl Mirror {
             .await;
         match found {
             Ok(_) => Ok(true),
-            // As grep: 1 is "nowhere", all else a failure.
+            // As with grep, exit code 1 means no match, and any other code is a failure.
             Err(MirrorError::Mirror {
                 source: ProgramError::Failed { status, .. },
                 ..
@@ -47,11 +47,11 @@ impl Mirror {
         }
     }
 
-    /// Whether the history of a commit ends where the mirror's does, and not at its beginning.
+    /// Returns whether the commit's history is truncated because the mirror is shallow.
     async fn is_cut_off(&self, commit: &CommitId) -> Result<bool, MirrorError> {
         let ends = ["rev-list", "--max-parents=0", commit.as_str()];
         let ends = self.read(&ends).await?;
-        // Not there in a complete mirror.
+        // A complete mirror has no `shallow` file.
         let cuts = tokio::fs::read_to_string(self.path().join("shallow")).await;
         let cuts = cuts.unwrap_or_default();
         Ok(ends.lines().any(|end| cuts.lines().any(|cut| cut == end)))
@@ -73,7 +73,7 @@ mod tests {
     use super::super::tests::{Origin, git_is_missing, open, settings};
 
     #[tokio::test]
-    async fn commits_are_counted_for_a_flake_that_asks_and_for_no_other() {
+    async fn commits_are_counted_only_if_the_flake_uses_rev_count() {
         if git_is_missing() {
             return;
         }

@@ -1,23 +1,23 @@
-//! Submodules of a commit, from its tree and its `.gitmodules`. Pure.
+//! Parses the submodules of a commit from its tree and `.gitmodules`. Performs no I/O.
 
 use nico_api::names::{CommitId, GitUrl};
 use nico_git::Credentials;
 
-/// A repository within a repository, as one commit has it.
+/// A submodule of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Submodule {
-    /// Where it is in the tree.
+    /// The path in the tree.
     pub(super) path: String,
-    /// Its URL, as `.gitmodules` has it: perhaps relative to that of the repository around it.
+    /// The URL from `.gitmodules`, which may be relative to the parent repository's URL.
     pub(super) url: String,
-    /// The commit that the tree names.
+    /// The commit to which the submodule is pinned.
     pub(super) commit: CommitId,
 }
 
-/// The submodules of a tree.
+/// Parses the submodules of a tree.
 ///
-/// `entries` is the answer of `git ls-tree -r -z`, `settings` that of `git config -z
-/// --get-regexp` for `.gitmodules`. A submodule without a URL is an error, and named.
+/// `entries` is the output of `git ls-tree -r -z`, and `settings` is the output of `git config -z
+/// --get-regexp` for `.gitmodules`. If a submodule has no URL, its path is returned as the error.
 pub(super) fn read(entries: &str, settings: &str) -> Result<Vec<Submodule>, String> {
     let settings: Vec<(&str, &str)> = settings
         .split('\0')
@@ -49,7 +49,7 @@ pub(super) fn read(entries: &str, settings: &str) -> Result<Vec<Submodule>, Stri
         .collect()
 }
 
-/// The URL of a submodule, from that of the repository around it where it is relative.
+/// Resolves a submodule's URL relative to the URL of the parent repository.
 pub(super) fn absolute(around: &GitUrl, url: &str) -> String {
     if !(url.starts_with("./") || url.starts_with("../")) {
         return url.to_owned();
@@ -75,8 +75,8 @@ pub(super) fn absolute(around: &GitUrl, url: &str) -> String {
     }
 }
 
-/// What to log in to a submodule with: what the repository around it has, on the same server and
-/// with a URL of the same kind. Another server is none of its business.
+/// Returns the credentials for a submodule. The parent repository's credentials are used only for
+/// the same scheme, host and port, so that they never reach another server.
 pub(crate) fn credentials(around: &GitUrl, url: &GitUrl, credentials: &Credentials) -> Credentials {
     if server(around) == server(url) {
         credentials.clone()
@@ -85,7 +85,7 @@ pub(crate) fn credentials(around: &GitUrl, url: &GitUrl, credentials: &Credentia
     }
 }
 
-/// How a server is reached: scheme, host and port.
+/// Returns the scheme, and the host with its port.
 fn server(url: &GitUrl) -> (&str, &str) {
     let (scheme, rest) = match url.as_str().split_once("://") {
         Some((scheme, rest)) => (scheme, rest.split('/').next().unwrap_or_default()),
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_names_its_submodules_and_gitmodules_where_they_are() {
+    fn submodules_are_read_from_the_tree_and_gitmodules() {
         let commit = "a1".repeat(20);
         let entries = format!(
             "100644 blob {commit}\tflake.nix\0160000 commit {commit}\tlib/one\0\
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn relative_urls_start_from_the_repository_around() {
+    fn relative_urls_are_resolved_against_the_parent_repository() {
         for (around, relative, expected) in [
             (
                 "https://g.example/t/a.git",
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn credentials_go_to_the_server_that_they_are_for_and_to_no_other() {
+    fn credentials_are_sent_only_to_their_own_server() {
         let token = Credentials::Token("t".to_owned());
         for (around, other, same) in [
             ("https://g.example/a", "https://g.example/b", true),

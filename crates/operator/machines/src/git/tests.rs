@@ -1,4 +1,4 @@
-//! Mirrors with the real `git`, over `file` URLs and a server that wants a password.
+//! Tests mirrors with the real `git`.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::metrics::configurations::ConfigurationMetrics;
 
-/// Whether `git` is there. Says loudly when a test is skipped because it is not.
+/// Returns whether `git` is missing, and if so reports the test as skipped.
 pub(crate) fn git_is_missing() -> bool {
     let missing = Command::new("git").arg("--version").output().is_err();
     if missing {
@@ -46,7 +46,7 @@ impl Origin {
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     }
 
-    /// A commit that says that it was made at another time.
+    /// Creates a commit with the given committer date.
     pub(crate) fn commit_at(&self, content: &str, time: &str) -> CommitId {
         self.commit(content);
         let amended = Command::new("git")
@@ -138,7 +138,7 @@ async fn branches_tags_and_commits_are_resolved() {
 }
 
 #[tokio::test]
-async fn a_lookup_is_shared_until_somebody_wants_a_fresh_one() {
+async fn a_lookup_is_cached_until_a_fresh_one_is_requested() {
     if git_is_missing() {
         return;
     }
@@ -155,7 +155,7 @@ async fn a_lookup_is_shared_until_somebody_wants_a_fresh_one() {
 }
 
 #[tokio::test]
-async fn a_commit_is_exported_once_and_removed_when_nobody_uses_it() {
+async fn a_commit_is_exported_once_and_removed_after_its_last_use() {
     if git_is_missing() {
         return;
     }
@@ -179,7 +179,7 @@ async fn a_commit_is_exported_once_and_removed_when_nobody_uses_it() {
 }
 
 #[tokio::test]
-async fn a_commit_that_no_branch_leads_to_any_more_is_still_exported() {
+async fn a_fetched_commit_is_still_exported_after_it_becomes_unreachable() {
     if git_is_missing() {
         return;
     }
@@ -197,14 +197,14 @@ async fn a_commit_that_no_branch_leads_to_any_more_is_still_exported() {
     assert!(mirror.export(&lost).await.is_ok());
 }
 
-/// The only mirror on the disk.
+/// Returns the directory of the only mirror.
 fn on_disk(fixture: &Fixture) -> std::path::PathBuf {
     let mirrors = fixture.directory.path().join("mirrors");
     let mut entries = std::fs::read_dir(mirrors).unwrap();
     entries.next().unwrap().unwrap().path()
 }
 
-/// Everything below a directory that is a file.
+/// Lists all files under a directory.
 fn files(directory: &Path) -> Vec<std::path::PathBuf> {
     let entries = std::fs::read_dir(directory).unwrap();
     entries
@@ -219,14 +219,14 @@ fn files(directory: &Path) -> Vec<std::path::PathBuf> {
         .collect()
 }
 
-/// Writes into files that `git` made read-only.
+/// Replaces a file that `git` created as read-only.
 fn overwrite(path: &Path, content: &[u8]) {
     std::fs::remove_file(path).unwrap();
     std::fs::write(path, content).unwrap();
 }
 
 #[tokio::test]
-async fn a_damaged_mirror_is_made_anew() {
+async fn a_corrupt_mirror_is_recreated() {
     if git_is_missing() {
         return;
     }
@@ -255,7 +255,7 @@ async fn a_damaged_mirror_is_made_anew() {
                 std::fs::write(reference, "not a commit").unwrap();
             }
         }),
-        ("killed while it was made", |mirror, _| {
+        ("killed during git init", |mirror, _| {
             std::fs::remove_dir_all(mirror).unwrap();
             std::fs::create_dir(mirror).unwrap();
             std::fs::write(mirror.join("config.lock"), "").unwrap();
@@ -287,7 +287,7 @@ async fn a_damaged_mirror_is_made_anew() {
 }
 
 #[tokio::test]
-async fn a_repository_that_vanishes_takes_no_commit_along_that_was_fetched() {
+async fn fetched_commits_survive_the_loss_of_the_repository() {
     if git_is_missing() {
         return;
     }
@@ -313,7 +313,7 @@ async fn a_repository_that_vanishes_takes_no_commit_along_that_was_fetched() {
 }
 
 #[tokio::test]
-async fn a_branch_that_is_forced_elsewhere_is_followed() {
+async fn a_force_pushed_branch_is_followed() {
     if git_is_missing() {
         return;
     }
@@ -334,7 +334,7 @@ async fn a_branch_that_is_forced_elsewhere_is_followed() {
 }
 
 #[tokio::test]
-async fn submodules_are_part_of_the_tree_also_within_each_other() {
+async fn nested_submodules_are_exported() {
     if git_is_missing() {
         return;
     }
@@ -376,7 +376,7 @@ async fn submodules_are_part_of_the_tree_also_within_each_other() {
 }
 
 #[tokio::test]
-async fn a_mirror_that_nobody_asks_for_any_more_is_removed() {
+async fn an_unused_mirror_is_removed() {
     if git_is_missing() {
         return;
     }
@@ -395,14 +395,14 @@ async fn a_mirror_that_nobody_asks_for_any_more_is_removed() {
     mirrors.remove_unused().unwrap();
     assert_ne!(on_disk(), 0, "it was used just now");
 
-    // The next process does not know it, and goes by its age on the disk.
+    // A new process has no record of the last use, so it relies on the directory's time.
     let mirrors = open(keeping(Duration::from_secs(3600)));
     mirrors.remove_unused().unwrap();
     assert_ne!(on_disk(), 0, "it was used within the hour");
     let mirrors = open(keeping(Duration::ZERO));
     let mirror = mirrors.get(&origin.url(), &Credentials::Anonymous).unwrap();
     mirrors.remove_unused().unwrap();
-    assert_ne!(on_disk(), 0, "somebody has it in hand");
+    assert_ne!(on_disk(), 0, "a reference to it is still held");
     drop(mirror);
     mirrors.remove_unused().unwrap();
     assert_eq!(on_disk(), 0);
@@ -410,7 +410,7 @@ async fn a_mirror_that_nobody_asks_for_any_more_is_removed() {
     drop(mirror.export(&commit).await.unwrap());
 }
 
-/// The commits that the only mirror on the disk has, as a whole.
+/// Lists the commit objects in the only mirror.
 fn commits(fixture: &Fixture) -> Vec<String> {
     let output = Command::new("git")
         .arg("--git-dir")
@@ -431,7 +431,7 @@ fn commits(fixture: &Fixture) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn commits_that_nobody_asks_for_any_more_leave_a_mirror_that_is_in_use() {
+async fn unused_commits_are_removed_from_a_mirror_that_is_in_use() {
     if git_is_missing() {
         return;
     }
@@ -453,16 +453,16 @@ async fn commits_that_nobody_asks_for_any_more_leave_a_mirror_that_is_in_use() {
     let last_use = std::time::Instant::now();
     fixture.mirrors.compact().await.unwrap();
     if first_use.elapsed() < KEPT {
-        assert_eq!(commits(&fixture).len(), 3, "they were asked for just now");
+        assert_eq!(commits(&fixture).len(), 3, "they were used just now");
     }
     while last_use.elapsed() < KEPT {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    // Who follows a branch asks for its commit in every interval, and who names one does, too.
+    // Every configuration resolves its branch or commit once per interval, which counts as a use.
     let newest = mirror.resolve("main", Freshness::Now).await.unwrap();
     fixture.mirrors.compact().await.unwrap();
     assert_eq!(commits(&fixture), [newest.as_str()]);
-    // A commit that left comes back when it is asked for.
+    // A removed commit is fetched again on demand.
     for (commit, content) in all.iter().zip(["one", "two", "three"]) {
         let export = mirror.export(commit).await.unwrap();
         let read = std::fs::read_to_string(export.path().join("dir/file")).unwrap();
@@ -471,7 +471,7 @@ async fn commits_that_nobody_asks_for_any_more_leave_a_mirror_that_is_in_use() {
 }
 
 #[tokio::test]
-async fn what_is_missing_is_named() {
+async fn a_missing_reference_commit_and_repository_have_distinct_errors() {
     if git_is_missing() {
         return;
     }

@@ -1,4 +1,5 @@
-//! Triggers of probes: a new or changed Machine, a Secret that it refers to, its schedule.
+//! Sets up the Machine controller. A probe is triggered by a new or changed Machine, by a change to
+//! one of its Secrets, or by its schedule.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,20 +33,21 @@ use super::settings::Settings;
 use super::under_way::{State, UnderWay};
 use crate::metrics::Metrics;
 
-/// A Machine, or why an object is none: one that cannot be read stops no other.
+/// A watched Machine that may have failed to deserialize, so that an invalid object does not stop
+/// the watch.
 pub(super) type Guarded = DeserializeGuard<Machine>;
 
-/// The kind, as metrics name it.
+/// The value of the `kind` label in metrics.
 const KIND: &str = "Machine";
 
-/// A write that lost against another one is made again from what is true then.
+/// Delay before reconciling again after a write conflict.
 const CONFLICT_DELAY: Duration = Duration::from_secs(1);
 
-/// Why the controller ended.
+/// An error that stops the controller.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// The watch ended, though nobody asked for it.
-    #[error("the Machine controller ended by itself")]
+    /// The watch stopped without a shutdown request.
+    #[error("the Machine controller stopped unexpectedly")]
     Ended,
 }
 
@@ -57,14 +59,14 @@ impl Categorized for Error {
     }
 }
 
-/// Why the outcome of a probe was not recorded.
+/// An error that prevents the result of a probe from being recorded.
 #[derive(Debug, Error)]
 enum ReconcileError {
     #[error("cannot probe the machine")]
     Observe(#[from] ProbeError),
-    #[error("cannot record what the probe found")]
+    #[error("cannot record the result of the probe")]
     Execute(#[from] ExecuteError),
-    #[error("cannot report on an object that is no Machine")]
+    #[error("cannot report that the Machine is invalid")]
     Report(#[source] kube::Error),
 }
 
@@ -89,7 +91,7 @@ struct Controller {
     unreadable: Unreadable,
 }
 
-/// Runs until the shutdown of `context`. Probes that are under way then are given up.
+/// Runs the controller until `context` shuts down, which cancels the probes in progress.
 pub(crate) async fn run(
     context: Context,
     access: Access,
@@ -137,17 +139,17 @@ pub(crate) async fn run(
         controller,
         store.clone(),
         Box::pin(triggers),
-        // A reconciliation only begins a probe; those bound themselves.
+        // No concurrency limit: a reconcile only starts a probe, and probes have their own limit.
         Config::default(),
     )
     .take_until(before_sync(shutdown.clone(), store))
     .for_each(|outcome| {
         match outcome {
             Err(controller::Error::QueueError(error)) => {
-                tracing::warn!(error = chain(&error), "cannot watch Machines; trying again");
+                tracing::warn!(error = chain(&error), "cannot watch Machines; retrying");
             }
-            // Objects that are gone, and failures that the error policy has told.
-            Err(error) => tracing::debug!(%error, "machine not reconciled"),
+            // These are deleted objects, or failures that the error policy has already logged.
+            Err(error) => tracing::debug!(%error, "Machine reconcile failed"),
             Ok(_) => {}
         }
         future::ready(())
@@ -194,7 +196,12 @@ fn error_policy(guarded: &Guarded, error: &ReconcileError, controller: &Controll
         .reconcile
         .failed(KIND, &namespace, category);
     let name = guarded.name_any();
-    tracing::warn!(namespace, name, error = chain(error), "probe not recorded");
+    tracing::warn!(
+        namespace,
+        name,
+        error = chain(error),
+        "cannot record the result of a probe"
+    );
     let failures = guarded
         .0
         .as_ref()
@@ -206,7 +213,8 @@ fn error_policy(guarded: &Guarded, error: &ReconcileError, controller: &Controll
 }
 
 impl Controller {
-    /// Waits for a place, which thousands may do at once, and only then begins what takes memory.
+    /// Waits for a probe slot and then probes. The probe's future is allocated only after the wait,
+    /// because thousands of machines may be waiting.
     async fn probe_in_turn(
         self: Arc<Self>,
         guarded: Arc<Guarded>,
@@ -266,7 +274,7 @@ impl Controller {
         Ok(Action::await_change())
     }
 
-    /// Lets go of what is remembered of a Machine that was deleted.
+    /// Drops the cached state and metrics of a deleted Machine.
     fn forget_deleted(&self, event: &WatchEvent<Guarded>, store: &Store<Guarded>) {
         let WatchEvent::Delete(guarded) = event else {
             return;
@@ -288,7 +296,7 @@ impl Controller {
         }
     }
 
-    /// The machines that refer to a Secret that has changed; their next look is a probe.
+    /// Returns the Machines that refer to a changed Secret, and makes their probes due immediately.
     fn machines_of(
         &self,
         secret: &PartialObjectMeta<Secret>,
@@ -310,9 +318,11 @@ impl Controller {
     }
 }
 
-/// Machines whose Secrets have changed. That of the pinned host keys is not theirs: probes write
-/// it. Only metadata is watched: contents are read when a probe
-/// needs them. What changed while no watch was open is found by the next routine probe.
+/// Returns a stream of the Machines whose Secrets change. The Secret with the pinned host keys is
+/// ignored, because probes write it.
+///
+/// Only metadata is watched, and each probe reads the contents that it needs. Changes that are
+/// missed while the watch is down are picked up by the next periodic probe.
 fn secret_changes(
     context: &Context,
     controller: Arc<Controller>,
@@ -329,7 +339,7 @@ fn secret_changes(
             }
             Ok(_) => stream::iter(Vec::new()),
             Err(error) => {
-                tracing::warn!(%error, "cannot watch Secrets; changed credentials are seen at the next routine probe");
+                tracing::warn!(%error, "cannot watch Secrets; changed credentials take effect at the next periodic probe");
                 stream::iter(Vec::new())
             }
         })
@@ -350,9 +360,8 @@ fn refers_to(machine: &Machine, namespace: &str, secret: &str) -> bool {
     })
 }
 
-/// Leaves out what the controller does not look at and what takes memory: of the facts only those
-/// of NixOS stay, and the report of `nixos-facter` as an empty object, which says that there is
-/// one.
+/// Strips large fields that the controller does not need, to keep the cache small. Only the NixOS
+/// facts are kept, and the `nixos-facter` report becomes an empty object that marks its presence.
 fn slim(guarded: &mut Guarded) {
     guarded.meta_mut().managed_fields = None;
     let Some(status) = guarded

@@ -1,4 +1,4 @@
-//! Does what the plan says: pins, writes, publishes.
+//! Executes a plan: pins host keys, writes the status and publishes Events.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
@@ -15,20 +15,20 @@ use thiserror::Error;
 use super::plan::{Action, Plan};
 use crate::claim;
 
-/// Owns `status.hardwareFacts` and `status.lastHardwareScanTime` and nothing else, so that facts
-/// need not be sent with every other change, nor kept in the operator's memory for that.
+/// The field manager of `status.hardwareFacts` and `status.lastHardwareScanTime`. With a separate
+/// manager, other status writes do not have to include the facts, so they need not be cached.
 const FACTS_MANAGER: &str = "nio-machine-controller-facts";
 
-/// The same for `status.nixFacterResult`.
+/// The field manager of `status.nixFacterResult`, separate for the same reason.
 const FACTER_MANAGER: &str = "nio-machine-controller-facter";
 
-/// Why a plan was not carried out.
+/// An error that aborts a plan.
 #[derive(Debug, Error)]
 pub enum ExecuteError {
-    /// The host key was not pinned.
+    /// The host key could not be pinned.
     #[error("cannot pin the host key")]
     Pin(#[source] AccessError),
-    /// The status was not written.
+    /// The status could not be written.
     #[error("cannot write the status")]
     Status(#[source] kube::Error),
 }
@@ -42,7 +42,7 @@ impl Categorized for ExecuteError {
     }
 }
 
-/// Carries `plan` out. Each action may be repeated: a restart between two of them does no harm.
+/// Executes `plan`. Every action is idempotent, so a restart between two actions is safe.
 pub(super) async fn execute(
     context: &Context,
     access: &Access,
@@ -88,12 +88,13 @@ async fn pin(
         Pinning::Unchanged => return Ok(()),
         Pinning::FirstUse => (
             "HostKeyPinned",
-            format!("trusts the host key {} from now on", fingerprint(key)),
+            format!("pinned the host key {} on first use", fingerprint(key)),
         ),
         Pinning::Replaced => (
             "HostKeyReplaced",
             format!(
-                "trusts the host key {} now, as the annotation {RESET_HOST_KEY} says",
+                "replaced the pinned host key with {}, as requested by the annotation \
+                 {RESET_HOST_KEY}",
                 fingerprint(key)
             ),
         ),
@@ -116,7 +117,7 @@ async fn apply(
 ) -> Result<(), ExecuteError> {
     match status::apply(&context.client, manager, machine, status).await {
         Ok(_) => Ok(()),
-        // Deleted while it was probed: nobody is left to be told.
+        // The Machine was deleted during the probe.
         Err(kube::Error::Api(response)) if response.code == 404 => Ok(()),
         Err(error) => Err(ExecuteError::Status(error)),
     }

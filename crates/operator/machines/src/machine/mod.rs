@@ -1,16 +1,17 @@
-//! The Machine controller: is the machine there, who is it, what is it?
+//! The Machine controller: probes each machine over SSH, verifies its host key and gathers its
+//! facts.
 //!
-//! Owns `status.discoverable`, the facts, the pinned host key and the conditions `Reachable`,
-//! `HardwareInspected` and `Ready` of every Machine. What is configured on a machine belongs to
-//! the NixosConfiguration controller.
+//! It owns `status.discoverable`, the facts, the pinned host key and the conditions `Reachable`,
+//! `HardwareInspected` and `Ready`. The status fields that describe the applied configuration
+//! belong to the NixosConfiguration controller.
 //!
-//! - `controller`: what starts a probe
-//! - `schedule`: when the next probe of a machine is due
-//! - `under_way`: the probes that have begun and not ended
-//! - `observe`: one probe, one session
-//! - `plan`: from what was observed to status and events; pure
-//! - `execute`: pins, writes, publishes
-//! - `settings`: what an administrator can set
+//! - `controller`: the watches and the reconciler
+//! - `schedule`: decides when a machine's next probe is due
+//! - `probe_tasks`: tracks the probes in progress
+//! - `observe`: runs one probe in one SSH session
+//! - `plan`: derives the status and Events from a probe's result, without I/O
+//! - `execute`: pins host keys, writes the status and publishes Events
+//! - `settings`: intervals, timeouts and the concurrency limit
 
 mod controller;
 mod execute;

@@ -1,4 +1,4 @@
-//! One probe: one session, one or two commands, everything that is to be known of a machine.
+//! Probes a machine: opens one SSH session and runs the commands that report its state.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,61 +23,61 @@ use crate::departure;
 use crate::facts;
 use crate::metrics::machines::MachineMetrics;
 
-/// A machine that takes longer than this to answer is waited for without a place, which costs
-/// next to nothing: dead machines do not hold up live ones.
+/// A probe that has not connected after this time releases its slot and keeps waiting, which is
+/// cheap. Unreachable machines therefore do not delay the others.
 const PLACE_KEPT_UNANSWERED: Duration = Duration::from_millis(500);
 
-/// A session that takes longer than this goes on without a place: machines that hang do not hold
-/// up others. One that is merely slow, as all are when the operator has much to do, keeps it.
+/// A session that lasts longer than this releases its slot and continues, so hung machines do not
+/// delay the others. The limit is high enough that sessions slowed by a busy operator keep theirs.
 const PLACE_KEPT_IN_SESSION: Duration = Duration::from_secs(10);
 
 /// Prints the store path of the running system on NixOS, and nothing elsewhere.
 const CURRENT_SYSTEM: &[u8] = b"[ ! -L /run/current-system ] || readlink -f /run/current-system\n";
 
-/// Reads a script from stdin, as root where that is possible: serial numbers are for root only.
+/// Runs a script from stdin, as root if possible, because only root can read serial numbers.
 const SCRIPT_AS_ROOT: &str =
     "sh -c 'if sudo -n true 2>/dev/null; then exec sudo -n sh -s; else exec sh -s; fi'";
 
-/// Prints the report of `nixos-facter`, where it is installed, as one line.
+/// Prints the `nixos-facter` report if that tool is installed.
 const FACTER: &[u8] = b"PATH=\"$PATH:/run/current-system/sw/bin\"
 ! command -v nixos-facter >/dev/null || nixos-facter 2>/dev/null </dev/null
 ";
 
-/// A longer report is not stored: an object in Kubernetes has at most 1.5 MB.
+/// Larger reports are not stored, because a Kubernetes object is limited to 1.5 MB.
 const MAX_FACTER_BYTES: usize = 512 * 1024;
 
-/// What a probe found.
+/// The result of a probe.
 #[derive(Debug)]
 pub(super) struct Observed {
-    /// Whether the machine answered.
+    /// The machine's response, or the reason why the probe failed.
     pub(super) contact: Result<Contact, Failure>,
 }
 
-/// What an answering machine said.
+/// The result of a successful probe.
 #[derive(Debug)]
 pub(super) struct Contact {
-    /// The host key that it proved to have.
+    /// The host key that the machine presented.
     pub(super) host_key: PublicKey,
-    /// Those of the jump hosts, in the order of the spec.
+    /// The host keys of the jump hosts, in the order of the spec.
     pub(super) jump_host_keys: Vec<PublicKey>,
-    /// Fingerprints of the keys that are trusted.
+    /// Fingerprints of the trusted host keys.
     pub(super) trusted: Vec<String>,
-    /// The facts, if they were asked for.
+    /// The facts, if they were gathered.
     pub(super) scan: Option<Scan>,
-    /// What a cluster left on the machine, if that was asked for and answered.
+    /// The cluster leftovers on the machine, if they were checked successfully.
     pub(super) remains: Option<Vec<String>>,
 }
 
-/// What is known of hardware and operating system.
+/// The result of gathering hardware and operating system facts.
 #[derive(Debug)]
 pub(super) struct Scan {
-    /// The facts, or why there are none.
+    /// The facts, or an error message.
     pub(super) facts: Result<Map<String, Value>, String>,
-    /// The report of `nixos-facter`, if it was asked for and is installed.
+    /// The `nixos-facter` report, if it was requested and the tool is installed.
     pub(super) facter: Option<Map<String, Value>>,
 }
 
-/// Why a machine did not answer.
+/// The cause of a failed probe.
 #[derive(Debug)]
 pub(super) struct Failure {
     pub(super) reason: MachineReason,
@@ -85,25 +85,25 @@ pub(super) struct Failure {
     pub(super) message: String,
 }
 
-/// What a probe is to ask.
+/// The optional parts of a probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Questions {
-    /// All facts, whether or not the system changed.
+    /// Gather all facts, even if the running system is unchanged.
     pub(super) facts: bool,
-    /// Also the report of `nixos-facter`, which takes the host some seconds.
+    /// Also run `nixos-facter`, which takes several seconds.
     pub(super) facter: bool,
-    /// What a cluster left behind that the machine was taken out of.
+    /// Check for leftovers of a cluster that the machine was removed from.
     pub(super) remains: bool,
 }
 
-/// One of the probes that may be under way at once.
+/// A permit to run one of the limited number of concurrent probes.
 pub(super) struct Place {
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Place {
-    /// Waits for `work`. The place is given to others, and does not come back, when that takes
-    /// longer than `patience`.
+    /// Awaits `work`. If it takes longer than `limit`, the slot is released and `None` is returned
+    /// in its place.
     async fn kept_for<T>(
         self,
         patience: Duration,
@@ -120,8 +120,7 @@ impl Place {
     }
 }
 
-/// Probes machines, no more at once than the settings allow; those that do not answer do not
-/// count.
+/// Probes machines with limited concurrency. Unresponsive machines do not count toward the limit.
 pub(super) struct Prober {
     access: Access,
     deadlines: Deadlines,
@@ -142,18 +141,18 @@ impl Prober {
         }
     }
 
-    /// Waits for its turn to probe.
+    /// Waits for a free slot.
     pub(super) async fn place(&self) -> Place {
         Place {
             _permit: Arc::clone(&self.places).acquire_owned().await.ok(),
         }
     }
 
-    /// Probes `machine`. The place is given to others when that takes long.
+    /// Probes `machine`. The slot is released early if the probe is slow.
     ///
     /// # Errors
-    /// Only when the Kubernetes API does not give what a probe needs; whatever is wrong with the
-    /// machine, its spec or its Secrets is part of what was observed.
+    /// Fails only on errors from the Kubernetes API. Problems with the machine, its spec or its
+    /// Secrets are returned in [`Observed`].
     pub(super) async fn observe(
         &self,
         machine: &Machine,
@@ -197,12 +196,12 @@ impl Prober {
             Some(place) => place,
             None => self.place().await,
         };
-        // In a box, because those that wait are many.
+        // Boxed to keep this future small, because many probes may be waiting to connect.
         let session = Box::pin(self.contact_by(line, &target, machine, questions));
         place.kept_for(PLACE_KEPT_IN_SESSION, session).await.0
     }
 
-    /// Asks; and where the host key has changed and that is all right, asks again.
+    /// Runs the session. If the host key has changed and the new key may be trusted, runs it again.
     async fn contact_by(
         &self,
         line: Line,
@@ -234,7 +233,7 @@ impl Prober {
         }
     }
 
-    /// One session: logs in, asks, says goodbye.
+    /// Logs in, runs the probe's commands and closes the session.
     async fn ask(
         &self,
         line: Line,
@@ -280,7 +279,7 @@ impl Prober {
     }
 }
 
-/// Whether another system runs than the facts say. Nothing is known of machines without NixOS.
+/// Returns whether the running system differs from the recorded facts. Always false without NixOS.
 fn system_changed(machine: &Machine, current: &str) -> bool {
     let known = machine
         .fact("nixos.currentSystem")
@@ -300,7 +299,7 @@ async fn scan(session: &Session, facter: bool, deadline: Duration) -> Result<Sca
             .lines()
             .next_back()
             .unwrap_or("nothing on stderr");
-        format!("{error} (exit status {}: {said})", output.status)
+        format!("{error} (exit code {}: {said})", output.status)
     });
     let facter = if facter {
         run_facter(session, deadline).await
@@ -310,7 +309,8 @@ async fn scan(session: &Session, facter: bool, deadline: Duration) -> Result<Sca
     Ok(Scan { facts, facter })
 }
 
-/// The report is an extra: a host whose `nixos-facter` fails or hangs is inspected all the same.
+/// Runs `nixos-facter`. The report is optional, so a failure or timeout does not fail the
+/// inspection.
 async fn run_facter(session: &Session, deadline: Duration) -> Option<Map<String, Value>> {
     match session.run(SCRIPT_AS_ROOT, FACTER, deadline).await {
         Ok(output) if output.success() && output.stdout.len() <= MAX_FACTER_BYTES => {
@@ -318,33 +318,34 @@ async fn run_facter(session: &Session, deadline: Duration) -> Option<Map<String,
         }
         Ok(output) => {
             let (status, bytes) = (output.status, output.stdout.len());
-            tracing::debug!(status, bytes, "report of nixos-facter not used");
+            tracing::debug!(status, bytes, "ignoring the nixos-facter report");
             None
         }
         Err(error) => {
-            tracing::debug!(%error, "nixos-facter gave no report");
+            tracing::debug!(%error, "cannot run nixos-facter");
             None
         }
     }
 }
 
-/// Why a probe ended early.
+/// An error that aborts a probe.
 #[derive(Debug, Error)]
 pub enum ProbeError {
-    /// There was no session.
+    /// The SSH session could not be opened.
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// A command gave nothing back.
+    /// A command did not complete.
     #[error(transparent)]
     Run(#[from] RunError),
-    /// The shell does not do what shells do.
+    /// The user's shell failed to run a trivial script.
     #[error(
-        "a shell on the machine ended with status {status}: {stderr}; look whether the user's shell works"
+        "the shell on the machine exited with code {status}: {stderr}; check that the SSH \
+         user's shell works"
     )]
     Shell {
-        /// Its exit status.
+        /// The exit code.
         status: u32,
-        /// What it said.
+        /// The standard error output.
         stderr: String,
     },
 }
@@ -359,8 +360,8 @@ impl Categorized for ProbeError {
     }
 }
 
-/// What a failed probe says about the machine; `None` when it says something about the
-/// Kubernetes API instead.
+/// Returns the condition reason for a failed probe, or `None` if the Kubernetes API caused the
+/// failure.
 fn reason(error: &ProbeError) -> Option<MachineReason> {
     Some(match error {
         ProbeError::Connect(error) => return connect_reason(error),
@@ -373,7 +374,7 @@ fn reason(error: &ProbeError) -> Option<MachineReason> {
 fn connect_reason(error: &ConnectError) -> Option<MachineReason> {
     Some(match error {
         ConnectError::Access(error) => return access_reason(error),
-        // The message says that it is about the jump host.
+        // Use the cause's reason. The message already names the jump host.
         ConnectError::JumpHost(error) => match error.cause() {
             Some(cause) => return connect_reason(cause),
             None => MachineReason::Unreachable,
@@ -406,7 +407,7 @@ fn access_reason(error: &AccessError) -> Option<MachineReason> {
     }
 }
 
-/// What went wrong, and what to do.
+/// Returns the condition message for a failed probe, including how to fix a changed host key.
 fn describe(machine: &Machine, error: &ProbeError) -> String {
     let mut message = chain(error);
     if let ProbeError::Connect(ConnectError::HostKeyChanged { seen, .. }) = error {
@@ -416,15 +417,17 @@ fn describe(machine: &Machine, error: &ProbeError) -> String {
     message
 }
 
-/// What to do about a changed host key, if the change is right.
+/// Explains how to accept a changed host key.
 fn way_back(machine: &Machine, seen: &PublicKey) -> String {
     if machine.spec.ssh_host_keys.is_empty() {
         format!(
-            "if the machine was installed anew, compare with `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on its console and set the annotation {}: \"{}\"",
+            "if the machine was reinstalled, verify the fingerprint with `ssh-keygen -lf \
+             /etc/ssh/ssh_host_ed25519_key.pub` on its console, then set the annotation {}: \
+             \"{}\"",
             labels::RESET_HOST_KEY,
             fingerprint(seen)
         )
     } else {
-        "if the new key is right, put it into spec.sshHostKeys".to_owned()
+        "if the new key is correct, add it to spec.sshHostKeys".to_owned()
     }
 }

@@ -1,4 +1,5 @@
-//! From what a probe found to the status of a Machine. Pure: no client, no clock.
+//! Derives a Machine's status from the result of a probe. Performs no I/O and does not read the
+//! clock.
 
 use std::time::Duration;
 
@@ -18,47 +19,47 @@ use crate::claim;
 /// The conditions that this controller writes; others belong to other controllers.
 const OWNED_CONDITIONS: [&str; 3] = [REACHABLE, HARDWARE_INSPECTED, READY];
 
-/// A machine that was reached within this many intervals counts as there, though the last probe
-/// failed.
+/// Grace period, in probe intervals since the last success, during which a machine stays
+/// discoverable despite failed probes.
 const INTERVALS_OF_GRACE: u32 = 2;
 
-/// The times that decisions depend on.
+/// The intervals that planning depends on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Intervals {
-    /// Between two probes.
+    /// Interval between probes.
     pub(super) discovery: Duration,
-    /// Between two scans for facts.
+    /// Interval between hardware scans.
     pub(super) scan: Duration,
 }
 
-/// What to do after a probe.
+/// The actions that follow a probe.
 #[derive(Debug, PartialEq)]
 pub(super) struct Plan {
-    /// In this order; the first that fails stops the rest.
+    /// The actions, in order. Execution stops at the first failure.
     pub(super) actions: Vec<Action>,
 }
 
-/// One thing to do.
+/// One action of a plan.
 #[derive(Debug, PartialEq)]
 pub(super) enum Action {
-    /// Trust this host key from now on, if none is trusted yet or the user asked for it.
+    /// Pin this host key, if no key is pinned yet or the user requested a reset.
     PinHostKey(PublicKey),
-    /// The same for the jump hosts, in the order of the spec.
+    /// Pin the host keys of the jump hosts, in the order of the spec.
     PinJumpHostKeys(Vec<PublicKey>),
-    /// Write the facts and when they were gathered, which is known only when they are.
+    /// Write the facts and the time at which they were gathered.
     ApplyFacts(Map<String, Value>, Timestamp),
-    /// Write the other fields of the status that this controller owns: exactly these.
+    /// Write the remaining status fields that this controller owns. Omitted fields are removed.
     ApplyStatus(Box<MachineStatus>),
-    /// Write the report of `nixos-facter`, which is too big to be written with every change.
+    /// Write the `nixos-facter` report, which is too large to include in every status write.
     ApplyFacterReport(Map<String, Value>),
-    /// Bring the mark of a machine that left a cluster up to date with what is still there.
+    /// Update the `ClusterRemains` condition with the leftovers that were found.
     NoteRemains(Vec<String>),
-    /// Tell people.
+    /// Publish an Event.
     Publish(Event),
 }
 
-/// What to ask the machine. Facts are asked for when they are old, missing or failed, and when
-/// somebody changed the machine or asked for a look.
+/// Selects the optional parts of a probe. Facts are gathered if they are stale or missing, if the
+/// last inspection failed, or if the user changed the Machine or requested a reconcile.
 pub(super) fn questions(
     machine: &Machine,
     changed: bool,
@@ -78,9 +79,9 @@ pub(super) fn questions(
     }
 }
 
-/// What to do after a probe of `machine` that ended at `now`.
+/// Plans the actions after a probe of `machine` that finished at `now`.
 ///
-/// `last_success` is the last time that a probe succeeded, as far as this process knows.
+/// `last_success` is the time of the last successful probe known to this process.
 pub(super) fn plan(
     machine: &Machine,
     observed: &Observed,
@@ -146,8 +147,8 @@ pub(super) fn plan(
     Plan { actions }
 }
 
-/// The part of a status that this controller applies as one field manager. Facts have another,
-/// so that they need not be kept in memory.
+/// Returns the status fields of this controller's main field manager. Facts have a separate
+/// manager, so that they need not be cached.
 fn owned(mut status: MachineStatus) -> MachineStatus {
     status
         .conditions
@@ -162,7 +163,7 @@ fn owned(mut status: MachineStatus) -> MachineStatus {
     }
 }
 
-/// A status that is being written.
+/// A Machine's status while it is being updated.
 struct Draft<'a> {
     machine: &'a Machine,
     status: MachineStatus,
@@ -176,7 +177,7 @@ impl Draft<'_> {
             REACHABLE,
             Truth::True,
             MachineReason::Connected,
-            "the machine answers over SSH",
+            "the machine is reachable over SSH",
         );
         match scan.map(|scan| &scan.facts) {
             Some(Ok(_)) => {
@@ -206,7 +207,7 @@ impl Draft<'_> {
         self.status.discoverable = Some(was_there && lately && may_pass(failure.reason));
         self.set(REACHABLE, Truth::False, failure.reason, &failure.message);
         if condition::find(&self.status.conditions, HARDWARE_INSPECTED).is_none() {
-            let message = "the machine was not reached yet";
+            let message = "the machine has not been reached yet";
             self.set(
                 HARDWARE_INSPECTED,
                 Truth::Unknown,
@@ -216,7 +217,7 @@ impl Draft<'_> {
         }
     }
 
-    /// The summary. A failed probe within the grace period does not change it.
+    /// Sets the `Ready` condition. A failed probe within the grace period does not change it.
     fn set_ready(&mut self) {
         self.status.observed_generation = self.machine.metadata.generation;
         let status = self.machine.status.as_ref();
@@ -236,13 +237,14 @@ impl Draft<'_> {
         } else if condition::is_true(elsewhere, NEEDS_CLEANUP) {
             let name = self.machine.metadata.name.as_deref().unwrap_or_default();
             let message = format!(
-                "a configuration was given up by force and is still on the machine; apply another one, or clean the \
-                 machine by hand and say so: kubectl patch machine {name} --subresource=status --type=merge -p \
-                 '{{\"status\":{{\"conditions\":[]}}}}'"
+                "a configuration was removed by force and its system is still on the machine; \
+                 apply another configuration, or clean up the machine manually and then clear \
+                 the condition: kubectl patch machine {name} --subresource=status --type=merge \
+                 -p '{{\"status\":{{\"conditions\":[]}}}}'"
             );
             (Truth::False, MachineReason::RemovalForced, message)
         } else if self.machine.spec.maintenance {
-            let message = "spec.maintenance is set: the machine is neither selected nor changed";
+            let message = "spec.maintenance is set: NICO does not select or change this machine";
             (Truth::False, MachineReason::Maintenance, message.to_owned())
         } else if !condition::is_true(&self.status.conditions, HARDWARE_INSPECTED) {
             let inspected = condition::find(&self.status.conditions, HARDWARE_INSPECTED);
@@ -271,8 +273,8 @@ impl Draft<'_> {
     }
 }
 
-/// Whether a failure may be over at the next probe by itself. A changed host key, credentials
-/// that are refused and a spec that is wrong are certain at once.
+/// Returns whether a failure may be transient. A changed host key, rejected credentials and an
+/// invalid spec are not, so they get no grace period.
 fn may_pass(reason: MachineReason) -> bool {
     matches!(
         reason,
@@ -285,7 +287,7 @@ fn may_pass(reason: MachineReason) -> bool {
     )
 }
 
-/// The event for a machine that came, went, or is away for another reason than before.
+/// Returns an Event if the status or reason of the `Reachable` condition changed.
 fn transition(before: &[Condition], after: &[Condition]) -> Option<Event> {
     let now = condition::find(after, REACHABLE)?;
     let earlier = condition::find(before, REACHABLE);
@@ -306,8 +308,8 @@ fn transition(before: &[Condition], after: &[Condition]) -> Option<Event> {
     })
 }
 
-/// How long ago something was. A time that is yet to come was written by a clock that was wrong,
-/// and counts as long ago.
+/// Returns the time elapsed since `then`. A future timestamp comes from a wrong clock and is
+/// treated as very old.
 fn age(then: Timestamp, now: Timestamp) -> Duration {
     Duration::try_from(now.duration_since(then)).unwrap_or(Duration::MAX)
 }

@@ -1,8 +1,8 @@
-//! Schedule of the probes.
+//! Schedules probes.
 //!
-//! A probe is due at once when a machine is new to this process or when something changed that
-//! may change the outcome; else once in every interval, at a moment that depends on the machine
-//! only, so that thousands of probes spread evenly and stay spread over restarts.
+//! A probe is due immediately if the machine is new to this process or if one of the probe's inputs
+//! changed. Otherwise it is due once per interval, at an offset derived from the Machine's UID.
+//! Thousands of probes are therefore spread evenly, even across restarts.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -15,18 +15,19 @@ use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::{Machine, condition, labels};
 use tokio::time::Instant;
 
-/// What this process remembers of the machines that it probed, by uid.
+/// The probe schedule of all machines, by UID. Kept in memory only.
 #[derive(Default)]
 pub(super) struct Schedule {
     probes: Mutex<HashMap<String, Probe>>,
 }
 
-/// What is remembered of one machine.
+/// The schedule of one machine.
 #[derive(Default)]
 struct Probe {
-    /// `None` until a first probe was recorded.
+    /// `None` until the first probe is recorded.
     last: Option<Recorded>,
-    /// Something that the machine refers to has changed since a probe began.
+    /// Set if a referenced Secret changed since the last probe started, or its result was not
+    /// recorded.
     expired: bool,
     last_success: Option<Timestamp>,
     failures: u32,
@@ -37,8 +38,7 @@ struct Recorded {
     next: Instant,
 }
 
-/// What starts a probe when it changes. Status changes that come from the probe itself are not
-/// part of it.
+/// The inputs whose change triggers a probe. Status fields that the probe writes are excluded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Cause {
     generation: Option<i64>,
@@ -47,19 +47,19 @@ struct Cause {
     needs_cleanup: bool,
 }
 
-/// Whether a probe is due.
+/// The time at which a probe is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Due {
-    /// At once, because something is new.
+    /// Immediately, because the machine is new or an input changed.
     Changed,
-    /// At once, because its time has come.
+    /// Immediately, because the interval has elapsed.
     Routine,
-    /// Not before this long.
+    /// After this delay.
     In(Duration),
 }
 
 impl Schedule {
-    /// Whether `machine` is to be probed now. Whoever is told so begins a probe.
+    /// Returns when `machine` is due. If it is due now, the caller must start a probe.
     pub(super) fn due(&self, machine: &Machine) -> Due {
         let mut probes = self.lock();
         let probe = probes.entry(key(machine)).or_default();
@@ -76,13 +76,12 @@ impl Schedule {
         }
     }
 
-    /// The last success that this process saw.
+    /// Returns the time of the last successful probe by this process.
     pub(super) fn last_success(&self, machine: &Machine) -> Option<Timestamp> {
         self.lock().get(&key(machine))?.last_success
     }
 
-    /// Notes that a probe of `machine`, as it was read when the probe began, has ended and been
-    /// recorded.
+    /// Records a completed probe. `machine` is the object as it was when the probe started.
     pub(super) fn probed(&self, machine: &Machine, success: Option<Timestamp>, next: Duration) {
         let mut probes = self.lock();
         let probe = probes.entry(key(machine)).or_default();
@@ -94,8 +93,8 @@ impl Schedule {
         probe.failures = 0;
     }
 
-    /// Notes that the outcome of a probe could not be recorded, so that it has to be repeated.
-    /// Gives the number of times in a row, at least 1.
+    /// Records that the result of a probe could not be written, so the probe must be repeated.
+    /// Returns the number of consecutive failures, which is at least 1.
     pub(super) fn failed(&self, machine: &Machine) -> u32 {
         let mut probes = self.lock();
         let probe = probes.entry(key(machine)).or_default();
@@ -104,13 +103,13 @@ impl Schedule {
         probe.failures
     }
 
-    /// Notes that something that `machine` refers to has changed: the next look at it is a probe,
-    /// also when one is under way now.
+    /// Makes a probe due immediately because a referenced Secret changed. If a probe is in
+    /// progress, another one follows it.
     pub(super) fn expire(&self, machine: &Machine) {
         self.lock().entry(key(machine)).or_default().expired = true;
     }
 
-    /// Forgets a machine that is gone.
+    /// Removes a deleted machine from the schedule.
     pub(super) fn forget(&self, machine: &Machine) {
         self.lock().remove(&key(machine));
     }
@@ -136,10 +135,10 @@ impl Cause {
     }
 }
 
-/// How long to wait from `now` for the machine's own moment in the interval. At least a quarter
-/// of the interval, at most one and a quarter, so that no two probes follow close upon another.
+/// Returns the delay from `now` until the machine's next slot. The delay is between 0.25 and 1.25
+/// intervals, so that two probes never run in quick succession.
 ///
-/// `phase` is that moment, from 0 (the beginning of the interval) to 1 (its end).
+/// `phase` is the slot's offset within the interval, from 0 to 1.
 pub(super) fn until_next(now: Timestamp, interval: Duration, phase: f64) -> Duration {
     let period = interval.as_secs_f64();
     if period <= 0.0 {
@@ -155,15 +154,15 @@ pub(super) fn until_next(now: Timestamp, interval: Duration, phase: f64) -> Dura
     Duration::from_secs_f64(wait)
 }
 
-/// The moment of a machine in every interval, from 0 to 1: evenly spread over machines, and the
-/// same for the same machine.
+/// Returns a machine's offset within each interval, from 0 to 1. Offsets are stable and evenly
+/// distributed.
 pub(super) fn phase(machine: &Machine) -> f64 {
     let mut hasher = DefaultHasher::new();
     key(machine).hash(&mut hasher);
     f64::from(u32::try_from(hasher.finish() >> 32).unwrap_or_default()) / f64::from(u32::MAX)
 }
 
-/// The uid; for objects that never were in an API server, the name.
+/// Returns the UID, or the name for an object that was never stored.
 fn key(machine: &Machine) -> String {
     machine.uid().unwrap_or_else(|| machine.name_any())
 }
@@ -184,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_is_new_is_probed_at_once_and_then_in_its_turn() {
+    fn a_new_machine_is_probed_immediately_and_then_on_schedule() {
         let (schedule, machine) = (Schedule::default(), machine("w-01"));
         assert_eq!(schedule.due(&machine), Due::Changed);
         schedule.probed(&machine, None, INTERVAL);
@@ -214,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_secret_starts_a_probe_also_when_one_is_under_way() {
+    fn a_changed_secret_triggers_a_probe_even_during_another() {
         let (schedule, machine) = (Schedule::default(), machine("w-01"));
         schedule.probed(&machine, None, INTERVAL);
         schedule.expire(&machine);
@@ -236,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_recorded_is_counted_until_it_can() {
+    fn recording_failures_are_counted_until_a_success() {
         let (schedule, machine) = (Schedule::default(), machine("w-01"));
         assert_eq!(schedule.failed(&machine), 1);
         assert_eq!(schedule.failed(&machine), 2);
@@ -260,7 +259,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_probe_has_its_moment_and_none_follows_close_upon_another(
+        fn probes_keep_their_offset_and_a_minimum_distance(
             second in 0_i64..4_000_000_000, seconds in 1_u64..100_000, phase in 0.0_f64..1.0,
         ) {
             let now = Timestamp::from_second(second).expect("a second of this century");

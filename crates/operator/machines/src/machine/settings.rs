@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-/// How machines are probed.
+/// Settings of the Machine controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Time between two probes of a machine (`NIO_MACHINE_DISCOVERY_INTERVAL`); at least 1 s.
+    /// Interval between probes of a machine (`NIO_MACHINE_DISCOVERY_INTERVAL`); at least 1 s.
     pub discovery_interval: Duration,
-    /// Time between two scans for facts (`NIO_HARDWARE_SCAN_INTERVAL`); at least 1 s.
+    /// Interval between hardware scans (`NIO_HARDWARE_SCAN_INTERVAL`); at least 1 s.
     pub hardware_scan_interval: Duration,
-    /// How many machines are probed at once (`NIO_PROBE_CONCURRENCY`); at least 1.
+    /// Maximum number of concurrent probes (`NIO_PROBE_CONCURRENCY`); at least 1.
     pub probe_concurrency: usize,
-    /// How long a probe waits for the TCP connection.
+    /// Timeout for a probe's TCP connection.
     pub probe_connect_timeout: Duration,
-    /// How long a probe waits for an authenticated session, and again for each command.
+    /// Timeout for opening an authenticated session, and separately for each command.
     pub probe_timeout: Duration,
 }
 

@@ -1,8 +1,8 @@
-//! Probes that are under way, each a task of its own.
+//! Runs each probe in its own task.
 //!
-//! The runner of a controller polls all unfinished reconciliations whenever one of them goes on.
-//! With thousands of machines that wait for their turn that is most of the work. So a
-//! reconciliation only begins a probe, and comes again when it has ended.
+//! The kube controller runtime polls all unfinished reconciles whenever one of them makes progress.
+//! With thousands of machines waiting for a probe slot, that polling would dominate CPU usage. A
+//! reconcile therefore only starts a probe, and the Machine is requeued when the probe finishes.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -17,34 +17,34 @@ use tokio_util::sync::CancellationToken;
 
 use super::controller::Guarded;
 
-/// The probes of this process, by the uid of the Machine. `E` is why a probe failed.
+/// The probe tasks of this process, by Machine UID. `E` is a probe's error type.
 pub(super) struct UnderWay<E> {
     probes: Mutex<HashMap<String, Probe<E>>>,
     ended: mpsc::UnboundedSender<ObjectRef<Guarded>>,
     stop: CancellationToken,
 }
 
-/// What became of a probe, until somebody asks.
+/// The state of a probe task. A failure is kept until it is read.
 enum Probe<E> {
     Runs,
     Failed(E),
     Panicked(Box<dyn Any + Send>),
 }
 
-/// What is to be done about a machine.
+/// The probe state of a machine, as seen by a reconcile.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum State<E> {
-    /// No probe is under way.
+    /// No probe is running.
     Idle,
-    /// A probe is under way; the machine comes again when it has ended.
+    /// A probe is running. The Machine is requeued when it finishes.
     Runs,
-    /// A probe has failed. It is told once.
+    /// A probe failed. Each failure is returned only once.
     Failed(E),
 }
 
 impl<E: Send + 'static> UnderWay<E> {
-    /// No probes yet, and the machines of which a probe has ended. All probes end when `stop` is
-    /// cancelled.
+    /// Creates an empty set of tasks and a stream of the Machines whose probes have finished.
+    /// Canceling `stop` aborts all probes.
     pub(super) fn new(stop: CancellationToken) -> (Self, impl Stream<Item = ObjectRef<Guarded>>) {
         let (ended, machines) = mpsc::unbounded();
         let under_way = Self {
@@ -55,10 +55,10 @@ impl<E: Send + 'static> UnderWay<E> {
         (under_way, machines)
     }
 
-    /// What is known of a machine's probe.
+    /// Returns the state of a machine's probe.
     ///
     /// # Panics
-    /// If the probe did.
+    /// Resumes the panic if the probe panicked.
     pub(super) fn state(&self, machine: &Guarded) -> State<E> {
         let mut probes = self.lock();
         let key = key(machine);
@@ -76,7 +76,7 @@ impl<E: Send + 'static> UnderWay<E> {
         }
     }
 
-    /// Begins a probe of a machine that has none.
+    /// Starts a probe. The machine must not have one running.
     pub(super) fn begin(
         self: &Arc<Self>,
         machine: &Guarded,
@@ -92,14 +92,14 @@ impl<E: Send + 'static> UnderWay<E> {
                 () = under_way.stop.cancelled() => return,
             };
             under_way.note(&key, outcome);
-            // Without a receiver there is nobody left who would look at it.
+            // Sending fails only if the controller has stopped.
             let _ = under_way.ended.unbounded_send(reference);
         });
     }
 
     fn note(&self, key: &str, outcome: Result<Result<(), E>, Box<dyn Any + Send>>) {
         let mut probes = self.lock();
-        // What was forgotten in the meantime is not taken up again.
+        // Discard the result if the Machine was deleted in the meantime.
         let Some(probe) = probes.get_mut(key) else {
             return;
         };
@@ -112,7 +112,8 @@ impl<E: Send + 'static> UnderWay<E> {
         }
     }
 
-    /// Forgets a machine that is gone. A probe that is under way goes on, and nobody hears of it.
+    /// Drops the state of a deleted Machine. A running probe continues, but its result is
+    /// discarded.
     pub(super) fn forget(&self, machine: &Guarded) {
         self.lock().remove(&key(machine));
     }
@@ -154,13 +155,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_machine_comes_again_when_its_probe_has_ended() {
+    async fn a_machine_is_requeued_when_its_probe_finishes() {
         let (under_way, mut ended) = probes();
         let machine = machine("one");
         assert_eq!(under_way.state(&machine), State::Idle);
         let (finish, finished) = oneshot::channel::<()>();
         under_way.begin(&machine, async move {
-            finished.await.map_err(|_| "nobody asked for it")
+            finished.await.map_err(|_| "the sender was dropped")
         });
         assert_eq!(under_way.state(&machine), State::Runs);
         finish.send(()).expect("the probe waits");
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_failure_is_told_once() {
+    async fn a_failure_is_returned_once() {
         let (under_way, mut ended) = probes();
         let machine = machine("one");
         under_way.begin(&machine, async { Err("no answer") });
@@ -179,17 +180,17 @@ mod tests {
     }
 
     #[tokio::test]
-    #[should_panic(expected = "a mistake in a probe")]
-    async fn a_panic_is_passed_on() {
+    #[should_panic(expected = "a bug in a probe")]
+    async fn a_panic_is_propagated() {
         let (under_way, mut ended) = probes();
         let machine = machine("one");
-        under_way.begin(&machine, async { panic!("a mistake in a probe") });
+        under_way.begin(&machine, async { panic!("a bug in a probe") });
         ended.next().await.expect("the end");
         under_way.state(&machine);
     }
 
     #[tokio::test]
-    async fn nothing_is_kept_of_a_machine_that_is_gone() {
+    async fn the_result_for_a_deleted_machine_is_discarded() {
         let (under_way, mut ended) = probes();
         let machine = machine("one");
         let (finish, finished) = oneshot::channel::<()>();
@@ -204,7 +205,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn probes_end_with_the_controller() {
+    async fn probes_are_canceled_with_the_controller() {
         let stop = CancellationToken::new();
         let (under_way, _ended) = UnderWay::<&str>::new(stop.clone());
         let under_way = Arc::new(under_way);

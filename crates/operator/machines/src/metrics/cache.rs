@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use kube::Resource;
 use kube::runtime::reflector::Store;
 
-/// The cache of the controller that runs now: each term as the leader has a new one.
+/// The watch cache of the running controller. It is replaced each time this process becomes leader.
 #[derive(Clone, Debug)]
 pub(crate) struct Cache<K: Resource<DynamicType = ()> + 'static>(Arc<RwLock<Option<Store<K>>>>);
 

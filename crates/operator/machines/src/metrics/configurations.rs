@@ -1,7 +1,7 @@
-//! Numbers about configurations, repositories and builds.
+//! Metrics of configurations, Git repositories and builds.
 //!
-//! Gauges that follow objects are computed from the watch cache when the page is read; what is
-//! counted here are things that happened.
+//! Gauges of objects are computed from the watch cache at each scrape. Counters and histograms
+//! record events.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,7 +22,7 @@ use super::cache::Cache;
 
 type Guarded = kube::core::DeserializeGuard<nico_api::NixosConfiguration>;
 
-/// The objects that the controller watches, as soon as it does.
+/// The controller's watch cache, available once the controller has started.
 pub(crate) type Watched = Cache<Guarded>;
 
 /// Counters and histograms of the configuration controller. Cheap to clone.
@@ -40,7 +40,7 @@ pub struct ConfigurationMetrics {
     watched: Watched,
 }
 
-/// What a program of Nix was asked to do.
+/// The kind of Nix operation, used as the `build_type` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildType {
     /// Evaluate a flake output.
@@ -49,7 +49,7 @@ pub enum BuildType {
     Build,
     /// Copy a closure.
     Copy,
-    /// Install a machine from scratch.
+    /// Perform a full installation.
     Install,
 }
 
@@ -99,7 +99,7 @@ struct NamespaceLabel {
 }
 
 impl ConfigurationMetrics {
-    /// Makes the metrics and registers them.
+    /// Creates and registers the metrics.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             lookups: Family::default(),
@@ -115,7 +115,7 @@ impl ConfigurationMetrics {
         };
         registry.register(
             "nio_git_lookups",
-            "Questions to Git servers which commit a reference means",
+            "Requests to Git servers to resolve a reference to a commit",
             metrics.lookups.clone(),
         );
         registry.register(
@@ -125,17 +125,17 @@ impl ConfigurationMetrics {
         );
         registry.register(
             "nio_git_clone_duration_seconds",
-            "Time of one fetch from a Git repository",
+            "Duration of a fetch from a Git repository",
             metrics.fetch_seconds.clone(),
         );
         registry.register(
             "nio_nixos_builds",
-            "Evaluations, builds and copies",
+            "Nix evaluations, builds, copies and installations",
             metrics.builds.clone(),
         );
         registry.register(
             "nio_nixos_build_duration_seconds",
-            "Time of one evaluation, build or copy",
+            "Duration of a Nix evaluation, build, copy or installation",
             metrics.build_seconds.clone(),
         );
         registry.register(
@@ -145,29 +145,29 @@ impl ConfigurationMetrics {
         );
         registry.register(
             "nio_configurations_failed",
-            "Attempts to apply a configuration that failed",
+            "Failed attempts to apply a configuration",
             metrics.failed.clone(),
         );
         registry.register(
             "nio_retries",
-            "Attempts after a failed one",
+            "Retries of failed attempts",
             metrics.retries.clone(),
         );
         registry.register(
             "nio_retries_exhausted",
-            "Configurations that are not tried again before a change",
+            "Failures that are not retried until the input changes",
             metrics.exhausted.clone(),
         );
         registry.register_collector(Box::new(Configurations(metrics.watched.clone())));
         metrics
     }
 
-    /// Lets the gauges read the watch cache.
+    /// Sets the watch cache from which the gauges are computed.
     pub(crate) fn watch(&self, store: Store<Guarded>) {
         self.watched.set(store);
     }
 
-    /// Counts a question to a Git server which commit a reference means.
+    /// Counts a request to a Git server to resolve a reference.
     pub(crate) fn looked_up(&self, succeeded: bool) {
         let result = outcome(succeeded);
         self.lookups.get_or_create(&ResultLabel { result }).inc();
@@ -180,7 +180,7 @@ impl ConfigurationMetrics {
         self.fetch_seconds.observe(took.as_secs_f64());
     }
 
-    /// Counts an evaluation, a build or a copy.
+    /// Counts an evaluation, build, copy or installation.
     pub(crate) fn built(&self, build_type: BuildType, succeeded: bool, took: Duration) {
         let build_type = build_type.as_str();
         let result = outcome(succeeded);
@@ -202,7 +202,7 @@ impl ConfigurationMetrics {
             .inc();
     }
 
-    /// Counts an attempt that failed.
+    /// Counts a failed attempt.
     pub(crate) fn failed(&self, namespace: &str, machine: &str, reason: &'static str) {
         self.failed
             .get_or_create(&FailureLabels {
@@ -213,12 +213,12 @@ impl ConfigurationMetrics {
             .inc();
     }
 
-    /// Counts an attempt after a failed one.
+    /// Counts a retry of a failed attempt.
     pub(crate) fn retried(&self, namespace: &str) {
         self.retries.get_or_create(&in_namespace(namespace)).inc();
     }
 
-    /// Counts a configuration that is not tried again before a change.
+    /// Counts a failure that is not retried until the input changes.
     pub(crate) fn stalled(&self, namespace: &str) {
         self.exhausted.get_or_create(&in_namespace(namespace)).inc();
     }
@@ -229,7 +229,7 @@ impl ConfigurationMetrics {
         self.exhausted.remove(&in_namespace(namespace));
     }
 
-    /// Drops the series of a machine that no configuration names any more.
+    /// Drops the series of a machine that no configuration refers to any more.
     pub(crate) fn forget(&self, namespace: &str, machine: &str) {
         self.applied.remove(&MachineLabels {
             namespace: namespace.to_owned(),
@@ -255,12 +255,12 @@ const fn outcome(succeeded: bool) -> &'static str {
     if succeeded { "success" } else { "failure" }
 }
 
-/// From 50 ms, a trivial evaluation, to half an hour, a build from source.
+/// Returns buckets from 50 ms (a trivial evaluation) to about half an hour (a build from source).
 fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.05, 2.0, 16))
 }
 
-/// `nio_configurations_total`, computed when it is asked for.
+/// Computes `nio_configurations_total` at each scrape.
 struct Configurations(Watched);
 
 impl fmt::Debug for Configurations {

@@ -8,7 +8,7 @@ pub const MACHINES: &[Metric] = &[
     Metric::gauge(
         "nio_machines_discoverable",
         &["namespace"],
-        "Machines that answered the last probe over SSH",
+        "Machines that were recently reachable over SSH",
     ),
     Metric::gauge(
         "nio_machines_with_configuration",
@@ -42,7 +42,7 @@ pub const CONFIGURATIONS: &[Metric] = &[
     Metric::counter(
         "nio_configurations_failed_total",
         &["namespace", "machine", "reason"],
-        "attempts to apply a configuration that failed",
+        "failed attempts to apply a configuration",
     ),
     Metric::counter(
         "nio_git_lookups_total",
@@ -63,21 +63,21 @@ pub const CONFIGURATIONS: &[Metric] = &[
     Metric::histogram(
         "nio_nixos_build_duration_seconds",
         &["build_type"],
-        "duration of such a run",
+        "duration of a run of Nix or nixos-anywhere",
     ),
     Metric::counter(
         "nio_retries_total",
         &["namespace"],
-        "attempts that followed a failed one",
+        "retries of failed attempts",
     ),
     Metric::counter(
         "nio_retries_exhausted_total",
         &["namespace"],
-        "failures that are not retried until something changes",
+        "failures that are not retried until the input changes",
     ),
 ];
 
-/// Metrics that both controllers have.
+/// Metrics that all controllers of this crate share.
 pub const RECONCILIATIONS: &[Metric] = &[
     Metric::counter(
         "nio_errors_total",
@@ -97,6 +97,6 @@ pub const RECONCILIATIONS: &[Metric] = &[
     Metric::counter(
         "nio_reconcile_errors_total",
         &["kind", "namespace", "error_type"],
-        "reconciliations that ended with an error",
+        "reconciliations that failed",
     ),
 ];

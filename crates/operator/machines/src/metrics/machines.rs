@@ -1,4 +1,4 @@
-//! Numbers about machines and the sessions to them.
+//! Metrics of Machines and their SSH probes.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,7 @@ use super::cache::Cache;
 
 type Guarded = kube::core::DeserializeGuard<nico_api::Machine>;
 
-/// The objects that the controller watches, as soon as it does.
+/// The controller's watch cache, available once the controller has started.
 type Watched = Cache<Guarded>;
 
 /// Counters and gauges of the Machine controller. Cheap to clone.
@@ -44,34 +44,34 @@ struct NamespaceLabel {
 }
 
 impl MachineMetrics {
-    /// Makes the metrics and registers them.
+    /// Creates and registers the metrics.
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             connections: Family::default(),
-            // From 5 ms, a host in the same rack, to 40 s, which no probe takes.
+            // From 5 ms (a host in the same rack) to 40 s (longer than any probe).
             connection_seconds: Histogram::new(exponential_buckets(0.005, 2.0, 14)),
             watched: Watched::default(),
         };
         registry.register(
             "nio_ssh_connections",
-            "Probes of machines by outcome: a reason of the condition Reachable",
+            "Probes of machines, by the resulting reason of the Reachable condition",
             metrics.connections.clone(),
         );
         registry.register(
             "nio_ssh_connection_duration_seconds",
-            "Time of one probe of a machine, waiting for its turn included",
+            "Duration of a probe, including the time in the queue",
             metrics.connection_seconds.clone(),
         );
         registry.register_collector(Box::new(Machines(metrics.watched.clone())));
         metrics
     }
 
-    /// Lets the gauges read the watch cache.
+    /// Sets the watch cache from which the gauges are computed.
     pub(crate) fn watch(&self, store: Store<Guarded>) {
         self.watched.set(store);
     }
 
-    /// Counts a probe. One that ends when the last machine of its namespace is gone leaves no series.
+    /// Counts a probe. If the namespace no longer has any Machine, its series are dropped again.
     pub(crate) fn connected(&self, namespace: &str, result: MachineReason, took: Duration) {
         let labels = ConnectionLabels {
             namespace: namespace.to_owned(),
@@ -99,8 +99,8 @@ impl MachineMetrics {
     }
 }
 
-/// The gauges that count objects, computed when they are asked for: nothing to get out of step,
-/// and nothing left of objects that are gone.
+/// Computes the Machine gauges at each scrape, so that they cannot drift or outlive deleted
+/// objects.
 struct Machines(Watched);
 
 impl fmt::Debug for Machines {
@@ -121,12 +121,12 @@ impl Collector for Machines {
             ("nio_machines_total", "Machines", |_| true),
             (
                 "nio_machines_discoverable",
-                "Machines that answered over SSH lately",
+                "Machines that were recently reachable over SSH",
                 Machine::is_discoverable,
             ),
             (
                 "nio_machines_with_configuration",
-                "Machines with a NixosConfiguration on them",
+                "Machines that have a NixosConfiguration",
                 Machine::has_configuration,
             ),
         ];
@@ -141,7 +141,7 @@ impl Collector for Machines {
     }
 }
 
-/// How many machines of each namespace count; namespaces whose machines do not are there with 0.
+/// Counts the matching Machines in each namespace. A namespace without matches is reported as 0.
 fn by_namespace(machines: &[&Machine], counts: fn(&Machine) -> bool) -> BTreeMap<String, i64> {
     let mut numbers = BTreeMap::new();
     for machine in machines {

@@ -1,12 +1,12 @@
-//! Installing a machine from scratch with `nixos-anywhere`.
+//! Performs a full installation with `nixos-anywhere`.
 //!
-//! That program switches the checking of host keys off with options that no other option can
-//! take back. So the `ssh` that it finds in `PATH` is a script of NICO's own, which puts the
-//! checking first and then calls the real one: the installer is reached only under the host key
-//! that was seen before, which its image takes over from the system that it replaces.
+//! `nixos-anywhere` disables host key checking with options that cannot be overridden. NICO
+//! therefore puts a wrapper script named `ssh` first in its `PATH`, which enables checking before
+//! it calls the real `ssh`. Connections succeed only with the host key seen before the
+//! installation, which the installer image inherits from the system that it replaces.
 //!
-//! Where it cannot log in it mostly tries again for ever, so it is ended after some refusals.
-//! It makes a key pair of its own; that stays in the directory of the attempt.
+//! When a login fails, `nixos-anywhere` usually retries forever, so it is killed after several
+//! failures. The temporary key pair that it generates stays in the attempt's workspace.
 
 use std::ffi::OsString;
 use std::fs::Permissions;
@@ -26,39 +26,40 @@ use super::sources::Tree;
 use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
 
-/// The port of an SSH server where nobody said otherwise, and that of the installer.
+/// The default SSH port, which the installer image always uses.
 const USUAL_PORT: u16 = 22;
 
-/// What is said when a machine cannot be logged in to, however often it is tried.
+/// Output that indicates a login failure that retries will not fix.
 const REFUSALS: [&str; 3] = [
     "Host key verification failed",
     "Permission denied",
-    // As of `sshpass`, which only a password needs.
+    // Printed if `sshpass` is missing, which is needed only for password logins.
     "command not found",
 ];
 
-/// How many refusals in one phase leave no hope. A machine that comes up may refuse at first.
+/// Number of login failures in one phase after which the installer is killed. A few are normal
+/// while a machine boots.
 const TOO_MANY_REFUSALS: usize = 5;
 
-/// A file on the new disk, seen from its root, that names the installation.
+/// Path of the marker file that identifies an installation, relative to the root of the new disk.
 pub const MARK: &str = "var/lib/nio/installation";
 
-/// The machine that is installed.
+/// The machine to install.
 pub struct Host<'a> {
-    /// Where it is and how to log in.
+    /// The address and credentials.
     pub target: &'a Target,
-    /// The host key that it was seen to have just now.
+    /// The host key that the machine presented during the preflight checks.
     pub host_key: &'a PublicKey,
-    /// What it accepted of the credentials.
+    /// The authentication method that the machine accepted.
     pub proof: Proof,
-    /// A private directory, whose owner removes it.
+    /// A private directory, which the caller removes.
     pub directory: &'a Path,
-    /// What is written to [`MARK`] on the new disk, by which it is known again.
+    /// The content of [`MARK`], by which this installation is recognized after the reboot.
     pub mark: &'a str,
 }
 
 impl Nix {
-    /// Where `nixos-anywhere` is.
+    /// Returns the path of `nixos-anywhere`.
     ///
     /// # Errors
     /// [`NixError::InstallerMissing`].
@@ -69,14 +70,15 @@ impl Nix {
         })
     }
 
-    /// Wipes the disk of `host` and installs `nixosConfigurations.<attribute>` of a flake on it.
-    /// Ends when the host reboots into it. `say` gets every line of output, without secrets.
+    /// Erases the disk of `host` and installs `nixosConfigurations.<attribute>` of a flake. Returns
+    /// when the host reboots into the new system. `on_line` receives each output line, redacted.
     ///
-    /// The host key of what is there before is kept for the installed system, which may be
-    /// configured to have another one all the same.
+    /// The existing host keys are copied to the installed system, although its configuration may
+    /// still replace them.
     ///
     /// # Errors
-    /// [`NixError::Install`] when the disk may be wiped; else what kept it from being begun.
+    /// Returns [`NixError::Install`] if the disk may already be erased. Any other error means that
+    /// the installation did not start.
     pub async fn install_from_scratch(
         &self,
         tree: &Tree<'_>,
@@ -86,15 +88,16 @@ impl Nix {
         say: impl Fn(&str),
     ) -> Result<(), NixError> {
         let target = host.target;
-        // What it leaves when it is killed goes with the attempt. Nix below it stays the same.
+        // Keep temporary files in the workspace, so that they are removed even if the installer is
+        // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
         let mut command = program::command(self.installer()?, &home);
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
         pass_environment(&mut command);
-        // The key stays in this process. A password goes through the environment of the one
-        // program that needs it, which is how that program takes it.
+        // A private key never leaves this process. A password is passed in the environment of this
+        // one command, as `nixos-anywhere` requires.
         let agent = match host.proof {
             Proof::Key => {
                 let agent = Agent::start(&target.credentials)
@@ -156,12 +159,13 @@ impl Nix {
     }
 }
 
-/// The phase that `nixos-anywhere` announces in a line: its function `step` prints `### Installing NixOS ###`.
+/// Parses a phase announcement. The `step` function of `nixos-anywhere` prints `### Installing
+/// NixOS ###`.
 pub fn phase(line: &str) -> Option<&str> {
     Some(line.strip_prefix("### ")?.trim_end_matches(" ###"))
 }
 
-/// How often the machine refused to let `nixos-anywhere` in since its phase began.
+/// Returns the number of login failures in the current phase, including `line`.
 fn refusals_after(line: &str, before: usize) -> usize {
     if phase(line).is_some() {
         0
@@ -170,7 +174,7 @@ fn refusals_after(line: &str, before: usize) -> usize {
     }
 }
 
-/// A home and a directory for temporary files.
+/// Creates a home directory and a directory for temporary files.
 async fn private_directories(host: &Host<'_>) -> Result<(PathBuf, PathBuf), NixError> {
     let directories = (host.directory.join("home"), host.directory.join("tmp"));
     for path in [&directories.0, &directories.1] {
@@ -184,7 +188,7 @@ async fn private_directories(host: &Host<'_>) -> Result<(PathBuf, PathBuf), NixE
     Ok(directories)
 }
 
-/// A tree with the mark, which is copied to the root of the new disk, modes included.
+/// Creates the `--extra-files` tree with the marker. It is copied to the new disk with its modes.
 async fn extra_files(host: &Host<'_>) -> Result<PathBuf, NixError> {
     let tree = host.directory.join("installer_files");
     let mark = tree.join(MARK);
@@ -207,7 +211,7 @@ async fn extra_files(host: &Host<'_>) -> Result<PathBuf, NixError> {
     Ok(tree)
 }
 
-/// A `PATH` whose `ssh` checks the host key.
+/// Returns a `PATH` whose `ssh` enforces host key checking.
 async fn checking_path(
     host: &Host<'_>,
     authentication: Authentication<'_>,
@@ -222,7 +226,7 @@ async fn checking_path(
     let configuration = host.directory.join("installer_ssh_config");
     let text = SshConfig {
         address: &host.target.address,
-        // It is given as an argument where it is another one: the installer has the usual one.
+        // A custom port is passed as an argument, because the installer image uses the default one.
         port: USUAL_PORT,
         user: &host.target.user,
         authentication,
@@ -253,7 +257,7 @@ async fn checking_path(
     Ok(path)
 }
 
-/// `ssh` takes the first value that it is given for an option.
+/// Returns the wrapper script. Its options win because `ssh` uses the first value of each option.
 fn checking_ssh(real: &Path, configuration: &Path, known_hosts: &Path) -> String {
     let word = |path: &Path| quote(&path.to_string_lossy());
     format!(
@@ -275,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_are_counted_in_each_phase() {
+    fn login_failures_are_counted_per_phase() {
         let upload = [
             "### Uploading install SSH keys ###",
             "/usr/bin/ssh-copy-id: INFO: attempting to log in with the new key(s), to filter out any that are already installed",

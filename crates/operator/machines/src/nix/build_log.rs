@@ -1,31 +1,33 @@
-//! The log of `nix-store --realise`: progress, and the error of a build that failed. Pure.
+//! Parses the log of `nix-store --realise` for progress and for the error of a failed build.
 //!
-//! Nix announces its work in `printMissing` (`src/libmain/shared.cc`), and begins each piece of it with a line.
+//! Nix lists its planned work in `printMissing` (`src/libmain/shared.cc`), and then prints a line
+//! when it starts each build or download.
 
 use std::collections::VecDeque;
 
 use nico_terminal::text::{abridge, printable};
 
-/// Messages that are kept. A message is a line and the indented ones after it.
+/// Number of messages that are kept. A message is a line plus the indented lines after it.
 const MESSAGES: usize = 20;
 
-/// Bytes that are kept, of one message and of all.
+/// Size limit in bytes, both for one message and for the whole error text.
 const BYTES: usize = 16 * 1024;
 
-/// Errors that follow the real one, one for each derivation that needed what failed.
+/// Patterns of the follow-up errors that Nix prints for each derivation that depends on a failed
+/// one.
 const CONSEQUENCES: [&str; 3] = [
     "dependencies of derivation",
     " dependency failed",
     " dependencies failed",
 ];
 
-/// A log that is being read.
+/// The state of the log parser.
 #[derive(Default)]
 pub(super) struct BuildLog {
     builds: Count,
     downloads: Count,
     messages: VecDeque<String>,
-    /// Whether indented lines belong to a message that is not kept.
+    /// Whether the following indented lines belong to a discarded message.
     is_skipping: bool,
 }
 
@@ -36,7 +38,7 @@ struct Count {
 }
 
 impl BuildLog {
-    /// Takes a line, and gives the progress if it has changed.
+    /// Parses a line and returns the new progress message, if it changed.
     pub(super) fn read(&mut self, line: &str) -> Option<String> {
         let line = printable(line);
         if let Some(number) = announced(&line, "derivation", "will be built") {
@@ -54,7 +56,7 @@ impl BuildLog {
         None
     }
 
-    /// The last messages, each whole, without lists of paths and errors that only follow from another.
+    /// Returns the last messages, without path lists and follow-up errors.
     pub(super) fn error(&self) -> String {
         abridge(Vec::from(self.messages.clone()).join("\n"), BYTES)
     }
@@ -93,7 +95,7 @@ impl Count {
     }
 }
 
-/// The number in "these 3 paths will be fetched" and "this path will be fetched".
+/// Parses the count in "these 3 paths will be fetched" or "this path will be fetched".
 fn announced(line: &str, noun: &str, verb: &str) -> Option<usize> {
     let words: Vec<&str> = line.split_once(verb)?.0.split_whitespace().collect();
     match words[..] {
@@ -103,7 +105,7 @@ fn announced(line: &str, noun: &str, verb: &str) -> Option<usize> {
     }
 }
 
-/// The name in a store path that ends with a quotation mark.
+/// Extracts the name from a store path that is terminated by a single quote.
 fn name(quoted: &str) -> Option<&str> {
     let (_, name) = quoted
         .split_once('\'')?
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_stays_whole_whatever_comes_before_and_follows_from_it() {
+    fn the_root_cause_is_kept_despite_noise_and_follow_up_errors() {
         let cause = format!(
             "error: builder for 'a' failed{}",
             "\n       > a line".repeat(40)

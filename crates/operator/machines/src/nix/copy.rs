@@ -1,4 +1,4 @@
-//! Copying a closure to a host, over the `ssh` program.
+//! Copies closures to a host with `nix copy` over OpenSSH.
 
 use std::time::Instant;
 
@@ -12,7 +12,7 @@ use crate::metrics::configurations::BuildType;
 use crate::program::{self, Redactor};
 
 impl Destination {
-    /// The store URL. Users other than root write to the store through `sudo`.
+    /// Returns the store URL. Users other than root write to the store through `sudo`.
     fn store_url(&self) -> String {
         if self.user == "root" {
             format!("ssh://{ALIAS}")
@@ -23,7 +23,7 @@ impl Destination {
 }
 
 impl Nix {
-    /// Copies a store path and all that it needs, as far as the host lacks it.
+    /// Copies the closure of a store path, skipping the paths that the host already has.
     ///
     /// # Errors
     /// [`NixError::Copy`].
@@ -42,7 +42,7 @@ impl Nix {
         }
     }
 
-    /// Copies a derivation and all that building it needs, and not what comes out.
+    /// Copies a derivation and its build inputs, but not its outputs.
     ///
     /// # Errors
     /// [`NixError::Copy`].

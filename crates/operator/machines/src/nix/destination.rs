@@ -1,6 +1,6 @@
-//! The `ssh` program's way to a host: an agent of NICO's own with the key, and a
-//! configuration that trusts exactly the host key that was seen. Where there is only a password,
-//! which `ssh` cannot be given, or a jump host, it goes through a session of NICO's own.
+//! Lets OpenSSH connect to a host. The private key is served by NICO's in-process SSH agent, and a
+//! generated configuration trusts only the verified host key. For password logins, which cannot be
+//! passed to `ssh`, and for jump hosts, the connection is bridged through NICO's own SSH client.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,14 @@ use nico_ssh::{Agent, Bridge, Deadlines, Proof, PublicKey, Session, Target};
 
 use super::error::NixError;
 
-/// The name under which `ssh` knows the host: what `nix` is given is the same for every machine,
-/// and addresses that `nix` cannot parse (IPv6, ports) do not reach it.
+/// The host alias in the `ssh` configuration. With an alias, `nix` gets the same URL for every
+/// machine and never sees addresses that it cannot parse, such as IPv6 addresses or custom ports.
 pub(super) const ALIAS: &str = "nio-target";
 
-/// The same for the way through jump hosts.
+/// The alias of the bridge to the jump hosts.
 pub(super) const JUMP_ALIAS: &str = "nio-jump";
 
-/// A host that programs can reach over `ssh`.
+/// A host that child processes can reach with `ssh`.
 pub struct Destination {
     pub(super) configuration: PathBuf,
     pub(super) user: String,
@@ -24,16 +24,15 @@ pub struct Destination {
     _way: Way,
 }
 
-/// What has to live as long as programs use a destination.
+/// The agent or bridge, which must stay alive while the destination is in use.
 enum Way {
     Agent(Agent),
     Bridge(Bridge),
 }
 
 impl Destination {
-    /// Prepares reaching `target` as the host to which there is a `session`: under the same host
-    /// key, with the credentials that were accepted. The files, none of them secret, go into
-    /// `directory`, whose owner removes them.
+    /// Prepares `ssh` access to `target` with the host key and credentials that `session` used.
+    /// Writes its files, which contain no secrets, to `directory`. The caller removes them.
     ///
     /// # Errors
     /// [`NixError::Agent`], [`NixError::Bridge`] or [`NixError::Storage`].
@@ -87,29 +86,29 @@ impl Destination {
     }
 }
 
-/// A host key as a line of `known_hosts`.
+/// Formats a host key as a `known_hosts` line.
 pub(super) fn known_hosts_line(alias: &str, key: &PublicKey) -> String {
     let key = PublicKey::new(key.key_data().clone(), "");
     let encoded = key.to_openssh().unwrap_or_default();
     format!("{alias} {}\n", encoded.trim_end())
 }
 
-/// The configuration of `ssh` for one host. `Display` gives the text of the file.
+/// The `ssh` configuration for one host. `Display` renders the file.
 pub(super) struct SshConfig<'a> {
     pub(super) address: &'a str,
     pub(super) port: u16,
     pub(super) user: &'a str,
     pub(super) authentication: Authentication<'a>,
     pub(super) known_hosts: &'a Path,
-    /// The way through jump hosts, whose host key is among the known ones.
+    /// The bridge to the jump hosts. Its host key must be in `known_hosts`.
     pub(super) jump: Option<&'a Bridge>,
 }
 
-/// How `ssh` logs in.
+/// The authentication method for `ssh`.
 pub(super) enum Authentication<'a> {
-    /// With the keys of the agent at this socket, and nothing else.
+    /// Only the keys of the agent at this socket.
     Agent(&'a Path),
-    /// With a password that somebody types in for it.
+    /// A password that `sshpass` enters at the prompt.
     Password,
 }
 
@@ -182,7 +181,7 @@ fn with_agent(formatter: &mut fmt::Formatter<'_>, socket: &Path) -> fmt::Result 
     )
 }
 
-/// Writes a file of one attempt.
+/// Writes a file in an attempt's workspace.
 pub(super) async fn write(path: &Path, text: &str) -> Result<(), NixError> {
     tokio::fs::write(path, text)
         .await

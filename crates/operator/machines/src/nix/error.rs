@@ -8,73 +8,76 @@ use super::setup;
 use super::version::complaint;
 use crate::program::ProgramError;
 
-/// A step of Nix that did not succeed.
+/// An error from a Nix operation.
 #[derive(Debug, thiserror::Error)]
 pub enum NixError {
-    /// The flake output does not evaluate.
+    /// The flake output failed to evaluate.
     #[error(
-        "the flake output {output} does not evaluate{}{}: {source}",
+        "cannot evaluate the flake output {output}{}{}: {source}",
         complaint(source.tail()),
         advice(source.tail())
     )]
     Evaluate {
         /// The output.
         output: String,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// The flake output needs more memory than an evaluation may have.
+    /// The evaluation exceeded its memory limit.
     #[error(
-        "the flake output {output} needs more memory to evaluate than it may have, which is {} (NIO_EVAL_MEMORY of the operator); let the flake need less, or start the operator with more: {source}",
+        "evaluating the flake output {output} exceeded the memory limit of {} (NIO_EVAL_MEMORY \
+         of the operator); reduce the flake's memory usage or raise the limit: {source}",
         memory(*ceiling)
     )]
     EvaluationMemory {
         /// The output.
         output: String,
-        /// How much it may have, in bytes.
+        /// The memory limit, in bytes.
         ceiling: u64,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// The evaluation was killed from outside, as the kernel does when memory runs out.
+    /// The evaluation was killed by a signal, typically by the kernel's OOM killer.
     #[error(
-        "the evaluation of the flake output {output} was killed, most likely because the memory of the operator ran out; give the operator more than the {} that each evaluation may have (NIO_EVAL_MEMORY), or lower that: {source}",
+        "the evaluation of the flake output {output} was killed, probably because the operator \
+         ran out of memory; give the operator more memory than the limit of {} for each \
+         evaluation (NIO_EVAL_MEMORY), or lower that limit: {source}",
         memory(*ceiling)
     )]
     EvaluationKilled {
         /// The output.
         output: String,
-        /// How much memory it may have, in bytes.
+        /// The memory limit, in bytes.
         ceiling: u64,
-        /// How it ended.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// The derivation does not build on the host.
-    #[error("{derivation} does not build on {host} (status {status}):\n{tail}")]
+    /// The build failed on the host.
+    #[error("cannot build {derivation} on {host} (exit code {status}):\n{tail}")]
     RemoteBuild {
         /// The derivation.
         derivation: String,
         /// The host.
         host: String,
-        /// Exit status.
+        /// The exit code.
         status: u32,
-        /// Its last words.
+        /// The last lines of the error output.
         tail: String,
     },
-    /// The host could not be asked to build.
+    /// The build command could not be run on the host.
     #[error("cannot build on {host}: {source}")]
     Session {
         /// The host.
         host: String,
-        /// How it failed.
+        /// The underlying error.
         source: nico_ssh::RunError,
     },
-    /// The derivation does not build.
-    #[error("{derivation} does not build{}: {source}", setup::advice(source.tail()))]
+    /// The local build failed.
+    #[error("cannot build {derivation}{}: {source}", setup::advice(source.tail()))]
     Build {
         /// The derivation.
         derivation: String,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
     /// The closure could not be copied.
@@ -84,50 +87,52 @@ pub enum NixError {
         path: String,
         /// The host.
         host: String,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// Nix answered something that is not what it should be.
-    #[error("nix {task} answered {answer:?}, which is not {expected}")]
+    /// Nix printed unexpected output.
+    #[error("nix {task} printed {answer:?}, which is not {expected}")]
     UnexpectedAnswer {
-        /// What it was asked to do.
+        /// The Nix operation.
         task: &'static str,
-        /// What it answered, shortened.
+        /// The output, truncated.
         answer: String,
-        /// What was expected.
+        /// A description of the expected output.
         expected: &'static str,
     },
-    /// The operator's own files.
+    /// A write to the operator's disk failed.
     #[error("cannot write {path}: {source}")]
     Storage {
         /// The file or directory.
         path: String,
-        /// What the operating system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// The machine could not be installed from scratch.
-    #[error("the installation of {host} from scratch failed: {source}")]
+    /// The full installation failed.
+    #[error("the full installation of {host} failed: {source}")]
     Install {
         /// The host.
         host: String,
-        /// How it failed.
+        /// The underlying error.
         source: ProgramError,
     },
-    /// There is no program that installs from scratch.
+    /// A binary that a full installation needs is missing.
     #[error(
-        "{program} is not in the PATH of the operator, and spec.fullInstall needs it; run an image that has it, or install it beside the operator (`nix profile install nixpkgs#nixos-anywhere`), or install NixOS by hand and set spec.fullInstall to false"
+        "spec.fullInstall needs {program}, which is not in the operator's PATH; use an image \
+         that includes it, install it on the operator's machine (`nix profile install \
+         nixpkgs#nixos-anywhere`), or install NixOS manually and set spec.fullInstall to false"
     )]
     InstallerMissing {
-        /// The program.
+        /// The name of the binary.
         program: String,
     },
-    /// The credentials of the repository could not be handed over for private inputs.
+    /// The repository's credentials could not be passed to Nix for private inputs.
     #[error("cannot give nix access to the inputs of the flake: {0}")]
     InputAccess(nico_git::GitError),
-    /// No agent for the private key of the machine.
+    /// The SSH agent for the machine's private key could not be started.
     #[error(transparent)]
     Agent(nico_ssh::AgentError),
-    /// No way to a machine with a password only.
+    /// The SSH bridge for a password login or a jump host could not be opened.
     #[error(transparent)]
     Bridge(nico_ssh::BridgeError),
 }
@@ -157,7 +162,7 @@ impl NixError {
         matches!(self, Self::Build { source, .. } if setup::needs_other_platform(source.tail()))
     }
 
-    /// The reason that a condition gives.
+    /// Returns the condition reason for this error.
     pub fn reason(&self) -> ConfigurationReason {
         if let Some(ProgramError::TimedOut { .. }) = self.program() {
             return ConfigurationReason::TimedOut;
@@ -181,19 +186,19 @@ impl NixError {
 }
 
 impl Categorized for NixError {
-    /// An evaluation or a build that fails by itself is the user's to correct; one that could
-    /// not be tried (network, disk, memory, a store that was cleaned in between) is not.
+    /// A failed evaluation or build is invalid input that the user must fix, unless the environment
+    /// caused it (network, disk, memory, or garbage collection of the store between steps).
     fn category(&self) -> Category {
         match self {
             Self::Evaluate { source, .. } | Self::Build { source, .. } => match source {
                 killed if killed.was_killed() => Category::Transient,
-                // Access is given elsewhere, without any change of the object or the repository.
+                // Access can be granted without any change to the object or the repository.
                 ProgramError::Failed { tail, .. } if is_refused(tail) => Category::Waiting,
                 ProgramError::Failed { tail, .. } if !is_outage(tail) => Category::InvalidInput,
                 _ => Category::Transient,
             },
             Self::RemoteBuild { tail, .. } if is_outage(tail) => Category::Transient,
-            // A disk that may be wiped already is not wiped again by itself.
+            // Never repeat an installation automatically: the disk may already be erased.
             Self::Install { .. } | Self::RemoteBuild { .. } | Self::EvaluationMemory { .. } => {
                 Category::InvalidInput
             }
@@ -210,19 +215,20 @@ impl Categorized for NixError {
     }
 }
 
-/// What to do about a login shell that writes where `nix-store --serve` is expected to answer, which ends in
-/// "protocol mismatch" and the beginning of what was written (`LegacySSHStore::openConnection`).
+/// Returns a hint if the login shell printed output where Nix expected `nix-store --serve`. Nix
+/// reports that as "protocol mismatch" with the start of the output
+/// (`LegacySSHStore::openConnection`).
 fn chatter(tail: &str) -> &'static str {
     match tail.contains("protocol mismatch") {
         true => {
-            ", because the login shell there writes something of its own first; let its start-up files write only to \
-             a terminal (`[ -t 1 ] && echo …`)"
+            ", because the host's login shell prints extra output; make its startup files print \
+             only to a terminal (`[ -t 1 ] && echo …`)"
         }
         false => "",
     }
 }
 
-/// Bytes as people write them.
+/// Formats a byte count in the largest binary unit that divides it evenly.
 fn memory(bytes: u64) -> String {
     const UNITS: [(&str, u32); 3] = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
     let whole = UNITS
@@ -234,7 +240,7 @@ fn memory(bytes: u64) -> String {
     )
 }
 
-/// Whether Nix failed because of something around it rather than what it was given.
+/// Returns whether Nix failed because of its environment rather than its input.
 fn is_outage(tail: &str) -> bool {
     const OUTAGES: &[&str] = &[
         "unable to download",
@@ -283,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_in_the_flake_are_the_users_and_outages_are_not() {
+    fn flake_errors_are_invalid_input_and_outages_are_transient() {
         let cases = [
             ("error: undefined variable 'pkgs'", Category::InvalidInput),
             (
@@ -294,7 +300,7 @@ mod tests {
                 "error: unable to download 'https://github.com/a': Couldn't resolve host name",
                 Category::Transient,
             ),
-            // An input that Git fetches, as Nix 2.8, 2.26 and 2.34 pass on what Git says.
+            // Git's errors for an input, as Nix 2.8, 2.26 and 2.34 report them.
             (
                 "fatal: unable to access 'https://git.example/r/': Failed to connect to git.example port 443 after 0 ms: Couldn't connect to server\nerror: program 'git' failed with exit code 128",
                 Category::Transient,
@@ -327,7 +333,7 @@ mod tests {
                 "error: path '/nix/store/abc-system.drv' is not valid",
                 Category::Transient,
             ),
-            // A derivation that was collected as garbage, as Nix 2.8 and 2.26 say it, and 2.34.
+            // A garbage-collected derivation, as reported by Nix 2.8 and 2.26, then by 2.34.
             (
                 "don't know how to build these paths:\n  /nix/store/abc-system.drv\nerror: cannot build missing derivation '/nix/store/abc-system.drv'",
                 Category::Transient,
@@ -336,7 +342,7 @@ mod tests {
                 "don't know how to build these paths:\n  /nix/store/abc-system.drv\nerror: failed to obtain derivation of '/nix/store/abc-system.drv'",
                 Category::Transient,
             ),
-            // A build that fails by itself, as Nix 2.8 and 2.26 say it, and 2.34.
+            // A failed builder, as reported by Nix 2.8 and 2.26, then by 2.34.
             (
                 "error: builder for '/nix/store/abc-system.drv' failed with exit code 3",
                 Category::InvalidInput,
@@ -352,19 +358,22 @@ mod tests {
     }
 
     #[test]
-    fn the_complaint_of_nixpkgs_about_the_version_comes_with_advice() {
+    fn the_nixpkgs_version_error_includes_a_hint() {
         let said = evaluation("You are evaluating with Nix 2.8.0, please upgrade:").to_string();
-        assert!(said.contains("put a newer nix into the PATH"), "{said}");
+        assert!(
+            said.contains("put a newer nix in the operator's PATH"),
+            "{said}"
+        );
         assert!(said.contains("please upgrade"), "{said}");
         let said = evaluation("error: undefined variable 'pkgs'").to_string();
         assert!(
-            said.starts_with("the flake output web does not evaluate: nix ended"),
+            said.starts_with("cannot evaluate the flake output web: nix "),
             "{said}"
         );
     }
 
     #[test]
-    fn a_login_shell_that_writes_is_named_when_a_copy_fails() {
+    fn a_copy_error_points_out_a_noisy_login_shell() {
         let failed = |tail: &str| NixError::Copy {
             path: "/nix/store/a".to_owned(),
             host: "web".to_owned(),
@@ -376,7 +385,7 @@ mod tests {
         };
         let said = failed("error: protocol mismatch from 'nio-target', got 'Welcome'").to_string();
         assert!(
-            said.contains("because the login shell there writes"),
+            said.contains("because the host's login shell prints"),
             "{said}"
         );
         let said = failed("error: no route to host").to_string();
@@ -387,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_written_in_the_largest_unit_that_is_whole() {
+    fn memory_is_formatted_in_the_largest_whole_unit() {
         for (bytes, expected) in [
             (4 << 30, "4 GiB"),
             (1536 << 20, "1536 MiB"),
@@ -398,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_deadline_is_not_the_users_mistake() {
+    fn a_timeout_is_transient() {
         let error = NixError::Build {
             derivation: "x.drv".to_owned(),
             source: ProgramError::TimedOut {

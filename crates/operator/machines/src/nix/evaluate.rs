@@ -1,9 +1,10 @@
-//! Evaluation: a flake output becomes a derivation, once for all who want one of the same tree.
+//! Evaluates flake outputs to derivations, sharing the work among configurations with the same
+//! tree.
 //!
-//! Many machines are outputs of one flake, and most of what evaluating costs is the same for all
-//! of them. Outputs of the same tree that wait for their turn, and those that others are about to
-//! ask for, are evaluated together, in one process; what was evaluated is remembered. A process
-//! that needs more memory than it may have, or is killed for it, is tried again with fewer outputs.
+//! Many machines use outputs of one flake, and most of the evaluation cost is common to all of
+//! them. Outputs of the same tree that are queued or expected soon are therefore evaluated as a
+//! batch in one process, and the results are cached. If a process exceeds its memory limit or is
+//! killed, it is retried with a smaller batch.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -19,38 +20,38 @@ use super::sources::{Tree, nix_string};
 use crate::metrics::configurations::BuildType;
 use crate::program::{self, ProgramError, Redactor};
 
-/// How long an evaluation is remembered. Inputs that a flake does not lock may change meanwhile;
-/// Nix itself looks for newer ones as rarely.
+/// Time for which results are cached. Unlocked flake inputs can change in this time, but Nix's own
+/// cache has the same lifetime.
 const REMEMBERED: Duration = Duration::from_secs(3600);
 
-/// The most outputs that are evaluated in one process.
+/// Maximum number of outputs that are evaluated in one process.
 const LARGEST_GROUP: usize = 64;
 
-/// What is evaluated, and what was.
+/// The queued evaluations and cached results of all trees.
 pub(super) struct Evaluations {
     trees: Mutex<HashMap<String, Arc<Outputs>>>,
-    /// Shrinks when a process had too little memory for so many.
+    /// The current batch size limit. It shrinks when a process runs out of memory.
     group: AtomicUsize,
 }
 
-/// The outputs of one tree.
+/// The evaluation state of one tree.
 struct Outputs {
-    /// Held by the one that evaluates.
+    /// Locked while this tree is being evaluated.
     evaluating: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
 struct State {
-    /// Those that somebody waits for.
+    /// Outputs that a caller is waiting for.
     waiting: BTreeSet<String>,
-    /// Those that somebody will ask for.
+    /// Outputs that are expected to be requested soon.
     expected: BTreeSet<String>,
-    /// Whether such are taken along.
+    /// Whether expected outputs are added to batches.
     expects: bool,
     known: HashMap<String, StorePath>,
-    /// All outputs that there are, once somebody asked for that.
+    /// The names of all outputs, once they have been listed.
     names: Option<BTreeSet<String>>,
-    /// Whether outputs of this tree can be evaluated together.
+    /// Whether outputs of this tree may be batched.
     together: bool,
     used: Instant,
 }
@@ -87,7 +88,7 @@ impl Evaluations {
         Arc::clone(outputs)
     }
 
-    /// Forgets a derivation that turned out not to be there any more, or to be of no use.
+    /// Evicts a derivation from the cache, because it was garbage-collected or failed to build.
     pub(super) fn forget(&self, derivation: &StorePath) {
         let trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
         for outputs in trees.values() {
@@ -101,8 +102,8 @@ impl Outputs {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Who is evaluated next: `attribute`, and as many as may go with it, of those that wait
-    /// before those that are expected.
+    /// Selects the next batch: `attribute`, then waiting outputs, then expected outputs, up to
+    /// `largest` in total.
     fn next_group(&self, attribute: &str, largest: usize) -> Vec<String> {
         let state = self.state();
         let mut group = vec![attribute.to_owned()];
@@ -115,8 +116,8 @@ impl Outputs {
         group
     }
 
-    /// What to do after a group failed: first leave out those that nobody asked for yet, for
-    /// the mistake may be in one of them, and then take each alone.
+    /// Narrows the batches after a failure. The expected outputs are dropped first, since the error
+    /// may be in one of them. After another failure, each output is evaluated alone.
     fn separate(&self) {
         let mut state = self.state();
         if state.expected.is_empty() {
@@ -126,12 +127,12 @@ impl Outputs {
         state.expects = false;
     }
 
-    /// Notes that nobody waits for an output any more.
+    /// Removes an output from the queue.
     fn give_up(&self, attribute: &str) {
         self.state().waiting.remove(attribute);
     }
 
-    /// Notes that `attribute` is waited for, and which others will be.
+    /// Queues `attribute` and records `others` as expected.
     fn ask(&self, attribute: &str, others: &BTreeSet<FlakeAttribute>) {
         let mut state = self.state();
         state.waiting.insert(attribute.to_owned());
@@ -148,11 +149,11 @@ impl Outputs {
 
 impl Nix {
     /// Evaluates `nixosConfigurations.<attribute>` of a flake to the derivation of its system.
-    /// `others` are the outputs of the same tree that will be asked for, too.
+    /// `others` are the outputs of the same tree that are expected to be requested soon.
     ///
     /// # Errors
     /// [`NixError::Evaluate`], [`NixError::EvaluationMemory`], [`NixError::EvaluationKilled`],
-    /// or [`NixError::UnexpectedAnswer`] when it is no derivation.
+    /// or [`NixError::UnexpectedOutput`] if the result is not a derivation.
     pub async fn evaluate(
         &self,
         tree: &Tree<'_>,
@@ -195,7 +196,7 @@ impl Nix {
                     tracing::info!(outputs = smaller, "evaluating fewer outputs in one process");
                     self.evaluations.group.fetch_min(smaller, Ordering::Relaxed);
                 }
-                // One of them has a mistake, which shall be told of that one alone.
+                // One output has an error. Split the batch, so that only that output fails.
                 Err(NixError::Evaluate { .. } | NixError::UnexpectedAnswer { .. }) => {
                     outputs.separate();
                 }
@@ -204,12 +205,12 @@ impl Nix {
         }
     }
 
-    /// The output that a machine runs when `attribute` is what it is to run without a cluster:
-    /// `<attribute>-<machine>` where the flake has it, for disks and boot loader are not the same on
-    /// all machines.
+    /// Returns the reset configuration for a machine: `<attribute>-<machine>` if the flake has that
+    /// output, otherwise `attribute`. Machines may need their own because disks and boot loaders
+    /// differ.
     ///
     /// # Errors
-    /// As [`evaluate`](Self::evaluate).
+    /// The same as for [`evaluate`](Self::evaluate).
     pub async fn output_for_machine(
         &self,
         tree: &Tree<'_>,
@@ -223,7 +224,7 @@ impl Nix {
         Ok(own.unwrap_or_else(|| attribute.clone()))
     }
 
-    /// The names of all outputs, of which none is evaluated for that.
+    /// Lists the names of all outputs without evaluating them.
     async fn outputs_of(
         &self,
         tree: &Tree<'_>,
@@ -284,7 +285,13 @@ impl Nix {
         let answer = self
             .evaluate_to(&arguments, &shown, access, redactor)
             .await?;
-        let unexpected = || unexpected("eval", &answer, "an object with a derivation for each");
+        let unexpected = || {
+            unexpected(
+                "an object with a derivation for each output",
+                &answer,
+                "an object with a derivation for each",
+            )
+        };
         let paths: HashMap<String, String> =
             serde_json::from_slice(&answer).map_err(|_| unexpected())?;
         paths
@@ -347,7 +354,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn those_that_wait_go_with_the_one_whose_turn_it_is() {
+    fn waiting_outputs_are_batched() {
         let evaluations = Evaluations::default();
         let outputs = evaluations.outputs("tree");
         for name in ["a", "b", "c", "d"] {
@@ -365,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn those_that_will_be_asked_for_go_along_after_those_that_wait() {
+    fn expected_outputs_are_batched_after_waiting_ones() {
         let evaluations = Evaluations::default();
         let outputs = evaluations.outputs("tree");
         let others = ["a", "b", "d", "e"]
@@ -376,7 +383,7 @@ mod tests {
         outputs.ask("e", &BTreeSet::new());
         assert_eq!(outputs.next_group("c", 3), ["c", "e", "b"]);
         assert_eq!(outputs.next_group("c", 9), ["c", "e", "b", "d"]);
-        // One of them has a mistake: first those are left out that nobody asked for.
+        // After a failure, the expected outputs are dropped first.
         outputs.separate();
         outputs.ask("c", &others);
         assert_eq!(outputs.next_group("c", 9), ["c", "e"]);

@@ -1,10 +1,10 @@
-//! The running system of a host, and its change under a guard.
+//! Inspects the running system of a host, and activates a new one with automatic rollback.
 //!
-//! One POSIX shell script in four files, sent over standard input; nothing is installed on the
-//! host. To change a host it leaves a process there, the guard, which survives the connection and
-//! the operator: it goes back to what ran before unless the change is confirmed in time. How the
-//! guard ended, unless all went well, is in a record that only root can read, until the operator
-//! has told.
+//! The work is done by one POSIX shell script, assembled from four files and sent over standard
+//! input, so nothing is installed on the host. For an activation, the script starts a background
+//! process, the guard, which outlives both the SSH connection and the operator. The guard rolls
+//! back to the previous system unless the activation is confirmed in time. Any result other than a
+//! clean success is kept in a root-only record on the host until the operator has reported it.
 
 mod state;
 
@@ -20,7 +20,7 @@ use crate::program::{Redactor, printable_line, tail};
 
 pub use state::{Cause, HostState, Record, RecordState};
 
-/// The script: the questions and the guard.
+/// The script, which implements both the queries and the guard.
 const GUARD: &str = concat!(
     include_str!("record.sh"),
     include_str!("units.sh"),
@@ -28,65 +28,65 @@ const GUARD: &str = concat!(
     include_str!("guard.sh")
 );
 
-/// How long the host may take to say what it runs, or to do something small.
+/// Timeout for inspecting a host and for other short commands.
 const SHORT_DEADLINE: Duration = Duration::from_secs(30);
 
-/// What a guard may take beside the steps of the change itself: it waits for the end of a boot,
-/// for units that are still starting, and for the removal of its etcd member.
+/// Time that the guard gets in addition to the activation steps. It may wait for the boot to
+/// finish, for units that are still starting, and for the removal of its etcd member.
 const ALLOWANCE: Duration = Duration::from_secs(660);
 
-/// Exit status of the script when the guard of another attempt is at work.
+/// Exit code of the script when the guard of another attempt is running.
 const STATUS_BUSY: u32 = 75;
 
-/// Exit status of the script when nothing was changed, because the host cannot keep a record.
+/// Exit code of the script when it changed nothing because it cannot write its record.
 const STATUS_REFUSED: u32 = 74;
 
-/// Exit status of the script when the guard could not be started.
+/// Exit code of the script when the guard could not be started.
 const STATUS_NOT_STARTED: u32 = 71;
 
-/// A host that did not do what it was asked to do.
+/// An error while running the script on a host.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
     /// The command could not be run, or the connection was lost.
     #[error("cannot {task} on the host: {source}")]
     Session {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// How it failed.
+        /// The underlying error.
         source: RunError,
     },
-    /// The user may not become root.
-    #[error("the SSH user may not become root on the host: {said}")]
+    /// The SSH user cannot use `sudo`.
+    #[error("the SSH user cannot become root on the host: {said}")]
     NotRoot {
-        /// What `sudo` said.
+        /// The error output of `sudo`.
         said: String,
     },
-    /// The script ended in a way that it should not.
-    #[error("cannot {task} on the host (status {status}):\n{tail}")]
+    /// The script exited with an unexpected code.
+    #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
     Script {
-        /// What was being done.
+        /// The operation, worded to follow "cannot".
         task: &'static str,
-        /// Exit status.
+        /// The exit code.
         status: u32,
-        /// Its last words.
+        /// The last lines of the error output.
         tail: String,
     },
-    /// The guard of another attempt is at work.
-    #[error("another activation is still under way on the host; it is waited for")]
+    /// The guard of another attempt is running.
+    #[error("waiting for another activation on the host to finish")]
     Busy,
-    /// The host cannot keep a record of the change, without which it is not made.
-    #[error("nothing was changed, for the host cannot keep a record of the change:\n{tail}")]
+    /// The host cannot write the activation record, so the activation did not start.
+    #[error("cannot write the activation record on the host, so nothing was changed:\n{tail}")]
     Refused {
-        /// What was said.
+        /// The last lines of the error output.
         tail: String,
     },
     /// The guard could not be started.
-    #[error("nothing was changed, for the guard did not start on the host")]
+    #[error("cannot start the rollback guard on the host, so nothing was changed")]
     NotStarted,
 }
 
 impl Categorized for HostError {
-    /// What a host refuses today it may accept tomorrow, so everything is tried again.
+    /// All errors are retried, because the problem on the host may be temporary.
     fn category(&self) -> Category {
         match self {
             Self::Busy | Self::NotRoot { .. } => Category::Waiting,
@@ -99,7 +99,7 @@ impl Categorized for HostError {
 }
 
 impl HostError {
-    /// Whether the connection is gone, and the host may well go on.
+    /// Returns whether the connection was lost, in which case the command may still be running.
     pub fn is_lost_connection(&self) -> bool {
         matches!(
             self,
@@ -114,22 +114,23 @@ impl HostError {
 /// One request to activate a system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Activation<'a> {
-    /// What names the attempt: one that the host remembers is not run again.
+    /// The attempt's name. The host does not repeat an attempt for which it has a record.
     pub attempt: &'a str,
-    /// The system, which is on the host already.
+    /// The system, which must already be on the host.
     pub system: &'a StorePath,
-    /// What is wanted of `switch-to-configuration`.
+    /// The action for `switch-to-configuration`.
     pub action: ActivationAction,
-    /// How long the host waits for a confirmation before it goes back. `None`: it never does.
+    /// Time for which the host waits for a confirmation before it rolls back. `None` disables
+    /// rollback.
     pub confirm_timeout: Option<Duration>,
-    /// How long each step may take on the host.
+    /// Timeout for each step on the host.
     pub deadline: Duration,
-    /// The set of files that goes with the system, below `/var/lib/nio`: it is shown at
-    /// `/var/lib/nio/files` as long as the change is not undone. `None`: what is shown stays.
+    /// The file set to activate with the system, relative to `/var/lib/nio`. `/var/lib/nio/files`
+    /// points to it unless the activation is rolled back. `None` keeps the current set.
     pub files: Option<&'a str>,
 }
 
-/// Asks a host what it runs.
+/// Reads the state of a host.
 ///
 /// # Errors
 /// [`HostError`].
@@ -138,7 +139,7 @@ pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
     let arguments = ["inspect"];
     ask(
         session,
-        "ask what runs",
+        "inspect the running system",
         &arguments,
         SHORT_DEADLINE,
         &redactor,
@@ -146,12 +147,12 @@ pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
     .await
 }
 
-/// Activates a system, unless the host remembers the attempt; then it tells what became of it.
-/// Comes back when the host waits for a confirmation, or when the change has ended. The host
-/// goes on by itself when the connection is lost.
+/// Activates a system. If the host already has a record of the attempt, returns that state instead.
+/// Returns when the host is waiting for a confirmation or the activation has finished. The host
+/// continues on its own if the connection is lost.
 ///
 /// # Errors
-/// [`HostError`]. How the change itself went is in the [`Record`].
+/// [`HostError`]. The result of the activation itself is in the [`Record`].
 pub async fn activate(
     session: &Session,
     activation: &Activation<'_>,
@@ -181,12 +182,12 @@ pub async fn activate(
     ask(session, task, &arguments, deadline, redactor).await
 }
 
-/// Tells the host to keep what an attempt changed, and waits until it is kept, or undone. To be
-/// called over a connection that was opened after the change.
+/// Confirms an attempt's activation and waits until the host has kept it or rolled back. `session`
+/// must have been opened after the activation, to prove that the host is still reachable.
 ///
 /// # Errors
-/// [`HostError`]. How the change itself went is in the [`Record`]; there is none when all went
-/// well.
+/// [`HostError`]. The result of the activation itself is in the [`Record`], which is absent after a
+/// clean success.
 pub async fn confirm(
     session: &Session,
     attempt: &str,
@@ -195,11 +196,11 @@ pub async fn confirm(
 ) -> Result<HostState, HostError> {
     let arguments = ["confirm", attempt, &deadline.as_secs().to_string()];
     let deadline = deadline * 3 + ALLOWANCE;
-    let task = "confirm the system";
+    let task = "confirm the activation";
     ask(session, task, &arguments, deadline, redactor).await
 }
 
-/// Tells the host to forget an attempt that has ended, for it was told.
+/// Removes the record of a finished attempt after its result was reported.
 ///
 /// # Errors
 /// [`HostError`].
@@ -211,7 +212,7 @@ pub async fn forget(session: &Session, attempt: &str) -> Result<(), HostError> {
     Ok(())
 }
 
-/// Reboots the host, unless it was rebooted since `boot`.
+/// Reboots the host if its boot ID is still `boot`.
 ///
 /// # Errors
 /// [`HostError`].
@@ -219,7 +220,7 @@ pub async fn reboot(session: &Session, boot: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["reboot", boot];
     match run(session, "reboot", &arguments, SHORT_DEADLINE, &redactor).await {
-        // It may well take the connection with it.
+        // The reboot may close the connection before the command returns.
         Err(error) if error.is_lost_connection() => Ok(()),
         result => result.map(|_| ()),
     }
@@ -242,7 +243,7 @@ async fn ask(
     Ok(state)
 }
 
-/// Runs the script as root, and gives what it wrote.
+/// Runs the script as root and returns its standard output.
 async fn run(
     session: &Session,
     task: &'static str,
@@ -270,8 +271,8 @@ async fn run(
     }
 }
 
-/// The script as it is sent: a variable with its text, which the guard on the host is started
-/// from, and which is run only when it arrived as a whole.
+/// Returns the script as it is sent. The text is first assigned to a variable, so that it runs only
+/// if it arrived completely and so that the guard process can be started from it.
 fn script() -> String {
     let layouts = Distribution::ALL.map(|distribution| {
         let data = distribution.etcd_data_directory();

@@ -1,8 +1,8 @@
-//! Private inputs of a flake: the credentials of its repository, for the inputs on the same server.
+//! Gives Nix access to private flake inputs on the same server as the flake's repository.
 //!
-//! Nix fetches an input of the kind `git+…` with `git`, and one of `github:`, `gitlab:` or
-//! `sourcehut:` by itself, with an access token. What the administrator has set up for a server comes
-//! first.
+//! Nix fetches `git+…` inputs with `git`, and `github:`, `gitlab:` and `sourcehut:` inputs itself,
+//! using an access token. Credentials that the administrator has configured for a server take
+//! precedence.
 
 use std::ffi::OsString;
 
@@ -13,8 +13,7 @@ use super::error::NixError;
 use super::sources::Provenance;
 use crate::program::Redactor;
 
-/// What is said when somebody who did not log in wants to read a private repository, by `git`,
-/// `ssh`, and Nix of the service's interface.
+/// Errors from `git`, `ssh` and Nix's HTTP client that indicate missing access to a repository.
 const REFUSALS: &[&str] = &[
     "could not read Username for",
     "could not read Password for",
@@ -27,16 +26,16 @@ const REFUSALS: &[&str] = &[
     "HTTP error 404",
 ];
 
-/// What gives Nix access to private inputs, as long as this value lives.
+/// Credentials for private inputs, which Nix can use while this value is alive.
 pub(super) struct InputAccess {
     server: ServerAccess,
-    /// Settings of Nix with an access token.
+    /// An in-memory Nix configuration file with an access token.
     settings: Option<Memory>,
     secret: Option<String>,
 }
 
 impl InputAccess {
-    /// Prepares the credentials of the repository that a flake comes from.
+    /// Prepares the credentials of the flake's repository.
     ///
     /// # Errors
     /// [`NixError::InputAccess`].
@@ -64,7 +63,8 @@ impl InputAccess {
         prepared.await.map_err(NixError::InputAccess)
     }
 
-    /// Gives it to a program, of whose output it is kept away.
+    /// Passes the credentials to a command, and returns a redactor that also removes them from
+    /// output.
     pub(super) fn give(&self, command: &mut Command, redactor: &Redactor) -> Redactor {
         let variables = self.server.environment();
         command.envs(variables.iter().map(|(name, value)| (name, value)));
@@ -81,14 +81,14 @@ impl InputAccess {
     }
 }
 
-/// The setting with which Nix logs in to the service that has a repository. Of several tokens for
-/// one host Nix takes the first, which is the administrator's.
+/// Returns the Nix setting with the access token for a repository's host. Nix uses the first token
+/// for each host, so the administrator's token takes precedence.
 fn access_token(repository: &str, secret: &str) -> Option<String> {
     let authority = repository.strip_prefix("https://")?.split('/').next()?;
     let host = authority
         .rsplit_once('@')
         .map_or(authority, |(_, host)| host);
-    // Nix wants to know which kind of token GitLab gave; the others open no archives there.
+    // Nix needs the type of a GitLab token. Only personal access tokens can download archives.
     let kind = match secret {
         personal if personal.starts_with("glpat-") => "PAT:",
         other if other.starts_with("gl") => return None,
@@ -99,18 +99,17 @@ fn access_token(repository: &str, secret: &str) -> Option<String> {
         .then(|| format!("extra-access-tokens = {host}={kind}{secret}\n"))
 }
 
-/// Whether Nix ended with these words because it may not read an input.
+/// Returns whether the error output shows that Nix was denied access to an input.
 pub(super) fn is_refused(tail: &str) -> bool {
     REFUSALS.iter().any(|words| tail.contains(words))
 }
 
-/// What to do about an input that Nix may not read, if it ended with these words; goes between what
-/// happened and those words.
+/// Returns a hint if Nix was denied access to an input. It is inserted before Nix's error output.
 pub(super) fn advice(tail: &str) -> &'static str {
     if is_refused(tail) {
-        ", because it has an input that is private, or not there; the credentials in credentialsRef \
-         are used for inputs on the server of the repository and for no other, so move it there, or \
-         give the operator access of its own (docs/guide/private-repositories.md)"
+        ", because one of its inputs is private or does not exist; credentialsRef is used only \
+         for inputs on the same server as the repository, so move the input there or give the \
+         operator its own access (docs/guide/private-repositories.md)"
     } else {
         ""
     }
@@ -124,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_is_for_the_host_of_the_repository() {
+    fn a_token_is_scoped_to_the_host_of_the_repository() {
         for (repository, secret, expected) in [
             (
                 "https://github.com/a/b.git",
@@ -137,7 +136,7 @@ mod tests {
                 Some("gitlab.example:8443=PAT:glpat-x"),
             ),
             ("https://gitlab.com/a/b.git", "gldt-x", None),
-            // Nix talks to these services over HTTPS alone.
+            // Nix accesses these services only over HTTPS.
             ("http://github.com/a/b.git", "ghp_x", None),
             ("git@github.com:a/b.git", "ghp_x", None),
             ("https://git.example/a", "two words", None),
@@ -148,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn an_input_that_may_not_be_read_is_told_from_other_mistakes() {
+    fn denied_access_is_distinguished_from_other_errors() {
         for (tail, is_private) in [
             (
                 "fatal: could not read Username for 'https://git.example': terminal prompts disabled\nerror: program 'git' failed with exit code 128",

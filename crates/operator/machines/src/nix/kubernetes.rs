@@ -1,9 +1,9 @@
-//! The version of Kubernetes in a system, from the names of its store paths.
+//! Detects the Kubernetes version of a system from the names of its store paths.
 
 use nico_distribution::Distribution;
 
-/// The version of Kubernetes among `paths`, one store path a line, such as `1.31.4`. `None` when
-/// there is none, or more than one.
+/// Finds the Kubernetes version, such as `1.31.4`, in `paths`, which has one store path per line.
+/// Returns `None` if there is no version or more than one.
 pub(super) fn version_in(paths: &str) -> Option<String> {
     let distributions = Distribution::ALL.into_iter();
     let mut packages = distributions.flat_map(Distribution::package_names);
@@ -21,7 +21,7 @@ pub(super) fn version_in(paths: &str) -> Option<String> {
     })
 }
 
-/// `1.31.4` of `/nix/store/…-k3s-1.31.4+k3s1`.
+/// Extracts `1.31.4` from `/nix/store/…-k3s-1.31.4+k3s1`.
 fn version_of<'a>(path: &'a str, package: &str) -> Option<&'a str> {
     let name = path.rsplit('/').next()?.split_once('-')?.1;
     let version = name.strip_prefix(package)?.strip_prefix('-')?;
@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_is_that_of_the_package_with_the_kubelet() {
+    fn the_version_comes_from_the_package_that_provides_the_kubelet() {
         let table: &[(&[&str], Option<&str>)] = &[
             (
                 &["k3s-1.31.4+k3s1", "kubernetes-1.29.0", "etc"],

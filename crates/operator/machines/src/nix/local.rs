@@ -1,4 +1,4 @@
-//! Nix on the operator: how its programs are called, and building.
+//! Runs Nix on the operator's machine: sets up its commands and builds derivations.
 
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -16,37 +16,37 @@ use super::kubernetes;
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 use crate::program::{self, ProgramError, Redactor};
 
-/// Takes the progress of a long step, in words.
+/// Publishes the progress message of a long-running step.
 pub type Tell = watch::Sender<Option<String>>;
 
-/// How Nix is used.
+/// Settings for running Nix.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Home directory of the programs, for their caches.
+    /// Home directory of the Nix commands, which contains their caches.
     pub home: PathBuf,
-    /// How many evaluations may run at once.
+    /// Maximum number of concurrent evaluations.
     pub evaluations: usize,
-    /// How many builds may run at once. Each uses as many cores as `nix.conf` says.
+    /// Maximum number of concurrent builds. Each uses the number of cores set in `nix.conf`.
     pub builds: usize,
-    /// How many closures may be copied at once.
+    /// Maximum number of concurrent closure copies.
     pub copies: usize,
-    /// How much memory an evaluation may have, in bytes.
+    /// Memory limit of one evaluation, in bytes.
     pub evaluate_memory: u64,
-    /// How long an evaluation may take, waiting for its turn not counted.
+    /// Timeout for an evaluation, excluding its time in the queue.
     pub evaluate_deadline: Duration,
-    /// How long a build may take.
+    /// Timeout for a build.
     pub build_deadline: Duration,
-    /// How long a copy may take.
+    /// Timeout for a copy.
     pub copy_deadline: Duration,
-    /// The program that installs from scratch; looked for in `PATH` unless it is a path.
+    /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
-    /// How long an installation from scratch may take.
+    /// Timeout for a full installation.
     pub install_deadline: Duration,
-    /// Whether a host should fetch what it can from its own substituters.
+    /// Whether hosts download store paths from their own substituters when possible.
     pub substitute_on_destination: bool,
 }
 
-/// Nix on the operator. Cheap to clone; all clones share the limits.
+/// Runs Nix commands with concurrency limits. Cheap to clone; all clones share the limits.
 #[derive(Clone)]
 pub struct Nix {
     pub(super) settings: Arc<Settings>,
@@ -58,7 +58,7 @@ pub struct Nix {
 }
 
 impl Nix {
-    /// Nix with these limits.
+    /// Creates a runner with the given settings.
     pub fn new(settings: Settings, metrics: ConfigurationMetrics) -> Self {
         let permits = |number: usize| Arc::new(Semaphore::new(number.max(1)));
         Self {
@@ -74,8 +74,8 @@ impl Nix {
     /// Builds a derivation and protects the result from the garbage collector for as long as
     /// the link `root` exists.
     ///
-    /// `nix-store --realise` rather than `nix build`, because how the latter is told to build a
-    /// derivation by its path changed between releases.
+    /// Uses `nix-store --realise`, because the `nix build` syntax for building a derivation by its
+    /// path differs between Nix releases.
     ///
     /// # Errors
     /// [`NixError::Build`].
@@ -94,7 +94,7 @@ impl Nix {
             .arg(root);
         let mut log = BuildLog::default();
         let hear = |line: &str| {
-            tracing::debug!(line, "nix-store says");
+            tracing::debug!(line, "nix-store output");
             if let Some(progress) = log.read(line) {
                 tell.send_replace(Some(progress));
             }
@@ -122,8 +122,8 @@ impl Nix {
         store_path("build", built.to_string_lossy().as_bytes())
     }
 
-    /// The version of Kubernetes in a system of the operator's store; `None` when it holds none,
-    /// or is not there because it was built on its host.
+    /// Returns the Kubernetes version in a system's closure. Returns `None` if the system has no
+    /// Kubernetes, or is not in the local store because it was built on its host.
     pub async fn kubernetes_version(
         &self,
         system: &StorePath,
@@ -150,8 +150,8 @@ impl Nix {
     }
 }
 
-/// Adds how this Nix is set up: its store, its daemon, its substituters, and the authority that
-/// the `git` trusts which it starts.
+/// Passes on the variables that configure Nix (store, daemon, substituters) and the CA bundle for
+/// the `git` that Nix runs.
 pub(super) fn pass_environment(command: &mut Command) {
     for (name, value) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("NIX_") || name == "GIT_SSL_CAINFO" {
@@ -160,7 +160,7 @@ pub(super) fn pass_environment(command: &mut Command) {
     }
 }
 
-/// A turn in a bounded number of tasks. The semaphores are never closed.
+/// Waits for a permit. The semaphores are never closed, so the result is always `Some`.
 pub(super) async fn turn(semaphore: &Semaphore) -> Option<tokio::sync::SemaphorePermit<'_>> {
     semaphore.acquire().await.ok()
 }
@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_store_path_counts_as_an_answer() {
+    fn only_a_store_path_is_accepted_as_output() {
         assert!(store_path("eval", b"").is_err());
         assert!(store_path("eval", b"/etc/passwd").is_err());
         let path = b"/nix/store/6la6ykn8z7mkn8sd123pkfp93mvka13h-system.drv\n";

@@ -1,10 +1,10 @@
-//! Nix: a flake output becomes a derivation, a system, and the system that a host runs.
+//! Drives Nix: evaluates flake outputs, builds systems and activates them on hosts.
 //!
-//! Owns how the `nix` programs are called (2.8 and newer, machine-readable output only) and the
-//! script that runs on a host. Knows nothing of Kubernetes objects.
+//! This module owns the invocations of Nix (2.8 and newer) and the script that runs on hosts. It
+//! does not depend on Kubernetes objects.
 //!
-//! - [`Nix`]: evaluate, build and copy on the operator, and install from scratch
-//! - [`host`]: ask a host what it runs, and make it run something else
+//! - [`Nix`]: evaluates, builds, copies and installs from the operator's machine
+//! - [`host`]: inspects a host and activates a system on it
 
 pub mod anywhere;
 mod build_log;

@@ -1,4 +1,4 @@
-//! Building on the host that will run the system, from a derivation that was evaluated here.
+//! Builds a system on its target host, from a derivation that the operator evaluated.
 
 use std::time::Instant;
 
@@ -14,11 +14,11 @@ use crate::program::Redactor;
 
 const REALISE: &str = include_str!("realise.sh");
 
-/// Protects what was built on the host until it is the system profile. There is one for each
-/// host, so that a new build takes the place of an old one that nobody wants any more.
+/// The GC root that protects the result until it becomes the system profile. Each host has only
+/// one, so a new build replaces an obsolete one.
 const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
 
-/// What is beyond this in one line of the log is dropped.
+/// Log lines are truncated after about this many bytes.
 const LINE_BYTES: usize = 64 * 1024;
 
 impl Nix {

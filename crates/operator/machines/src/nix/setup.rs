@@ -1,4 +1,4 @@
-//! Checks the operator's own tools, and recognizes builds that fail because of them.
+//! Checks the tools that the operator needs, and recognizes build failures caused by their setup.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,30 +7,30 @@ use std::time::Duration;
 use super::version;
 use crate::program::{self, Redactor};
 
-/// How long a program may take to answer.
+/// Timeout for each check command.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-const BUILD_USERS: &str = "create them (on Debian: apt install nix-setup-systemd), or write `build-users-group =` \
-                           into /etc/nix/nix.conf";
+const BUILD_USERS: &str = "create them (on Debian: apt install nix-setup-systemd), or add `build-users-group =` to \
+ /etc/nix/nix.conf";
 
-/// What was found on the operator's computer.
+/// The state of the tools on the operator's machine.
 #[derive(Clone, Default)]
 struct Tools {
-    /// Programs that are not in `PATH`.
+    /// Binaries that are not in `PATH`.
     missing: Vec<&'static str>,
     is_root: bool,
-    /// The answer of `nix --version`.
+    /// The output of `nix --version`.
     version: String,
-    /// The answer of `nix show-config`.
+    /// The output of `nix show-config`.
     config: String,
-    /// Why a path cannot be added to the store.
+    /// The error from a test write to the store.
     store_error: Option<String>,
     /// Whether the group of `build-users-group` is missing or empty.
     lacks_build_users: bool,
 }
 
-/// Everything that is wrong with the programs that the operator runs, or worth knowing, a sentence each.
-/// `home` is that of these programs; `architectures` are those of the machines, as `uname -m` names them.
+/// Checks the tools that the operator runs, and returns one message for each problem or limitation.
+/// `home` is their home directory, and `architectures` lists the machines' `uname -m` values.
 pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<String> {
     let is_missing = |name: &&str| program::find(Path::new(name)).is_none();
     let mut tools = Tools {
@@ -67,7 +67,7 @@ pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<S
     tools.findings(architectures)
 }
 
-/// The output of a program, or its last line of error.
+/// Runs a command and returns its output, or the last line of its error.
 async fn ask(home: &Path, name: &str, arguments: &[&str]) -> Result<String, String> {
     let mut command = program::command(name, home);
     super::local::pass_environment(&mut command);
@@ -118,8 +118,9 @@ impl Tools {
                     .any(is_named)
             {
                 findings.push(format!(
-                    "Nix builds for {own} here, and some machines are {platform}: without a remote builder they \
-                     build their systems themselves, and cannot be installed from scratch"
+                    "Nix on this machine builds for {own}, but some machines are {platform}: \
+                     without a remote builder, they build their own systems and cannot use a \
+                     full installation"
                 ));
             }
         }
@@ -127,12 +128,13 @@ impl Tools {
     }
 }
 
-/// Whether a build that ended with these words found no builder for its platform.
+/// Returns whether the error output shows that no builder is available for the platform.
 pub(super) fn needs_other_platform(tail: &str) -> bool {
     tail.contains("is required to build") || tail.contains("Required system:")
 }
 
-/// What to do about a build that failed because of the operator's Nix; goes before the words of Nix.
+/// Returns a hint if the operator's Nix setup caused a build failure. It is inserted before Nix's
+/// error output.
 pub(super) fn advice(tail: &str) -> String {
     let is_about_users = |line: &str| {
         line.starts_with("error:") && line.replace('-', " ").contains("build users group")
@@ -146,8 +148,8 @@ pub(super) fn advice(tail: &str) -> String {
         return String::new();
     };
     format!(
-        ", because the Nix of the operator has no {remedy}; then annotate this object, or its cluster, with a new \
-         value of nio.homystack.com/reconcile-at"
+        ", because the operator's Nix has no {remedy}; then retry by setting the annotation \
+         nio.homystack.com/reconcile-at to a new value on this object or its cluster"
     )
 }
 
@@ -156,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_fault_of_the_tools_is_one_finding() {
+    fn each_problem_produces_one_finding() {
         let good = || Tools {
             version: "nix (Nix) 2.26.3".to_owned(),
             config: "extra-platforms = i686-linux\nsystem-features = kvm\nsystem = x86_64-linux"
@@ -181,7 +183,7 @@ mod tests {
                     ..good()
                 },
                 "x86_64",
-                Some("nix is 2.8.0"),
+                Some("nix 2.8.0 is installed"),
             ),
             (
                 Tools {

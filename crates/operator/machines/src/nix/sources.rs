@@ -1,7 +1,8 @@
-//! The sources of a flake on the operator's disk, and the reference under which Nix finds them.
+//! Builds the flake reference for a source tree on the operator's disk.
 //!
-//! They are a copy of a commit and no repository, for files may lie beside them that Git does not
-//! know. So Nix is told what it would else read from Git: the commit, and when that was made.
+//! The tree is a plain copy of a commit, not a Git repository, because it can contain additional
+//! files that Git does not track. The reference therefore passes the metadata that Nix would
+//! otherwise read from Git: the commit hash and the commit time.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -19,36 +20,37 @@ use super::error::NixError;
 /// The sources of a flake on the operator's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tree<'a> {
-    /// The whole tree, which the flake may use. Its directory has the [time](set_time) of the
-    /// commit.
+    /// The root of the tree, all of which the flake can access. Its [modification time](set_time)
+    /// is the commit time.
     pub root: &'a Path,
-    /// Directory of `flake.nix` below it; empty for the root.
+    /// Directory of `flake.nix`, relative to `root`; empty for the root itself.
     pub directory: &'a str,
-    /// A directory that belongs to this tree alone, for a flake that leads to it.
+    /// A private directory for the wrapper flake that is needed if `directory` is not empty.
     pub entry: &'a Path,
-    /// What it is a copy of.
+    /// The origin of the tree.
     pub provenance: &'a Provenance,
 }
 
-/// What a tree is a copy of.
+/// The origin of a source tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Provenance {
-    /// What tells the tree, with all that was put into it, from every other.
+    /// A hash that identifies the tree, including its additional files.
     pub digest: String,
     /// The commit, which is `self.rev` in the flake.
     pub commit: CommitId,
-    /// How many commits lead to it, which is `self.revCount`, when that is known.
+    /// The value of `self.revCount`, if it was computed.
     pub revisions: Option<u64>,
     /// The repository.
     pub repository: GitUrl,
-    /// What to log in to its server with, also for inputs.
+    /// The credentials for the repository's server, which are also used for inputs.
     pub credentials: Credentials,
 }
 
 impl Tree<'_> {
-    /// The reference under which Nix finds the outputs.
+    /// Returns the flake reference for this tree.
     ///
-    /// Nix 2.8 does not take `path:…?dir=…`, but it does take such an input of another flake.
+    /// Nix 2.8 rejects `path:…?dir=…` on the command line but accepts it as an input, so a flake in
+    /// a subdirectory is wrapped in another flake.
     pub(super) async fn flake_url(&self) -> Result<String, NixError> {
         let time = self.time()?;
         let commit = &self.provenance.commit;
@@ -84,10 +86,10 @@ impl Tree<'_> {
         )
     }
 
-    /// When the commit was made, in seconds since 1970.
+    /// Returns the commit time in seconds since the Unix epoch.
     ///
-    /// Nix before 2.25 and Lix find that out by themselves, from the latest time in the tree, and
-    /// refuse another one. Determinate Nix knows only what it is told.
+    /// Lix and Nix before 2.25 derive this value from the newest file in the tree and reject any
+    /// other value. Determinate Nix uses only the value that it is given.
     fn time(&self) -> Result<u64, NixError> {
         let modified = fs::metadata(self.root).and_then(|root| root.modified());
         let modified = modified.map_err(storage(self.root))?;
@@ -96,18 +98,18 @@ impl Tree<'_> {
     }
 }
 
-/// Makes `time` that of a tree: its directory gets it, and everything below the earliest that
-/// there is, so that nothing shows when it was written to this disk.
+/// Sets the modification time of the root directory to `time`, and that of everything in it to the
+/// Unix epoch, so that the tree does not reveal when it was written.
 ///
 /// # Errors
-/// What the operating system says.
+/// Returns any I/O error.
 pub fn set_time(tree: &Path, time: SystemTime) -> io::Result<()> {
     for entry in fs::read_dir(tree)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
             set_time(&entry.path(), UNIX_EPOCH)?;
         } else {
-            // A link of the repository may lead anywhere.
+            // Do not follow symbolic links, which can point outside the tree.
             let earliest = Timestamps {
                 last_access: Timespec::default(),
                 last_modification: Timespec::default(),
@@ -125,7 +127,7 @@ fn storage(path: &Path) -> impl FnOnce(io::Error) -> NixError + '_ {
     }
 }
 
-/// A string literal of the Nix language that stands for exactly `text`.
+/// Quotes `text` as a Nix string literal.
 pub(super) fn nix_string(text: &str) -> String {
     let escaped = text
         .replace('\\', r"\\")
@@ -152,18 +154,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_in_a_path_changes_the_meaning_of_the_url() {
+    fn special_characters_in_a_path_are_percent_encoded() {
         let path = percent_encode(Path::new("/var/lib/nico 1/a&b#c?d=%2e"));
         assert_eq!(path, "/var/lib/nico%201/a%26b%23c%3Fd%3D%252e");
     }
 
     #[test]
-    fn nothing_in_a_directory_name_ends_the_string() {
+    fn special_characters_in_a_nix_string_are_escaped() {
         assert_eq!(nix_string(r#"a"b\c${d}"#), r#""a\"b\\c\${d}""#);
     }
 
     #[test]
-    fn no_file_of_a_tree_is_later_than_the_tree() {
+    fn no_file_is_newer_than_the_root_of_the_tree() {
         let directory = tempfile::tempdir().unwrap();
         let tree = directory.path().join("tree");
         fs::create_dir_all(tree.join("a/b")).unwrap();

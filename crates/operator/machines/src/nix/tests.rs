@@ -1,4 +1,4 @@
-//! The real `nix` on flakes that need no nixpkgs.
+//! Tests with the real `nix`, using flakes that do not need nixpkgs.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,7 +14,7 @@ use super::*;
 use crate::metrics::configurations::ConfigurationMetrics;
 use crate::program::Redactor;
 
-/// Whether `nix` can be used here. Says loudly when a test is skipped because it cannot.
+/// Returns whether `nix` is missing or unusable, and if so reports the test as skipped.
 pub(crate) fn nix_is_missing() -> bool {
     let has_nix = Command::new("nix").arg("--version").output().is_ok();
     let may_build = rustix::process::geteuid().is_root();
@@ -45,15 +45,15 @@ fn fixture(flake: &str) -> Fixture {
     }
 }
 
-/// A Nix whose home and store are in a directory.
+/// Returns a [`Nix`] whose home and store are in `directory`.
 pub(crate) fn nix_in(directory: &Path, registry: &mut Registry) -> Nix {
     let configuration = directory.join(".config/nix");
     std::fs::create_dir_all(&configuration).unwrap();
     std::fs::write(
         configuration.join("nix.conf"),
         format!(
-            // A store of its own: nothing of this machine is written. Nix builds into such a
-            // store in a sandbox only, which has to see a shell.
+            // Use a private store, so that the system's store is untouched. Nix builds in such a
+            // store only with the sandbox, which needs access to a shell.
             "store = local?root={}\nsandbox-paths = /bin /usr /lib /lib64\n\
              build-users-group =\nsubstitute = false\n",
             directory.display()
@@ -81,13 +81,13 @@ impl Fixture {
         self.directory.path().join("a tree")
     }
 
-    /// The content of a file in the fixture's own store.
+    /// Reads a file from the fixture's store.
     fn read(&self, path: &nico_api::names::StorePath) -> String {
         let root = self.directory.path();
         std::fs::read_to_string(root.join(&path.as_str()[1..])).unwrap()
     }
 
-    /// How many evaluations there were.
+    /// Returns the number of evaluation processes so far.
     fn evaluations(&self) -> u64 {
         let mut page = String::new();
         prometheus_client::encoding::text::encode(&mut page, &self.registry).unwrap();
@@ -101,7 +101,7 @@ impl Fixture {
         self.evaluate_with(attribute, &[]).await
     }
 
-    /// Evaluates an output of which it is known that others will be asked for.
+    /// Evaluates an output, with `others` as the expected outputs.
     async fn evaluate_with(
         &self,
         attribute: &str,
@@ -126,7 +126,7 @@ impl Fixture {
         self.nix.evaluate(&tree, &attribute, &others, &secret).await
     }
 
-    /// Waits until an evaluation runs, and kills it as the kernel does when memory runs out.
+    /// Waits for an evaluation process and kills it like the OOM killer.
     async fn kill_the_evaluation(&self) {
         let ours = self.directory.path().to_string_lossy().into_owned();
         let evaluates = |process: &PathBuf| {
@@ -151,7 +151,7 @@ impl Fixture {
     }
 }
 
-/// A flake whose output `web.example` runs `script` to build.
+/// Returns a flake whose output `web.example` is built by `script`.
 fn flake(script: &str) -> String {
     format!(
         r#"{{ outputs = {{ self }}: {{
@@ -186,7 +186,7 @@ async fn an_output_is_evaluated_and_built_and_kept_while_its_root_exists() {
 }
 
 #[tokio::test]
-async fn a_mistake_in_the_flake_is_the_users_and_shows_no_secret() {
+async fn a_flake_error_is_invalid_input_and_is_redacted() {
     if nix_is_missing() {
         return;
     }
@@ -197,7 +197,7 @@ async fn a_mistake_in_the_flake_is_the_users_and_shows_no_secret() {
 }
 
 #[tokio::test]
-async fn an_output_that_is_not_there_is_the_users_mistake() {
+async fn a_missing_output_is_invalid_input() {
     if nix_is_missing() {
         return;
     }
@@ -207,7 +207,7 @@ async fn an_output_that_is_not_there_is_the_users_mistake() {
 }
 
 #[tokio::test]
-async fn a_build_that_fails_says_why() {
+async fn a_failed_build_reports_its_log() {
     if nix_is_missing() {
         return;
     }
@@ -226,7 +226,7 @@ async fn a_build_that_fails_says_why() {
     assert!(!root.exists());
 }
 
-/// Several outputs, one of which has a mistake.
+/// A flake with several outputs, one of which fails to evaluate.
 const SEVERAL: &str = r#"{ outputs = { self }:
   let
     system = name: { config.system.build.toplevel = derivation {
@@ -251,19 +251,22 @@ async fn outputs_of_one_tree_are_evaluated_together_and_once() {
         assert!(derivation.as_str().ends_with(&end), "{name}: {derivation}");
     }
     let processes = fixture.evaluations();
-    assert!(processes <= 2, "the first, and those that waited for it");
+    assert!(
+        processes <= 2,
+        "one process for the first output, and one for the rest"
+    );
     fixture.evaluate("b").await.unwrap();
     let after = fixture.evaluations();
-    assert_eq!(after, processes, "what was evaluated is remembered");
+    assert_eq!(after, processes, "results are cached");
 
-    // A mistake in one output is told of that one alone.
+    // An error in one output does not affect the others.
     let (bad, good) = tokio::join!(fixture.evaluate("bad"), fixture.evaluate("a"));
     assert_eq!(bad.unwrap_err().category(), Category::InvalidInput);
     assert!(good.is_ok());
 }
 
 #[tokio::test]
-async fn outputs_that_will_be_asked_for_are_evaluated_with_the_first_that_is() {
+async fn expected_outputs_are_evaluated_with_the_first_request() {
     if nix_is_missing() {
         return;
     }
@@ -273,7 +276,7 @@ async fn outputs_that_will_be_asked_for_are_evaluated_with_the_first_that_is() {
     fixture.evaluate_with("b", &["a", "c.d"]).await.unwrap();
     fixture.evaluate_with("c.d", &["a", "b"]).await.unwrap();
     assert_eq!(fixture.evaluations(), 1);
-    // One with a mistake that nobody asked for yet costs one try.
+    // A broken expected output costs one extra evaluation.
     fixture.evaluate_with("e", &["bad"]).await.unwrap();
     assert_eq!(fixture.evaluations(), 3);
     let bad = fixture.evaluate_with("bad", &["e"]).await.unwrap_err();
@@ -281,7 +284,7 @@ async fn outputs_that_will_be_asked_for_are_evaluated_with_the_first_that_is() {
 }
 
 #[tokio::test]
-async fn an_evaluation_that_needs_too_much_memory_is_told_from_other_mistakes() {
+async fn exceeding_the_memory_limit_has_its_own_error() {
     if nix_is_missing() {
         return;
     }
@@ -299,7 +302,7 @@ async fn an_evaluation_that_needs_too_much_memory_is_told_from_other_mistakes() 
 }
 
 #[tokio::test]
-async fn an_evaluation_that_is_killed_is_tried_again_with_advice_about_memory() {
+async fn a_killed_evaluation_is_transient_and_mentions_the_memory_limit() {
     if nix_is_missing() {
         return;
     }

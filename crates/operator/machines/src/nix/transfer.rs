@@ -1,6 +1,7 @@
-//! Progress of a copy, measured on the host.
+//! Measures the progress of a copy on the host.
 //!
-//! `nix copy` tells neither what a host fetches from its own substituters nor, in 2.8, any bytes.
+//! `nix copy` does not report what a host downloads from its own substituters, and in Nix 2.8 it
+//! reports no byte counts at all.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -16,18 +17,18 @@ use crate::program::{self, Redactor};
 
 const MISSING: &str = include_str!("missing.sh");
 
-/// Between two measurements, and before the first: a short copy costs none.
+/// Interval between measurements. It also precedes the first one, so short copies cause none.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// How long one measurement may take.
+/// Timeout for one measurement.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// The NAR size of each path of a closure, in bytes.
 type Sizes = HashMap<String, u64>;
 
 impl Nix {
-    /// Tells how far the closure of `path` has arrived, until it is dropped. Tells nothing where that
-    /// cannot be measured.
+    /// Reports how much of the closure of `path` has arrived, until the future is dropped. Reports
+    /// nothing if the progress cannot be measured.
     pub(super) async fn measure_copy(
         &self,
         path: &StorePath,
@@ -64,7 +65,7 @@ impl Nix {
             .collect()
     }
 
-    /// Asks the store about paths, one in each line.
+    /// Runs `nix-store --query` for `paths`, which has one path per line.
     async fn query(&self, question: &str, paths: &str) -> Option<String> {
         let mut command = self.program("nix-store");
         command.args(["--query", question]).args(paths.lines());
@@ -73,7 +74,7 @@ impl Nix {
     }
 }
 
-/// Bytes of what the host lacked at the first measurement.
+/// Byte counts for the paths that were missing at the first measurement.
 #[derive(Default)]
 struct Transfer {
     total: u64,
@@ -81,7 +82,8 @@ struct Transfer {
 }
 
 impl Transfer {
-    /// Takes the answer of `missing.sh`, which came so long after the last one.
+    /// Updates the counts from the output of `missing.sh`. `after` is the time since the last
+    /// update.
     fn advance(&mut self, sizes: &Sizes, missing: &str, after: Duration) -> Option<String> {
         let (mut whole, mut left) = (0, 0);
         for (path, arrived) in missing.lines().filter_map(|line| line.split_once(' ')) {
@@ -111,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_the_host_lacked_counts_also_in_the_middle_of_a_path() {
+    fn progress_counts_only_missing_paths_including_partial_ones() {
         let sizes = [
             ("there", 900_000_000),
             ("a", 102_400_000),

@@ -1,38 +1,38 @@
-//! The version of the operator's Nix, and what that means for the flakes that it evaluates.
+//! Checks whether the operator's Nix is new enough for current nixpkgs.
 
 use std::path::Path;
 use std::time::Duration;
 
 use crate::program::{self, Redactor};
 
-/// The least version that nixpkgs evaluate with since NixOS 25.05, as major and minor number.
+/// The minimum Nix version (major, minor) that nixpkgs requires since NixOS 25.05.
 const LEAST: (u32, u32) = (2, 18);
 
-/// How long `nix` may take to say its version.
+/// Timeout for `nix --version`.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// What nixpkgs say when they are evaluated with an older Nix. Of that text, which is long, only the
-/// end may have been kept.
+/// Phrases from the error that nixpkgs prints for an older Nix. The text is long and may be
+/// truncated to its end, so phrases from several parts are matched.
 const COMPLAINTS: [&str; 3] = [
     "This version of Nixpkgs requires",
     "You are evaluating with Nix",
     "can be used to upgrade your system",
 ];
 
-/// Asks the `nix` in `PATH` for its version, and warns where flakes may not evaluate with it.
+/// Logs a warning if the `nix` in `PATH` is missing or too old to evaluate current flakes.
 pub async fn look_at_version() {
     let mut command = program::command("nix", Path::new("/nonexistent"));
     command.arg("--version");
     let warning = match program::run(command, DEADLINE, &Redactor::default()).await {
         Ok(answer) => warning(&String::from_utf8_lossy(&answer)),
-        Err(error) => Some(format!("no flake can be evaluated: {error}")),
+        Err(error) => Some(format!("cannot evaluate flakes: {error}")),
     };
     if let Some(warning) = warning {
         tracing::warn!("{warning}");
     }
 }
 
-/// What has to be said of the Nix that answers this to `--version`.
+/// Returns a warning if the output of `nix --version` shows a version that is too old.
 pub(super) fn warning(answer: &str) -> Option<String> {
     let version = answer.split_whitespace().next_back()?;
     let mut numbers = version
@@ -42,23 +42,22 @@ pub(super) fn warning(answer: &str) -> Option<String> {
     let (major, minor) = LEAST;
     (found < LEAST).then(|| {
         format!(
-            "nix is {version}, and nixpkgs need {major}.{minor} or newer since NixOS 25.05: flakes \
-             with such nixpkgs will be EvaluationFailed before a newer nix is in the PATH of the \
-             operator; others work"
+            "nix {version} is installed, but nixpkgs requires {major}.{minor} or newer since \
+             NixOS 25.05: flakes that use those releases fail with EvaluationFailed until a \
+             newer nix is in the operator's PATH; other flakes work"
         )
     })
 }
 
-/// Why a flake does not evaluate whose `nix` ended with these words, if its nixpkgs complain about
-/// the version; goes between what happened and those words.
+/// Returns a hint if nixpkgs rejected the Nix version. It is inserted before Nix's error output.
 pub(super) fn complaint(tail: &str) -> String {
     if !COMPLAINTS.iter().any(|words| tail.contains(words)) {
         return String::new();
     }
     let (major, minor) = LEAST;
     format!(
-        ", because the nix of the operator is too old for its nixpkgs, which need {major}.{minor} or \
-         newer; put a newer nix into the PATH of the operator"
+        ", because its nixpkgs requires Nix {major}.{minor} or newer; put a newer nix in the \
+         operator's PATH"
     )
 }
 
@@ -67,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_old_nix_is_warned_of() {
+    fn an_old_nix_causes_a_warning() {
         for (answer, is_old) in [
             ("nix (Nix) 2.8.0\n", true),
             ("nix (Nix) 2.17.1", true),
@@ -83,13 +82,13 @@ mod tests {
         }
         let said = warning("nix (Nix) 2.8.0\n").unwrap();
         assert!(
-            said.starts_with("nix is 2.8.0, and nixpkgs need 2.18"),
+            said.starts_with("nix 2.8.0 is installed, but nixpkgs requires 2.18"),
             "{said}"
         );
     }
 
     #[test]
-    fn the_complaint_of_nixpkgs_is_known_by_its_beginning_and_its_end() {
+    fn the_nixpkgs_version_error_is_recognized_by_its_start_or_end() {
         let beginning = "error: evaluation aborted with the following error message: '\n\
                          This version of Nixpkgs requires an implementation of Nix with the following \
                          features:\n- `builtins.nixVersion` reports at least 2.18\n";

@@ -23,13 +23,13 @@ use super::plan::{Plan, plan, plan_for_host};
 use crate::host_lock::HostLocks;
 use crate::metrics::ReconcileMetrics;
 
-/// The kind, as metrics name it.
+/// The value of the `kind` label in metrics.
 const KIND: &str = "MachineOperation";
 
 /// The interval at which a missing CRD or permission is checked again.
 const INSTALL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The delay after a write that lost against another one.
+/// Delay before reconciling again after a write conflict.
 const CONFLICT_DELAY: Duration = Duration::from_millis(200);
 
 /// The dependencies of a reconcile.
@@ -40,8 +40,8 @@ struct Reconciler {
     metrics: ReconcileMetrics,
 }
 
-/// Runs the controller until the shutdown of `context`, or until its watch ends. A command that
-/// is in progress at the shutdown is left to the host, and to the next operator.
+/// Runs the controller until `context` shuts down or the watch stops. A command that is running at
+/// shutdown continues on the host, and the next operator process resumes the operation.
 pub(crate) async fn run(
     context: Context,
     access: Access,
@@ -68,7 +68,7 @@ pub(crate) async fn run(
         .take_until(before_sync(shutdown, store))
         .for_each(|result| async move {
             if let Err(error) = result {
-                tracing::debug!(%error, "reconcile of an operation");
+                tracing::debug!(%error, "MachineOperation reconcile failed");
             }
         })
         .await;
@@ -84,13 +84,13 @@ async fn wait_until_installed(operations: &Api<Guarded>) {
                 "MachineOperation is not installed; run: nico crds | kubectl apply -f -"
             }
             Err(kube::Error::Api(status)) if status.code == 403 => {
-                "the operator may not list machineoperations; upgrade the chart, or apply \
-                 deploy/rbac.yaml"
+                "the operator lacks permission to list machineoperations; upgrade the chart, or \
+                 apply deploy/rbac.yaml"
             }
             _ => return,
         };
         if logged.replace(advice) != Some(advice) {
-            tracing::warn!("no reboots and no removals of etcd members: {advice}");
+            tracing::warn!("reboots and etcd member removals are unavailable: {advice}");
         }
         tokio::time::sleep(INSTALL_INTERVAL).await;
     }
@@ -147,7 +147,7 @@ impl Reconciler {
 
 #[expect(
     clippy::needless_pass_by_value,
-    reason = "the signature is that of kube"
+    reason = "kube requires this signature"
 )]
 fn error_policy(object: Arc<Guarded>, error: &kube::Error, reconciler: Arc<Reconciler>) -> Action {
     let category = error.category();

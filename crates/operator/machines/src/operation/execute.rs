@@ -1,4 +1,4 @@
-//! Performs a step: writes to the API, and commands on the host.
+//! Executes a step by writing to the API server or running a command on the host.
 
 use std::time::Duration;
 
@@ -19,20 +19,20 @@ use super::plan::{Command, CommandError, INTERVAL, Step, status_after};
 use crate::nix::host;
 use crate::program::{Redactor, tail};
 
-/// The time that a restart may take: a server's unit is active only when its API is ready.
+/// Timeout for a restart. On a control plane node, the unit is active only once its API is ready.
 const RESTART_DEADLINE: Duration = Duration::from_secs(600);
 
-/// The time that the removal of an etcd member may take.
+/// Timeout for removing an etcd member.
 const REMOVE_DEADLINE: Duration = Duration::from_secs(120);
 
-/// The file on a host that holds the UID of the last operation that restarted Kubernetes.
+/// The file on a host that contains the UID of the last operation that restarted Kubernetes.
 const RESTART_MARKER: &str = "/run/nio-restarted";
 
 /// Performs a step, and returns the delay before the next one. `session` is the connection over
 /// which the host was inspected.
 ///
 /// # Errors
-/// An error of the API; a conflict if the operation has changed since it was read.
+/// Returns a conflict if the operation changed since it was read, or any other API error.
 pub(super) async fn execute(
     context: &Context,
     operation: &MachineOperation,
@@ -53,7 +53,7 @@ pub(super) async fn execute(
         }
         Step::Report(status) => report(context, &api, operation, status).await,
         Step::Run(command) => {
-            let session = session.expect("a command is planned only for a host that answers");
+            let session = session.expect("a command is planned only for a reachable host");
             let result = run(session, operation, &command).await;
             // The command takes long enough for an annotation to change, and its result must
             // not be lost to a conflict.
@@ -78,8 +78,8 @@ pub(super) async fn execute(
     }
 }
 
-/// Writes the status unless the operation has changed: one whose approval was just withdrawn
-/// must not start.
+/// Writes the status unless the object has changed, so that an operation whose approval was just
+/// withdrawn does not start.
 async fn report(
     context: &Context,
     api: &Api<MachineOperation>,
@@ -139,7 +139,7 @@ async fn run(
             ("remove the etcd member", script, REMOVE_DEADLINE)
         }
     };
-    // The script ignores its argument, which names it in errors and in the host's process list.
+    // The script ignores its argument, which only identifies it in errors and in the process list.
     let shell = format!("sh -s -- {:?}", operation.spec.type_);
     let output = session.run_as_root(&shell, script.as_bytes(), deadline);
     let output = output
@@ -154,7 +154,7 @@ async fn run(
     Err(CommandError::Failed(message))
 }
 
-/// A script that restarts Kubernetes unless the operation `uid` already has.
+/// Returns a script that restarts Kubernetes unless the operation `uid` has already done so.
 fn restart_once(uid: &str) -> String {
     let (uid, restart) = (quote(uid), quote(&script::restart_kubernetes()));
     format!(

@@ -1,12 +1,12 @@
-//! The MachineOperation controller: reboots, restarts of Kubernetes, removals of etcd members.
+//! The MachineOperation controller: reboots hosts, restarts Kubernetes and removes etcd members.
 //!
-//! Owns the status of every MachineOperation. Whether a cluster can spare a node is decided by the
-//! cluster controller, which approves the operation.
+//! It owns the status of every MachineOperation. The cluster controller decides whether a cluster
+//! can tolerate the disruption, and approves the operation.
 //!
 //! - `controller`: the watch and the reconciler
-//! - `observe`: the operation, its machine, and the state of the host
-//! - `plan`: the next step; pure
-//! - `execute`: writes to the API, and commands on the host
+//! - `observe`: reads the operation, its Machine and the state of the host
+//! - `plan`: decides the next step, without I/O
+//! - `execute`: writes to the API server and runs commands on the host
 
 mod controller;
 mod execute;
@@ -16,5 +16,6 @@ mod plan;
 pub(crate) use controller::run;
 pub(crate) use observe::running_disruption;
 
-/// An operation as it comes out of a watch or a list: one that cannot be decoded stops no other.
+/// A MachineOperation that may have failed to deserialize, so that an invalid object does not stop
+/// a watch or list.
 type Guarded = kube::core::DeserializeGuard<nico_api::MachineOperation>;

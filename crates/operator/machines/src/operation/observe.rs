@@ -12,8 +12,9 @@ use super::plan::{Conflict, Host, Observed, lacks_approval};
 use crate::host_lock::{HostLock, HostLocks, Work};
 use crate::nix::host;
 
-/// Reads an operation from the API rather than a cache, since a stale phase would repeat a step.
-/// Locks the host for a disruptive operation that could start. `None` if the operation is gone.
+/// Reads an operation from the API server rather than a cache, since a stale phase would repeat a
+/// step. Locks the host if a disruptive operation is ready to start. Returns `None` if the
+/// operation no longer exists.
 pub(super) async fn observe(
     client: &Client,
     locks: &HostLocks,
@@ -50,10 +51,10 @@ pub(super) async fn observe(
     Ok(Some((observed, lock)))
 }
 
-/// The name of the disruptive operation that is running on `machine`.
+/// Returns the name of the disruptive operation that is running on `machine`, if any.
 ///
 /// # Errors
-/// An error of the API. Without the CRD or the permission to list it, no operation can run.
+/// Returns any API error except a missing CRD or permission, in which case no operation can run.
 pub(crate) async fn running_disruption(
     client: &Client,
     machine: &Machine,
@@ -76,7 +77,7 @@ pub(crate) async fn running_disruption(
 /// Connects to a host and reads its state.
 ///
 /// # Errors
-/// The cause, as a message for the status.
+/// Returns the cause as a status message.
 pub(super) async fn inspect_host(
     access: &Access,
     machine: &Machine,

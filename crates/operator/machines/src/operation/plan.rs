@@ -1,7 +1,7 @@
-//! Decides the next step of an operation. Pure.
+//! Decides the next step of an operation. Performs no I/O.
 //!
 //! A command runs only after the phase `Running` and the host's boot ID have been stored, and every
-//! command can be repeated. So a restarted operator continues from the status alone.
+//! command is idempotent. A restarted operator can therefore continue from the status alone.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// take the host down by surprise much later.
 const REACH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// etcd refuses to change its members for some seconds after a member has connected.
+/// Time for which "unhealthy cluster" errors are retried. etcd rejects membership changes for
+/// several seconds after a member connects.
 const UNHEALTHY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A finished operation is deleted after this time.
@@ -30,12 +31,12 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(3);
 
 const ACTIVATING: &str = "Waiting for the activation on the machine to finish";
 
-/// The objects that decide about an operation.
+/// The objects from which an operation is planned.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
     pub(super) operation: MachineOperation,
     pub(super) machine: Option<Machine>,
-    /// Other work on the host that keeps a disruptive operation from starting.
+    /// Other work on the host that blocks a disruptive operation.
     pub(super) conflict: Option<Conflict>,
 }
 
@@ -50,33 +51,33 @@ pub(super) enum Conflict {
     Operation(String),
 }
 
-/// The state of a host that answers.
+/// The state of a reachable host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Host {
     pub(super) boot_id: String,
-    /// Whether the guard of an activation runs, perhaps that of an earlier operator.
+    /// Whether an activation guard is running, possibly one started by an earlier operator process.
     pub(super) is_activating: bool,
 }
 
 /// The result of planning from the objects alone.
 #[derive(Debug)]
 pub(super) enum Plan<'a> {
-    /// The objects decide the step.
+    /// The step follows from the objects alone.
     Step(Step),
     /// The step depends on the host: see [`plan_for_host`].
     InspectHost(&'a Machine),
 }
 
-/// The next thing to do.
+/// The next step of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Step {
-    /// Stores the operation's UID in an annotation, by which a restored copy is recognized.
+    /// Stores the operation's UID in an annotation, so that a restored copy can be recognized.
     RecordUid,
     /// Writes this status, if it differs.
     Report(MachineOperationStatus),
     /// Runs a command on the host: see [`status_after`].
     Run(Command),
-    /// Does nothing for this long.
+    /// Waits for this duration.
     Wait(Duration),
     /// Deletes the operation.
     Delete,
@@ -87,9 +88,9 @@ pub(super) enum Step {
 pub(super) enum Command {
     /// Reboots the host if it still has this boot ID.
     Reboot { boot_id: String },
-    /// Restarts Kubernetes, unless this operation already has.
+    /// Restarts Kubernetes, unless this operation has already done so.
     RestartKubernetes,
-    /// Removes the member, if etcd has it.
+    /// Removes the etcd member if it still exists.
     RemoveEtcdMember(MemberId),
 }
 
@@ -102,7 +103,7 @@ pub(super) enum CommandError {
     Failed(String),
 }
 
-/// Plans the next step as far as the objects decide it.
+/// Plans the next step, or requests a host inspection if the objects are not sufficient.
 pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
     let operation = &observed.operation;
     if operation.is_finished() {
@@ -127,7 +128,7 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
     }
     let Some(machine) = &observed.machine else {
         let name = &operation.spec.machine_ref.name;
-        let cause = format!("There is no Machine {name} in this namespace");
+        let cause = format!("Machine {name} does not exist in this namespace");
         return report(unreachable(operation, &cause, now));
     };
     if operation.phase() == OperationPhase::Running {
@@ -147,14 +148,14 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
     report(waiting(operation, &message, now))
 }
 
-/// Whether the operation would take a cluster's node down without the cluster's consent.
+/// Returns whether the operation would disrupt a cluster's node without that cluster's approval.
 pub(super) fn lacks_approval(operation: &MachineOperation, machine: &Machine) -> bool {
     operation.spec.type_.is_disruptive()
         && machine.label(labels::CLUSTER).is_some()
         && !operation.is_approved()
 }
 
-/// Plans the next step from the state of the host, or from the reason why it is unknown.
+/// Plans the next step from the state of the host, or from the error that prevented reading it.
 pub(super) fn plan_for_host(
     operation: &MachineOperation,
     machine: &Machine,
@@ -166,7 +167,7 @@ pub(super) fn plan_for_host(
     let host = match host {
         Ok(host) => host,
         Err(cause) => {
-            let cause = format!("The host does not answer: {cause}");
+            let cause = format!("The host is unreachable: {cause}");
             return Step::Report(unreachable(operation, &cause, now));
         }
     };
@@ -203,7 +204,7 @@ pub(super) fn plan_for_host(
     Step::Run(command)
 }
 
-/// The status after a command has run.
+/// Returns the status after a command has run.
 pub(super) fn status_after(
     operation: &MachineOperation,
     command: &Command,
@@ -215,7 +216,7 @@ pub(super) fn status_after(
         (Command::Reboot { .. }, Ok(())) => waiting(operation, &describe(command), now),
         (Command::RestartKubernetes, Ok(())) => succeeded("Kubernetes has been restarted"),
         (Command::RemoveEtcdMember(member), Ok(())) => {
-            succeeded(&format!("etcd no longer has the member {member}"))
+            succeeded(&format!("The etcd member {member} has been removed"))
         }
         // A host that is already shutting down refuses another reboot.
         (Command::Reboot { .. }, Err(CommandError::Failed(cause)))
@@ -256,8 +257,8 @@ fn in_maintenance(machine: &Machine) -> String {
     format!("Machine {} is in maintenance", machine.name_any())
 }
 
-/// The status of an operation whose host cannot be reached. Only a disruption that has started
-/// gets the full timeout: the removal of a member is better retried on another control plane.
+/// Returns the status of an operation whose host is unreachable. Only a disruption that has started
+/// gets the full timeout; a member removal is better retried on another control plane node.
 fn unreachable(
     operation: &MachineOperation,
     cause: &str,
@@ -271,7 +272,7 @@ fn unreachable(
     waiting(operation, cause, now)
 }
 
-/// The status of an operation that waits in its phase, or has run out of time.
+/// Returns the status of an operation that keeps its phase, or fails it after the timeout.
 fn waiting(operation: &MachineOperation, message: &str, now: Timestamp) -> MachineOperationStatus {
     if running_for(operation, now) >= TIMEOUT {
         let minutes = TIMEOUT.as_secs() / 60;
@@ -307,7 +308,7 @@ fn running_for(operation: &MachineOperation, now: Timestamp) -> Duration {
     since(status(operation).started_at.as_ref(), now)
 }
 
-/// The time that has passed; zero for a time that is absent or in the future.
+/// Returns the time elapsed since `time`, or zero if it is absent or in the future.
 fn since(time: Option<&Time>, now: Timestamp) -> Duration {
     time.and_then(|time| Duration::try_from(now.duration_since(time.0)).ok())
         .unwrap_or_default()

@@ -1,5 +1,5 @@
-//! Attempts on a real host: a namespace with its own address, `sshd` and `/nix`, driven with the
-//! real `git`, `nix` and SSH.
+//! Tests attempts against a sandbox host: Linux namespaces with their own address, `sshd` and
+//! `/nix`. The tests use the real `git`, `nix` and SSH.
 
 use nico_api::condition;
 use nico_api::nixos_configuration::Step;
@@ -20,7 +20,7 @@ fn token() -> serde_json::Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_configuration_is_applied_followed_and_taken_off_again() {
+async fn a_configuration_is_applied_updated_and_removed() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -41,7 +41,7 @@ async fn a_configuration_is_applied_followed_and_taken_off_again() {
     assert_eq!(on_machine.applied_configuration.as_deref(), Some("web"));
     assert_eq!(on_machine.applied_commit, status.applied_commit);
 
-    // Nothing to do: another process looks, and leaves the host alone.
+    // A restarted operator does not reactivate an up-to-date host.
     operator.shut_down().await;
     let _operator = cluster.operator();
     cluster.repository.write("hosts/content", "two ");
@@ -72,7 +72,7 @@ async fn a_configuration_is_applied_followed_and_taken_off_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_process_that_is_killed_in_any_step_leaves_an_attempt_that_the_next_one_ends() {
+async fn an_attempt_killed_in_any_step_is_completed_by_the_next_process() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -131,7 +131,7 @@ async fn an_activation_that_outlives_its_operator_is_waited_for_and_not_started_
     lab.until("[ -s /var/log/switches ]");
     operator.kill().await;
     let operator = cluster.operator();
-    // The second process waits for what the first one began.
+    // The second process waits for the activation that the first one started.
     lab.until("grep -qa 'confir[m]' /proc/[0-9]*/cmdline 2>/dev/null");
     lab.on_host("rm /var/hold");
     cluster.reason("web", "Applied").await;
@@ -140,7 +140,7 @@ async fn an_activation_that_outlives_its_operator_is_waited_for_and_not_started_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flake_that_does_not_evaluate_says_why_and_is_tried_again_when_it_is_corrected() {
+async fn an_evaluation_error_is_reported_and_retried_after_a_fix() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -176,7 +176,7 @@ async fn a_flake_that_does_not_evaluate_says_why_and_is_tried_again_when_it_is_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_that_is_off_is_waited_for_or_given_up_by_force() {
+async fn removal_from_a_powered_off_host_waits_until_it_is_forced() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -203,7 +203,7 @@ async fn a_host_that_is_off_is_waited_for_or_given_up_by_force() {
     );
     assert!(!machine.has_configuration());
 
-    // A configuration that succeeds has cleaned up.
+    // Applying another configuration clears `NeedsCleanup`.
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_on()).unwrap();
     lab.cluster.configuration("next", "m", json!({})).await;
     lab.cluster.reason("next", "Applied").await;

@@ -1,4 +1,4 @@
-//! A real host that builds its own system, from a derivation that was evaluated elsewhere.
+//! Tests a sandbox host that builds its own system from a derivation that the operator evaluated.
 
 use nico_api::nixos_configuration::conditions::BUILT;
 use nico_machines::configuration::BuildOn;
@@ -8,7 +8,7 @@ use crate::support::lab::Lab;
 use crate::support::message;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_builds_its_own_system_and_says_why_it_cannot() {
+async fn a_host_builds_its_own_system_and_reports_build_errors() {
     let Some(lab) = Lab::start().await else {
         return;
     };

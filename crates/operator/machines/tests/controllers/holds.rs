@@ -1,5 +1,5 @@
-//! A configuration that is held: prepared on a real host, which stays as it is until the hold
-//! ends.
+//! Tests `spec.hold`: the system is staged on a sandbox host and activated only when the hold is
+//! lifted.
 
 use nico_api::NixosConfiguration;
 use nico_api::condition;
@@ -11,7 +11,7 @@ use crate::support::lab::Lab;
 
 const TOKEN: &str = "k3s-token-0123456789";
 
-/// The output `web` with its additional file, held or not.
+/// Returns the spec of the output `web` with its additional file.
 fn web(hold: bool) -> Value {
     json!({"hold": hold, "additionalFiles": [{
         "path": "token", "valueType": "SecretRef",
@@ -19,7 +19,7 @@ fn web(hold: bool) -> Value {
     }]})
 }
 
-/// Waits until the configuration says that this commit waits on its host.
+/// Waits until the status reports that this commit is staged.
 async fn staged(lab: &Lab, commit: &str) -> NixosConfiguration {
     let configurations = lab.cluster.configurations();
     eventually(&configurations, "web", |configuration| {
@@ -36,7 +36,7 @@ async fn staged(lab: &Lab, commit: &str) -> NixosConfiguration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_held_waits_on_the_host_and_is_activated_when_it_is_released() {
+async fn a_staged_system_is_activated_when_the_hold_is_lifted() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -49,7 +49,7 @@ async fn what_is_held_waits_on_the_host_and_is_activated_when_it_is_released() {
     let one = [format!("one {TOKEN}")];
     assert_eq!(lab.activations(), one);
 
-    // Held, and changed: the new system is copied, and the host runs what it ran.
+    // A change during the hold is copied to the host but not activated.
     cluster.configuration("web", "m", web(true)).await;
     cluster.repository.write("hosts/content", "two ");
     let second = cluster.repository.commit();
@@ -68,7 +68,7 @@ async fn what_is_held_waits_on_the_host_and_is_activated_when_it_is_released() {
     let machine = cluster.machines().get("m").await.unwrap();
     assert_eq!(machine.status.unwrap().applied_commit, first.applied_commit);
 
-    // Another process goes on with it, and another change takes the place of what waits.
+    // After an operator restart, a newer commit replaces the staged system.
     operator.kill().await;
     let _operator = cluster.operator();
     cluster.repository.write("hosts/content", "three ");
@@ -77,7 +77,7 @@ async fn what_is_held_waits_on_the_host_and_is_activated_when_it_is_released() {
     assert_eq!(lab.on_host("readlink -f /run/current-system"), running);
     assert_eq!(lab.activations(), one);
 
-    // Released: what waited runs, and what waited before it never did.
+    // Lifting the hold activates only the most recently staged system.
     cluster.configuration("web", "m", web(false)).await;
     let released = cluster.commit("web", &third).await.status.unwrap();
     assert_eq!(released.staged, None);
@@ -90,7 +90,7 @@ async fn what_is_held_waits_on_the_host_and_is_activated_when_it_is_released() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_without_a_configuration_stays_so_while_its_first_one_is_held() {
+async fn a_first_configuration_is_not_activated_during_a_hold() {
     let Some(lab) = Lab::start().await else {
         return;
     };

@@ -1,4 +1,4 @@
-//! Files that are delivered to a real host, and are in no Nix store.
+//! Tests the delivery of host files, which must stay out of the Nix store.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -15,8 +15,8 @@ use crate::support::{eventually, gone, message};
 
 const TOKEN: &str = "host-token-0123456789";
 
-/// Notes what is under `/var/lib/nio/files/deep` when the system is activated, and waits, or has a
-/// unit that fails, when that says so.
+/// A fake `switch-to-configuration` that logs the content of `/var/lib/nio/files/deep/token`. It
+/// fails a unit if the token is `bad`, and waits if it is `slow`.
 const SWITCH: &str = r#"#!/bin/sh
 system=$(readlink -f "$0")
 system=${system%/bin/switch-to-configuration}
@@ -44,7 +44,7 @@ fn file(path: &str, change: &Value) -> Value {
     file
 }
 
-/// The files below a directory that hold the token.
+/// Lists the files under a directory that contain the token.
 fn holders(directory: &Path) -> String {
     let found = Command::new("grep")
         .args(["-rlF", TOKEN])
@@ -55,7 +55,7 @@ fn holders(directory: &Path) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_file_is_there_before_the_activation_follows_its_secret_and_goes_with_the_object() {
+async fn a_host_file_precedes_activation_follows_its_secret_and_is_removed_with_the_object() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -83,7 +83,7 @@ async fn a_host_file_is_there_before_the_activation_follows_its_secret_and_goes_
     assert_eq!(lab.on_host("grep -rlF host-token /nix"), "");
     assert_eq!(holders(cluster.base_path()), "");
 
-    // Another content alone is activated again, though the system is the same.
+    // New file content triggers an activation even though the system is unchanged.
     cluster.secret("join", "token", "another").await;
     let api = cluster.configurations();
     let changed = eventually(&api, "web", |it| {
@@ -96,7 +96,7 @@ async fn a_host_file_is_there_before_the_activation_follows_its_secret_and_goes_
     assert_eq!(changed.status.unwrap().system_path, status.system_path);
     assert_eq!(lab.on_host("ls /var/lib/nio/sets | wc -l"), "1");
 
-    // A file that is not wanted any more is gone.
+    // A file that is removed from the spec is removed from the host.
     let fewer = json!({"additionalFiles": [file("deep/token", &json!({}))]});
     cluster.configuration("web", "m", fewer).await;
     eventually(&api, "web", |it| {
@@ -112,7 +112,7 @@ async fn a_host_file_is_there_before_the_activation_follows_its_secret_and_goes_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_flake_for_removal_the_files_are_removed_as_soon_as_the_host_answers() {
+async fn without_a_removal_flake_files_are_removed_once_the_host_is_reachable() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -136,7 +136,7 @@ async fn without_a_flake_for_removal_the_files_are_removed_as_soon_as_the_host_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_owner_whom_nobody_creates_is_named_with_the_file() {
+async fn a_missing_file_owner_is_reported_and_retried() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -152,10 +152,10 @@ async fn an_owner_whom_nobody_creates_is_named_with_the_file() {
     .await;
     let said = message(&failed, READY);
     assert!(said.contains("nosuchuser"), "{said}");
-    // What was activated is not activated again for that.
+    // The retry does not repeat the activation.
     lab.until("[ $(grep -c . /var/log/switches) -ge 2 ]");
     assert_eq!(lab.activations(), ["one"]);
-    // Root creates the user; the next attempt is content with it.
+    // Once the user exists, the next attempt succeeds.
     lab.on_host("echo nosuchuser:x:4711:4711::/:/bin/false >>/etc/passwd");
     cluster.reason("web", "Applied").await;
     assert_eq!(
@@ -165,7 +165,7 @@ async fn an_owner_whom_nobody_creates_is_named_with_the_file() {
     assert_eq!(lab.activations(), ["one"]);
 }
 
-/// A host that runs a system with the token `first`.
+/// Starts a host that runs a system with the token `first`.
 async fn with_first_token(activation: &Value) -> Option<Lab> {
     let lab = Lab::start().await?;
     let cluster = &lab.cluster;
@@ -185,7 +185,7 @@ async fn with_first_token(activation: &Value) -> Option<Lab> {
 const SHOWN: &str = "cat /var/lib/nio/files/deep/token; echo; ls /var/lib/nio/sets | wc -l";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_whose_activation_fails_give_way_to_those_of_before() {
+async fn a_failed_activation_restores_the_previous_files() {
     let Some(lab) = with_first_token(&json!({})).await else {
         return;
     };
@@ -200,7 +200,7 @@ async fn files_whose_activation_fails_give_way_to_those_of_before() {
     assert_eq!(attempt.unwrap().outcome, Some(Outcome::RolledBack));
     let said = message(&failed, READY);
     assert!(said.contains("the token is refused"), "{said}");
-    // The old system was activated again with the old files, and nothing is left of the new.
+    // The old system was reactivated with the old files, and the new set was removed.
     assert_eq!(lab.on_host("tail -n 1 /var/log/switches"), "test first");
     lab.until("[ ! -e /var/lib/nio/activation ]");
     assert_eq!(lab.on_host(SHOWN), "first\n1");
@@ -211,7 +211,7 @@ async fn files_whose_activation_fails_give_way_to_those_of_before() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn files_that_nobody_confirms_give_way_to_those_of_before_without_an_operator() {
+async fn an_unconfirmed_activation_restores_the_previous_files_without_the_operator() {
     let Some(lab) = with_first_token(&json!({"confirmTimeout": "3s"})).await else {
         return;
     };
@@ -227,7 +227,7 @@ async fn files_that_nobody_confirms_give_way_to_those_of_before_without_an_opera
     lab.until("[ ! -e /run/nio ]");
     assert_eq!(lab.on_host(SHOWN), "first\n1");
 
-    // The next operator tells of it, and tries again.
+    // The next operator process reports the rollback and retries.
     let _operator = cluster.operator();
     let told = |it: &NixosConfiguration| {
         let attempt = it.status.as_ref().unwrap().last_attempt.as_ref();
@@ -239,8 +239,8 @@ async fn files_that_nobody_confirms_give_way_to_those_of_before_without_an_opera
     assert_eq!(lab.on_host(SHOWN), "slow\n1");
 }
 
-/// Waits when the files that are shown are given to their owners, which comes after their
-/// activation was confirmed.
+/// A `chown` wrapper that pauses when the owners of the active files are set, which happens after
+/// the activation was confirmed.
 const CHOWN: &str = r#"#!/bin/sh
 case $2 in
 /var/lib/nio/files/*)
@@ -252,7 +252,7 @@ exec /usr/bin/chown "$@"
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_files_alone_is_activated_once_though_its_success_was_not_recorded() {
+async fn a_file_change_is_activated_once_even_if_its_success_was_not_recorded() {
     let Some(mut lab) = with_first_token(&json!({})).await else {
         return;
     };

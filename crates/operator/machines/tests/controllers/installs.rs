@@ -1,7 +1,8 @@
-//! Installations from scratch on a real host. `nixos-anywhere` itself is not at hand where these
-//! tests run: a script stands in for it that takes the options which the real one documents,
-//! reaches the host with the `ssh` from `PATH` and with the options of the real one, which switch
-//! the checking of host keys off, and has real effects: a new system, a new host key, a reboot.
+//! Tests full installations on a sandbox host, with a script that simulates `nixos-anywhere`.
+//!
+//! The script accepts the documented options of the real tool. Like the real tool, it connects with
+//! the `ssh` in `PATH` and passes options that disable host key checking. Its effects are real: a
+//! new system, a new host key and a reboot.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -19,7 +20,7 @@ use crate::support::{self, Cluster, Operator, eventually, message};
 
 const STAND_IN: &str = include_str!("support/nixos-anywhere.sh");
 
-/// A cluster with one host, whose Machine is `m`, and the program that installs it.
+/// A management cluster with one host, whose Machine is `m`, and the fake installer.
 struct Lab {
     cluster: Cluster,
     sandbox: Sandbox,
@@ -27,14 +28,14 @@ struct Lab {
 }
 
 impl Lab {
-    /// `None`, said loudly, where hosts cannot be made.
+    /// Returns `None` and reports the test as skipped if sandbox hosts are unavailable.
     async fn start() -> Option<Self> {
         if let Err(missing) = tools::check(&[]) {
             tools::skip(&missing.to_string());
             return None;
         }
         let sandbox = block_in_place(|| {
-            // The hosts do not run it.
+            // The hosts never run the `nico` binary, so any path works.
             let mut sandbox = Sandbox::create(Path::new("/bin/true")).unwrap();
             sandbox.add_hosts(&[("m", 11)]).unwrap();
             sandbox
@@ -50,7 +51,7 @@ impl Lab {
         })
     }
 
-    /// The same machine in another cluster, which knows nothing of it.
+    /// Replaces the management cluster with a new one that has no status for the machine.
     async fn forget(&mut self) {
         let known = std::mem::replace(&mut self.cluster, cluster_of(&self.sandbox).await);
         known.stop().await;
@@ -67,18 +68,18 @@ impl Lab {
         self.cluster.configuration("web", "m", wish).await;
     }
 
-    /// A file beside the stand-in, by which test and stand-in talk.
+    /// Returns the path of a control file, through which the test and the fake installer
+    /// communicate.
     fn file(&self, name: &str) -> PathBuf {
         self.program.path().join(name)
     }
 
-    /// Makes the stand-in stop at a point: `before-login`, `before-disk`, `after-disk`,
-    /// `after-reboot`.
+    /// Pauses the fake installer at `before-login`, `before-disk`, `after-disk` or `after-reboot`.
     fn hold(&self, point: &str) {
         std::fs::write(self.file("hold"), point).unwrap();
     }
 
-    /// How often the stand-in was started.
+    /// Returns the number of times that the fake installer was started.
     fn runs(&self) -> usize {
         std::fs::read_to_string(self.file("runs")).map_or(0, |runs| runs.lines().count())
     }
@@ -88,7 +89,7 @@ impl Lab {
         assert!(support::came(|| file.exists()).await, "{point}");
     }
 
-    /// Does what firmware does when the stand-in says that the machine reboots.
+    /// Waits until the fake installer requests a reboot, then power-cycles the host.
     async fn reboot_when_asked(&mut self) {
         let asked = self.sandbox.hosts()[0].disk().join("var/reboot");
         if !support::came(|| asked.exists()).await {
@@ -124,7 +125,7 @@ impl Lab {
     }
 }
 
-/// A cluster with the Machine `m`, which is the host of a sandbox.
+/// Starts a management cluster whose Machine `m` is the sandbox host.
 async fn cluster_of(sandbox: &Sandbox) -> Cluster {
     let cluster = Cluster::start().await;
     let key = sandbox.private_key().unwrap();
@@ -163,9 +164,12 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
         status.system_path.unwrap()
     );
 
-    // The probe trusts the key of the installed system without anybody's help.
+    // The probe trusts the new host key without manual intervention.
     let new_key = lab.host_key();
-    assert_ne!(new_key, old_key, "the stand-in made no new host key");
+    assert_ne!(
+        new_key, old_key,
+        "the fake installer did not change the host key"
+    );
     let machine = eventually(&machines, "m", |machine| {
         let status = machine.status.as_ref().unwrap();
         machine.is_discoverable() && status.ssh_host_key_fingerprints == [new_key.clone()]
@@ -176,7 +180,7 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
         "web"
     );
 
-    // A later commit, another process and a wish for another try are ordinary switches.
+    // After an operator restart, a later commit is an ordinary activation.
     operator.shut_down().await;
     let _operator = lab.operator();
     lab.cluster.repository.write("hosts/content", "two ");
@@ -188,7 +192,7 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installed_disk_is_wiped_by_an_object_without_status_only_when_that_is_asked_for() {
+async fn an_object_without_status_erases_an_installed_disk_only_on_request() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -224,7 +228,7 @@ async fn an_installed_disk_is_wiped_by_an_object_without_status_only_when_that_i
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_object_that_installed_a_disk_is_named_and_without_its_mark_the_disk_is_free() {
+async fn a_marker_names_its_owner_and_protects_the_disk_until_it_is_removed() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -246,7 +250,7 @@ async fn the_object_that_installed_a_disk_is_named_and_without_its_mark_the_disk
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_that_dies_during_an_installation_does_not_begin_another() {
+async fn an_interrupted_installation_is_not_restarted_automatically() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -266,7 +270,7 @@ async fn an_operator_that_dies_during_an_installation_does_not_begin_another() {
     let stalled = lab.stalled("InstallInterrupted").await;
     let said = message(&stalled, READY);
     assert!(said.contains("repeat-full-install"), "{said}");
-    // Neither a restart nor a wish to look again is a wish to wipe.
+    // Neither a restart nor the `reconcile-at` annotation repeats the installation.
     operator.shut_down().await;
     let _operator = lab.operator();
     let first = stalled.status.clone().unwrap().last_attempt.unwrap();
@@ -290,7 +294,7 @@ async fn an_operator_that_dies_during_an_installation_does_not_begin_another() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installation_that_ended_while_nobody_looked_is_found_out() {
+async fn an_installation_that_completed_while_the_operator_was_down_is_detected() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -301,7 +305,7 @@ async fn an_installation_that_ended_while_nobody_looked_is_found_out() {
     lab.reached("after-reboot").await;
     operator.kill().await;
 
-    // Meanwhile, the branch moves on.
+    // The branch advances while the operator is down.
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
     let _operator = lab.operator();
@@ -314,7 +318,7 @@ async fn an_installation_that_ended_while_nobody_looked_is_found_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installation_that_fails_is_not_repeated_and_says_why() {
+async fn a_failed_installation_is_reported_and_not_repeated() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -337,13 +341,12 @@ async fn an_installation_that_fails_is_not_repeated_and_says_why() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_host_key_than_the_pinned_one_is_not_installed_over() {
+async fn the_installer_rejects_a_host_key_other_than_the_pinned_one() {
     let Some(lab) = Lab::start().await else {
         return;
     };
     let _operator = lab.operator();
-    // What is installed is reached only under the key that was seen before: the stand-in
-    // replaces it in the middle, as somebody between would.
+    // The fake installer replaces the host key partway through, as in a man-in-the-middle attack.
     std::fs::write(lab.file("impostor"), "").unwrap();
     lab.wish().await;
     let stalled = lab.stalled("InstallFailed").await;
@@ -352,7 +355,7 @@ async fn another_host_key_than_the_pinned_one_is_not_installed_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_would_try_to_log_in_for_ever_is_ended_and_says_why() {
+async fn an_installer_that_keeps_failing_to_log_in_is_killed() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -360,7 +363,7 @@ async fn one_that_would_try_to_log_in_for_ever_is_ended_and_says_why() {
     lab.hold("before-login");
     lab.wish().await;
     lab.reached("before-login").await;
-    // After the preflight, nobody is let in any more.
+    // The host stops accepting the key after the preflight checks.
     lab.on_host("rm /etc/ssh/authorized_keys");
     std::fs::remove_file(lab.file("hold")).unwrap();
     let stalled = lab.stalled("InstallFailed").await;
@@ -371,7 +374,7 @@ async fn one_that_would_try_to_log_in_for_ever_is_ended_and_says_why() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_nixos_anywhere_nothing_is_touched_and_the_message_says_where_it_is() {
+async fn a_missing_installer_changes_nothing_and_is_reported_with_a_hint() {
     let Some(lab) = Lab::start().await else {
         return;
     };

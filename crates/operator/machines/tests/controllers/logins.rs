@@ -1,5 +1,5 @@
-//! Real SSH servers that are set up in ways that people set them up: what is accepted, how many
-//! connections, and a whole apply through each.
+//! Tests a complete apply against real SSH servers with common settings for authentication methods
+//! and connection limits.
 
 use std::process::Command;
 
@@ -8,11 +8,11 @@ use serde_json::json;
 use crate::support::lab::{Lab, PASSWORD, give_password};
 use crate::support::{Cluster, gone};
 
-/// PAM that asks for the password of the shadow file, and for nothing else.
+/// A PAM configuration that checks only the password in the shadow file.
 const PAM: &str = "auth required pam_unix.so\naccount required pam_permit.so\n\
                    session required pam_permit.so\n";
 
-/// A host whose `sshd_config` begins with these lines, which win over the usual ones.
+/// Starts a host whose `sshd_config` begins with `options`, which override the defaults.
 async fn start(options: &str) -> Option<Lab> {
     let lab = Lab::start_with(|disk| {
         give_password(disk, options);
@@ -24,7 +24,7 @@ async fn start(options: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// A Machine at the address of the host.
+/// Creates a Machine with the host's address.
 async fn machine(lab: &Lab, name: &str, credentials: serde_json::Value) {
     let mut spec = json!({"ipAddress": lab.sandbox.network().address(11).to_string()});
     let spec_fields = spec.as_object_mut().unwrap();
@@ -37,7 +37,7 @@ async fn machine(lab: &Lab, name: &str, credentials: serde_json::Value) {
         .await;
 }
 
-/// Applies a configuration and takes it off again.
+/// Applies a configuration and removes it again.
 async fn applies(cluster: &Cluster) {
     let files = json!({"additionalFiles": [
         {"path": "token", "valueType": "Inline", "inline": "x"},
@@ -63,7 +63,7 @@ async fn a_machine_with_a_password_only_is_configured_like_any_other() {
     machine(&lab, "m", password()).await;
     lab.cluster.reachable("m", "Connected").await;
     applies(&lab.cluster).await;
-    // With a key that is not accepted beside it, it is the password that counts.
+    // If the key is rejected, the password is used.
     let both = json!({
         "sshPasswordSecretRef": {"name": "password"}, "sshKeySecretRef": {"name": "machine-key"},
     });
@@ -82,7 +82,7 @@ async fn a_machine_with_a_password_only_is_configured_like_any_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_is_asked_for_interactively_opens_the_machine_too() {
+async fn keyboard_interactive_authentication_is_supported() {
     let options = "PubkeyAuthentication no\nPasswordAuthentication no\n\
                    KbdInteractiveAuthentication yes\nUsePAM yes\nPermitRootLogin yes";
     let Some(lab) = start(options).await else {
@@ -111,7 +111,7 @@ async fn one_connection_at_a_time_and_one_session_in_each_are_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_usual_kind_of_key_is_accepted_and_one_with_a_passphrase_is_explained() {
+async fn common_key_types_are_accepted_and_a_passphrase_is_explained() {
     let Some(lab) = start("").await else {
         return;
     };

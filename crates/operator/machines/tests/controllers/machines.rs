@@ -1,4 +1,4 @@
-//! The Machine controller against the embedded API server and SSH servers in this process.
+//! Tests the Machine controller against the embedded API server and in-process SSH servers.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,7 @@ async fn start(behaviour: Behaviour) -> TestServer {
         .expect("the SSH server starts")
 }
 
-/// A machine at this address with the key of the Secret `ssh`.
+/// Returns the spec of a Machine at this address that uses the key in the Secret `ssh`.
 pub(crate) fn at(address: SocketAddr) -> MachineSpec {
     MachineSpec {
         ip_address: Some(address.ip().to_string()),
@@ -84,7 +84,7 @@ async fn a_new_machine_is_found_inspected_and_its_host_key_pinned() {
 }
 
 #[tokio::test]
-async fn a_wrong_key_is_reported_and_a_corrected_secret_is_tried_at_once() {
+async fn a_wrong_key_is_reported_and_a_corrected_secret_is_used_immediately() {
     let world = World::start().await;
     let server = start(host()).await;
     world.create_key("ssh", &key(OTHER)).await;
@@ -112,7 +112,7 @@ async fn a_wrong_key_is_reported_and_a_corrected_secret_is_tried_at_once() {
 }
 
 #[tokio::test]
-async fn missing_credentials_are_named_and_used_when_they_come() {
+async fn missing_credentials_are_reported_and_used_once_created() {
     let world = World::start().await;
     let server = start(host()).await;
     world.create("w-01", at(server.address())).await;
@@ -143,7 +143,7 @@ async fn a_key_with_a_wrong_name_in_the_secret_is_not_guessed() {
 }
 
 #[tokio::test]
-async fn something_that_is_no_key_is_told_from_a_missing_one() {
+async fn an_invalid_key_is_distinguished_from_a_missing_one() {
     let world = World::start().await;
     let server = start(host()).await;
     world
@@ -158,7 +158,7 @@ async fn something_that_is_no_key_is_told_from_a_missing_one() {
 }
 
 #[tokio::test]
-async fn the_password_of_the_named_key_opens_the_machine() {
+async fn the_password_is_read_from_the_named_secret_key() {
     let world = World::start().await;
     let server = start(Behaviour {
         password: Some("sesame".to_owned()),
@@ -207,7 +207,7 @@ async fn a_secret_of_another_namespace_is_refused() {
 }
 
 #[tokio::test]
-async fn a_closed_port_is_reported_and_a_corrected_spec_is_tried_at_once() {
+async fn a_closed_port_is_reported_and_a_corrected_spec_is_used_immediately() {
     let world = World::start().await;
     let server = start(host()).await;
     world.create_key("ssh", &key(USER)).await;
@@ -225,7 +225,7 @@ async fn a_closed_port_is_reported_and_a_corrected_spec_is_tried_at_once() {
 }
 
 #[tokio::test]
-async fn machines_that_do_not_answer_hold_up_nobody() {
+async fn unresponsive_machines_do_not_delay_others() {
     let world = World::start_with(|settings| settings.probe_concurrency = 2).await;
     let silent = start(Behaviour {
         silent: true,
@@ -245,7 +245,7 @@ async fn machines_that_do_not_answer_hold_up_nobody() {
         let machine = world.machine(&format!("silent-{number}")).await;
         assert!(
             condition_of(&machine, REACHABLE).is_none(),
-            "still waiting for an answer"
+            "the probe is still waiting for a response"
         );
     }
 }
@@ -308,7 +308,11 @@ async fn a_changed_host_key_is_refused_until_the_user_names_the_new_one() {
         message.contains(&seen) && message.contains(labels::RESET_HOST_KEY),
         "{message}"
     );
-    assert_eq!(server.logins(), 0, "nobody logged in to the stranger");
+    assert_eq!(
+        server.logins(),
+        0,
+        "NICO must not log in to a host with an untrusted key"
+    );
 
     let wrong = fingerprint(key(USER).public_key());
     world.annotate("w-01", labels::RESET_HOST_KEY, &wrong).await;
@@ -338,11 +342,11 @@ async fn host_keys_of_the_spec_are_trusted_and_no_others() {
         .get_opt("nio-known-hosts")
         .await
         .unwrap();
-    assert_eq!(pins, None, "what the spec says is not stored again");
+    assert_eq!(pins, None, "keys from the spec are not pinned again");
 }
 
 #[tokio::test]
-async fn what_other_controllers_wrote_into_the_status_stays() {
+async fn status_fields_of_other_controllers_are_preserved() {
     let world = World::start().await;
     let server = start(host()).await;
     world.create_key("ssh", &key(OTHER)).await;
@@ -398,7 +402,7 @@ async fn writing_the_status_starts_no_probe() {
 }
 
 #[tokio::test]
-async fn a_machine_that_goes_away_and_comes_back_is_followed() {
+async fn reachability_follows_an_outage_and_a_recovery() {
     let world = World::start_with(|settings| {
         settings.discovery_interval = std::time::Duration::from_millis(100);
     })
@@ -418,7 +422,7 @@ async fn a_machine_that_goes_away_and_comes_back_is_followed() {
 }
 
 #[tokio::test]
-async fn an_object_that_is_no_machine_stops_no_other() {
+async fn an_invalid_machine_does_not_block_others() {
     let world = World::start().await;
     world.accept_any_machine().await;
     let server = start(host()).await;
@@ -433,7 +437,7 @@ async fn an_object_that_is_no_machine_stops_no_other() {
 }
 
 #[tokio::test]
-async fn gauges_follow_the_machines_that_there_are() {
+async fn gauges_track_the_existing_machines() {
     let world = World::start().await;
     let server = start(host()).await;
     world.create_key("ssh", &key(USER)).await;
@@ -469,7 +473,7 @@ async fn gauges_follow_the_machines_that_there_are() {
 }
 
 #[tokio::test]
-async fn a_shutdown_gives_up_the_probes_that_are_under_way() {
+async fn a_shutdown_cancels_running_probes() {
     let world = World::start().await;
     let (silent, server) = (
         start(Behaviour {
@@ -488,12 +492,12 @@ async fn a_shutdown_gives_up_the_probes_that_are_under_way() {
     let patience = nico_machines::machine::Settings::default().probe_timeout;
     assert!(
         stopped.elapsed() < patience,
-        "nobody waited for the silent machine"
+        "the shutdown must not wait for the silent machine"
     );
 }
 
 #[tokio::test]
-async fn no_credential_is_seen_in_status_or_events() {
+async fn credentials_never_appear_in_status_or_events() {
     let world = World::start().await;
     let server = start(Behaviour {
         password: Some("sesame".to_owned()),

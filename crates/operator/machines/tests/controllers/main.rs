@@ -1,9 +1,9 @@
-//! The controllers of machines and their configurations against the embedded API server, with SSH
-//! servers in this process and with hosts made of namespaces.
+//! Tests this crate's controllers against the embedded API server, with in-process SSH servers and
+//! sandbox hosts built from Linux namespaces.
 
 #![allow(
     clippy::unwrap_used,
-    reason = "helpers of tests fail tests by panicking"
+    reason = "test helpers report failures by panicking"
 )]
 
 mod attempts;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::machines::at;
 use crate::world::{Settled, World, in_time};
 
-/// A host that runs nothing: it answers from this state.
+/// A fake host that responds to commands from this state, without running them.
 #[derive(Default)]
 struct Host {
     boot: u32,
@@ -48,7 +48,7 @@ struct Lab {
 }
 
 impl Lab {
-    /// An operator with the Machine `m`.
+    /// Starts an operator with the Machine `m`.
     async fn start() -> Self {
         let world = World::start().await;
         let host = Arc::new(Mutex::new(Host::default()));

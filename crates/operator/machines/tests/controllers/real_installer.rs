@@ -1,7 +1,7 @@
-//! An installation from scratch with the real `nixos-anywhere`, where that is in `PATH`, of a host
-//! that says it is an installer. What a host made of namespaces does not have is stood in for: the
-//! disko script of its flake mounts a directory, `nixos-install` makes no boot entry, and the test
-//! is the firmware that boots from the new disk.
+//! Tests a full installation with the real `nixos-anywhere`, if it is in `PATH`, on a host that
+//! identifies as an installer. The parts that a sandbox host lacks are simulated: the flake's disko
+//! script mounts a directory, `nixos-install` creates no boot entry, and the test itself boots the
+//! host from the new disk.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -56,7 +56,7 @@ nix-env --store /mnt --profile /mnt/nix/var/nix/profiles/system --set "$2"
 
 const REBOOT: &str = "#!/bin/sh\ntouch /var/reboot\n";
 
-/// Says why the test is skipped, and gives true, where it cannot run.
+/// Returns whether a prerequisite is missing, and if so reports the test as skipped.
 fn is_skipped() -> bool {
     let asked = Command::new("sh")
         .args([
@@ -74,7 +74,7 @@ fn is_skipped() -> bool {
     !can_run
 }
 
-/// Makes a host look like an installer, and lets `authorized_keys` of its home count.
+/// Makes a host identify as an installer and use `authorized_keys` in root's home directory.
 fn become_installer(disk: &Path) {
     let edit = |path: &str, change: &dyn Fn(String) -> String| {
         let path = disk.join(path);
@@ -99,13 +99,13 @@ fn become_installer(disk: &Path) {
     }
 }
 
-/// Lets in whom the host let in from the beginning, and nobody else.
+/// Resets root's `authorized_keys` to the operator's key only.
 fn let_the_operator_in(disk: &Path) {
     let keys = disk.join("etc/ssh/authorized_keys");
     std::fs::copy(keys, disk.join("root/.ssh/authorized_keys")).unwrap();
 }
 
-/// Powers the host off and boots it from the new disk, after a change of that.
+/// Powers the host off, applies `change` to the new disk and boots from it.
 fn boot_from_new_disk(lab: &mut Lab, change: impl FnOnce(&Path)) {
     let host = lab.sandbox.host_mut("m").unwrap();
     host.power_off();
@@ -118,12 +118,13 @@ fn boot_from_new_disk(lab: &mut Lab, change: impl FnOnce(&Path)) {
     let text = std::fs::read_to_string(&release).unwrap();
     std::fs::write(&release, text.replace("VARIANT_ID=\"installer\"\n", "")).unwrap();
     change(&disk);
-    // The program looks each second whether its own key is let in still, and may miss the reboot.
+    // `nixos-anywhere` polls every second until its own key is rejected, and could miss a fast
+    // reboot.
     let_the_operator_in(&disk);
     host.power_on().unwrap();
 }
 
-/// An operator that installs with this program.
+/// Starts an operator that uses the given installer.
 fn operator(lab: &Lab, installer: &Path) -> Operator {
     lab.cluster.operator_with(|settings| {
         settings.configurations.substitute_on_destination = true;
@@ -131,8 +132,8 @@ fn operator(lab: &Lab, installer: &Path) -> Operator {
     })
 }
 
-/// Asks for an installation of the machine, once it is reachable; gives it as it was, and the
-/// commit.
+/// Requests an installation once the machine is reachable. Returns the Machine as it was before,
+/// and the commit.
 async fn ask_for_installation(lab: &Lab) -> (Machine, String) {
     let cluster = &lab.cluster;
     cluster.repository.write("hosts/flake.nix", FLAKE);
@@ -144,7 +145,8 @@ async fn ask_for_installation(lab: &Lab) -> (Machine, String) {
     (machine, commit)
 }
 
-/// Has the machine installed, and boots it after a change of its new disk; gives it as it was.
+/// Installs the machine, applies `change` to the new disk and boots it. Returns the Machine as it
+/// was before.
 async fn install(lab: &mut Lab, change: impl FnOnce(&Path)) -> Machine {
     let (machine, commit) = ask_for_installation(lab).await;
     let asked = lab.sandbox.hosts()[0].disk().join("var/reboot");
@@ -200,7 +202,7 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_system_that_brings_another_host_key_is_known_by_its_mark() {
+async fn a_system_with_a_new_host_key_is_recognized_by_its_marker() {
     if is_skipped() {
         return;
     }
@@ -225,7 +227,7 @@ async fn a_system_that_brings_another_host_key_is_known_by_its_mark() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_that_is_refused_after_the_preflight_ends_the_installation() {
+async fn a_password_rejected_after_the_preflight_aborts_the_installation() {
     if is_skipped() {
         return;
     }
@@ -247,7 +249,7 @@ async fn a_password_that_is_refused_after_the_preflight_ends_the_installation() 
         }))
         .await;
 
-    // Somebody changes the password in the moment before the program begins.
+    // The password changes just before the installer starts.
     let programs = tempfile::tempdir().unwrap();
     let shadow = lab.sandbox.hosts()[0].disk().join("etc/shadow");
     let installer = programs.path().join("installer");

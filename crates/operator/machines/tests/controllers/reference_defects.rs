@@ -1,5 +1,6 @@
-//! Defects of this layer's public predecessor (homystack/NIO). Each test is named after one of them and
-//! shows that it is not here. The sections have the numbers of the list of defects.
+//! Regression tests for the defects of this crate's predecessor, homystack/NIO. Each numbered
+//! comment describes a defect of the predecessor, and the tests after it show that NICO does not
+//! have it.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -20,7 +21,7 @@ use serde_json::{Value, json};
 use crate::support::lab::Lab;
 use crate::support::{self, Cluster, eventually, git_is_missing, gone, message};
 
-/// Loopback, where nobody listens.
+/// Returns a loopback address on which nothing listens.
 fn unused_address() -> SocketAddr {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     listener.local_addr().unwrap()
@@ -45,7 +46,7 @@ async fn defect_01_a_completed_full_install_is_never_repeated() {
     .unwrap();
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
     std::fs::set_permissions(&installer, executable).unwrap();
-    // Nothing listens there: an attempt can go as far as the step that reaches the host.
+    // Nothing listens at this address, so an attempt stops at the first step that connects.
     cluster.machine("m", "127.0.0.1").await;
     cluster
         .secret("machine-key", "ssh-privatekey", &pem(&key(1)))
@@ -91,10 +92,10 @@ async fn defect_02_the_commit_that_was_looked_up_is_the_one_that_runs() {
     assert_eq!(lab.activations(), ["released"]);
 }
 
-// 3. `SecretRef` takes "the first key" of the Secret.
+// 3. `SecretRef` uses "the first key" of the Secret.
 
 #[tokio::test]
-async fn defect_03_a_key_that_is_not_named_is_asked_for_and_not_guessed() {
+async fn defect_03_an_ambiguous_secret_key_is_an_error() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
@@ -139,11 +140,10 @@ async fn defect_04_nothing_is_applied_without_a_file_whose_secret_is_missing() {
     }
 }
 
-// 5. No finalizer logic of its own on the machine side: a failing removal blocks for ever,
-//    silently.
+// 5. There is no finalizer logic for machines: a failing removal blocks forever without a message.
 
 #[tokio::test]
-async fn defect_05_a_removal_that_fails_says_why_and_has_a_way_out() {
+async fn defect_05_a_failed_removal_is_reported_and_can_be_forced() {
     if git_is_missing() {
         return;
     }
@@ -152,7 +152,7 @@ async fn defect_05_a_removal_that_fails_says_why_and_has_a_way_out() {
     cluster
         .configuration("web", "m", json!({"gitRepo": "file:///no/such/repository"}))
         .await;
-    // As an operator left it that had applied the configuration.
+    // Simulate the state after an operator has applied the configuration.
     let applied = json!({"status": {"appliedCommit": "a".repeat(40), "targetMachine": "m"}});
     let held = json!({"status": {"hasConfiguration": true, "appliedConfiguration": "web"}});
     let parameters = PatchParams::default();
@@ -182,7 +182,10 @@ async fn defect_05_a_removal_that_fails_says_why_and_has_a_way_out() {
         "{said}"
     );
     let conditions = &stuck.status.as_ref().unwrap().conditions;
-    assert!(!condition::is_true(conditions, STALLED), "it gave up");
+    assert!(
+        !condition::is_true(conditions, STALLED),
+        "the removal must keep retrying"
+    );
 
     let annotation = "nio.homystack.com/force-remove";
     cluster.annotate("web", annotation, "true").await;
@@ -193,10 +196,10 @@ async fn defect_05_a_removal_that_fails_says_why_and_has_a_way_out() {
     assert!(!machine.has_configuration());
 }
 
-// 6. `discoverable` false because of anything is reported as "missing SSH credentials".
+// 6. Every cause of `discoverable: false` is reported as "missing SSH credentials".
 
 #[tokio::test]
-async fn defect_06_a_machine_that_is_off_is_not_reported_as_one_without_credentials() {
+async fn defect_06_a_powered_off_machine_is_not_reported_as_missing_credentials() {
     let cluster = Cluster::start().await;
     let _operator = cluster.operator();
     cluster
@@ -224,10 +227,10 @@ async fn defect_06_a_machine_that_is_off_is_not_reported_as_one_without_credenti
 
 const PASSWORD: &str = "correct-horse-battery";
 
-/// The same as it stands in a header: `me:correct-horse-battery` in base 64, without its end.
+/// The base64 encoding of `me:correct-horse-battery`, as in an `Authorization` header.
 const IN_A_HEADER: &str = "bWU6Y29ycmVjdC1ob3JzZS1iYXR0ZXJ5";
 
-/// The repository of the cluster behind a login, and a Secret with it.
+/// Serves the cluster's repository with password authentication, and creates the matching Secret.
 async fn server(cluster: &Cluster) -> GitServer {
     cluster
         .apply(json!({
@@ -244,8 +247,8 @@ fn from(server: &GitServer) -> Value {
     json!({"gitRepo": server.url(".git"), "credentialsRef": {"name": "git"}})
 }
 
-/// What processes of this machine show to others, and what is below `directory`, if one of the
-/// needles is in it.
+/// Lists the process command lines, process environments and files under `directory` that contain
+/// one of the needles.
 fn places_with(needles: &[&str], directory: &Path) -> Vec<String> {
     let mut places: Vec<String> = std::fs::read_dir("/proc")
         .unwrap()
@@ -253,13 +256,13 @@ fn places_with(needles: &[&str], directory: &Path) -> Vec<String> {
         .filter(|name| name.bytes().all(|byte| byte.is_ascii_digit()))
         .flat_map(|pid| ["cmdline", "environ"].map(|file| format!("/proc/{pid}/{file}")))
         .filter(|path| {
-            // A process may have ended since it was listed.
+            // A process may have exited since it was listed.
             let shown = std::fs::read(path).unwrap_or_default();
             let shown = String::from_utf8_lossy(&shown);
             needles.iter().any(|needle| shown.contains(needle))
         })
         .collect();
-    // The needles go over standard input, so that the search does not show them itself.
+    // Pass the needles on standard input, so that they do not appear in grep's own command line.
     let mut search = Command::new("grep")
         .args(["-rlaF", "-f", "-"])
         .arg(directory)
@@ -278,7 +281,7 @@ fn places_with(needles: &[&str], directory: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_07_credentials_are_nowhere_to_be_seen_while_a_slow_fetch_runs() {
+async fn defect_07_credentials_are_not_exposed_during_a_slow_fetch() {
     if git_is_missing() {
         return;
     }
@@ -325,7 +328,7 @@ async fn defect_08_the_first_host_key_is_stored_and_another_process_refuses_anot
     let impostor = TestServer::start(Behaviour::new(key(3)).authorize(&key(1)))
         .await
         .unwrap();
-    // The pin belongs to the Machine: another port is no new machine.
+    // The pinned key belongs to the Machine, so changing the port does not reset it.
     cluster.machine_at("m", impostor.address()).await;
     let _operator = cluster.operator();
     cluster.reachable("m", "HostKeyChanged").await;
@@ -335,12 +338,12 @@ async fn defect_08_the_first_host_key_is_stored_and_another_process_refuses_anot
 // 9. The whole apply is one shell string built from spec fields.
 
 #[tokio::test]
-async fn defect_09_a_spec_field_is_never_a_command_of_a_shell() {
+async fn defect_09_a_spec_field_is_never_run_by_a_shell() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
     let marker = cluster.base_path().join("marker");
-    // The schema refuses blanks in a reference; a shell needs none.
+    // The schema rejects spaces in a reference, but a shell command can use `${IFS}` instead.
     let touch = format!("touch${{IFS}}{}", marker.display());
     for reference in [
         format!("main;{touch}"),
@@ -362,7 +365,7 @@ async fn defect_09_a_spec_field_is_never_a_command_of_a_shell() {
 }
 
 #[tokio::test]
-async fn defect_09_the_schema_refuses_an_output_that_is_more_than_a_name() {
+async fn defect_09_the_schema_rejects_shell_syntax_in_an_output_name() {
     let cluster = Cluster::start().await;
     for flake in ["#web; touch /tmp/x", "#$(id)", "#web`id`", "#web'"] {
         let configuration = json!({
@@ -385,11 +388,11 @@ async fn defect_09_the_schema_refuses_an_output_that_is_more_than_a_name() {
     }
 }
 
-// 10. One clone, one evaluation and one full `nix run` of the tools for each machine and each
-//     reconcile. That outputs of one tree are evaluated together is tried in `nix::tests`.
+// 10. Every reconcile of every machine clones, evaluates and does a full `nix run` of the tools.
+// Batched evaluation is tested in `nix::tests`.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_10_many_configurations_ask_their_server_once_and_fetch_once() {
+async fn defect_10_many_configurations_share_one_lookup_and_one_fetch() {
     if git_is_missing() {
         return;
     }
@@ -410,11 +413,11 @@ async fn defect_10_many_configurations_ask_their_server_once_and_fetch_once() {
         })
         .await;
     }
-    // `git ls-remote` asks for references once, and so does the one `git fetch`.
+    // One request comes from `git ls-remote` and one from `git fetch`.
     assert_eq!(server.lookups(), 2);
 }
 
-// 11. Two configurations for one machine overwrite each other in turns.
+// 11. Two configurations for one machine keep overwriting each other.
 
 #[tokio::test]
 async fn defect_11_a_second_configuration_does_not_get_the_machine_of_the_first() {
@@ -431,7 +434,7 @@ async fn defect_11_a_second_configuration_does_not_get_the_machine_of_the_first(
     let refused = cluster.reason("second", "MachineInUse").await;
     assert!(message(&refused, READY).contains("NixosConfiguration first"));
     assert_eq!(refused.status.unwrap().last_attempt, None);
-    // A wish for another try does not change who has the machine.
+    // Requesting a retry does not change the holder of the Machine.
     let annotation = "nio.homystack.com/reconcile-at";
     cluster.annotate("second", annotation, "now").await;
     cluster.annotate("first", annotation, "now").await;
@@ -481,7 +484,7 @@ async fn defect_12_facts_are_numbers_or_absent_and_never_the_word_unknown() {
 // 13. Metrics gauges drift (incremented on every pass) and keep series of deleted objects.
 
 #[tokio::test]
-async fn defect_13_gauges_count_what_is_there_and_forget_what_is_gone() {
+async fn defect_13_gauges_track_existing_objects_and_drop_deleted_ones() {
     let cluster = Cluster::start().await;
     cluster
         .secret("machine-key", "ssh-privatekey", &pem(&key(1)))
@@ -494,7 +497,7 @@ async fn defect_13_gauges_count_what_is_there_and_forget_what_is_gone() {
         cluster.machine_at(name, server.address()).await;
         cluster.reachable(name, "Connected").await;
     }
-    // Many passes over the same objects.
+    // Let the same objects be probed several times.
     server.wait_for_logins(6).await;
     let page = || {
         let mut text = String::new();
@@ -518,15 +521,15 @@ async fn defect_13_gauges_count_what_is_there_and_forget_what_is_gone() {
     assert!(support::came(forgotten).await, "{}", page());
 }
 
-// 14. Files injected into the flake directory, private keys included, end in the world-readable
-//     Nix store.
+// 14. Files added to the flake directory, including private keys, end up in the world-readable Nix
+// store.
 
 #[tokio::test(flavor = "multi_thread")]
-async fn defect_14_a_file_for_the_host_is_in_no_store_and_not_on_the_operator() {
+async fn defect_14_a_host_file_is_not_in_any_store_or_on_the_operators_disk() {
     let Some(lab) = Lab::start().await else {
         return;
     };
-    // The search on the host shows it, so no other test may look for the same one.
+    // The key appears in grep's command line on the host, so it must be unique to this test.
     let key = format!("private-key-{}", std::process::id());
     let cluster = &lab.cluster;
     cluster.secret("key", "key", &key).await;

@@ -1,5 +1,5 @@
-//! Obstacles are reported on the configuration, and go away by themselves once they are corrected. No
-//! host is needed for any of it.
+//! Tests that blockers are reported on the configuration and clear automatically once they are
+//! fixed. None of these tests needs a host.
 
 use std::process::Command;
 
@@ -30,7 +30,7 @@ async fn a_machine_that_does_not_exist_is_waited_for() {
 }
 
 #[tokio::test]
-async fn a_missing_secret_is_named_and_nothing_is_applied_before_it_is_there() {
+async fn a_missing_secret_is_reported_and_blocks_the_apply() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
@@ -56,7 +56,7 @@ async fn a_missing_secret_is_named_and_nothing_is_applied_before_it_is_there() {
 }
 
 #[tokio::test]
-async fn a_repository_that_does_not_exist_is_tried_again_until_it_does() {
+async fn a_missing_repository_is_retried_until_it_exists() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
@@ -83,7 +83,7 @@ async fn a_repository_that_does_not_exist_is_tried_again_until_it_does() {
 }
 
 #[tokio::test]
-async fn the_second_configuration_of_a_machine_is_told_who_has_it() {
+async fn a_second_configuration_reports_the_holder_of_the_machine() {
     if git_is_missing() {
         return;
     }
@@ -114,7 +114,7 @@ async fn the_second_configuration_of_a_machine_is_told_who_has_it() {
 }
 
 #[tokio::test]
-async fn what_this_version_does_not_do_is_refused_until_the_spec_changes() {
+async fn an_unsupported_flake_stalls_until_the_spec_changes() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
@@ -145,7 +145,7 @@ async fn a_configuration_whose_machine_is_gone_can_be_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_password_is_told_and_the_right_one_is_taken_at_once() {
+async fn a_wrong_git_password_is_reported_and_a_correct_one_is_used_immediately() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };

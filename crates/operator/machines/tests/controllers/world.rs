@@ -1,4 +1,4 @@
-//! A control plane with the CRDs and the Machine controller, for one test.
+//! A test environment: an API server with the CRDs, and the running controllers.
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -29,7 +29,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 const NAMESPACE: &str = "default";
 const OPERATOR_NAMESPACE: &str = "kube-system";
 
-/// Long enough for a busy machine; nothing waits for it when all is well.
+/// Timeout for every wait, long enough for a busy machine. Passing tests never reach it.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(crate) struct World {
@@ -40,7 +40,7 @@ pub(crate) struct World {
     operator: Option<(JoinHandle<Result<(), nico_machines::Error>>, DropGuard)>,
 }
 
-/// What a test waits for: a condition of this type with this reason.
+/// Expects a condition with this type and reason.
 pub(crate) struct Settled(pub(crate) &'static str, pub(crate) &'static str);
 
 pub(crate) trait Expectation {
@@ -60,7 +60,7 @@ impl<F: Fn(&Machine) -> bool> Expectation for F {
 }
 
 impl World {
-    /// Intervals are long, so that every probe in a test has a cause.
+    /// Starts the environment with long intervals, so that only changes trigger probes.
     pub(crate) async fn start() -> Self {
         Self::start_with(|_| {}).await
     }
@@ -101,12 +101,12 @@ impl World {
         self.operator = Some((running, shutdown.drop_guard()));
     }
 
-    /// Asks the operator to end and waits until it has.
+    /// Requests a graceful shutdown of the operator and waits for it.
     pub(crate) async fn stop_operator(&mut self) {
         let (running, shutdown) = self.operator.take().expect("the operator runs");
         drop(shutdown);
         let outcome = in_time(running).await.expect("the operator does not panic");
-        outcome.expect("the operator ends because it was asked to");
+        outcome.expect("the operator shuts down cleanly");
     }
 
     pub(crate) async fn stop(mut self) {
@@ -164,7 +164,7 @@ impl World {
             Api::namespaced_with(self.client.clone(), NAMESPACE, &resource);
         api.create(&PostParams::default(), &machine)
             .await
-            .expect("anything goes");
+            .expect("the CRD has no schema");
     }
 
     pub(crate) async fn patch(&self, name: &str, patch: Value) {
@@ -187,14 +187,14 @@ impl World {
         self.machines()
             .delete(name, &DeleteParams::default())
             .await
-            .expect("it is there");
+            .expect("the Machine exists");
     }
 
     pub(crate) async fn machine(&self, name: &str) -> Machine {
-        self.machines().get(name).await.expect("it is there")
+        self.machines().get(name).await.expect("the Machine exists")
     }
 
-    /// Waits until the Machine is as expected, and gives it.
+    /// Waits until the Machine meets the expectation, and returns it.
     pub(crate) async fn settle(&self, name: &str, expected: impl Expectation) -> Machine {
         let config = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let mut last = None;
@@ -206,7 +206,7 @@ impl World {
         found.unwrap_or_else(|| panic!("Machine {name} did not become as expected: {last:#?}"))
     }
 
-    /// Waits for an event on the Machine of that name and gives its note.
+    /// Waits for an Event on the named object and returns its note.
     pub(crate) async fn wait_for_event(&self, machine: &str, reason: &str) -> String {
         let events: Api<Event> = Api::namespaced(self.client.clone(), NAMESPACE);
         let found = wait_for(events, watcher::Config::default(), |event| {
@@ -225,8 +225,7 @@ impl World {
         self.wait_for_metrics(|text| text.contains(line)).await;
     }
 
-    /// Metrics have no watch: the page is read again whenever a Machine may have changed, and at
-    /// short intervals.
+    /// Polls the metrics until they match, because they cannot be watched.
     pub(crate) async fn wait_for_metrics(&self, expected: impl Fn(&str) -> bool) {
         let read = || {
             let mut text = String::new();
@@ -247,7 +246,7 @@ impl World {
         );
     }
 
-    /// Takes the schema of Machines away, as an older version of the CRD might have had none.
+    /// Removes the schema from the Machine CRD, as if an older version of the CRD had none.
     pub(crate) async fn accept_any_machine(&self) {
         let api: Api<CustomResourceDefinition> = Api::all(self.client.clone());
         let schema = json!([{
@@ -315,11 +314,11 @@ pub(crate) fn reason_of<'a>(machine: &'a Machine, kind: &str) -> &'a str {
     condition_of(machine, kind).map_or("", |found| &found.reason)
 }
 
-/// Waits for something that must not take long.
+/// Awaits a future and panics on timeout.
 pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(PATIENCE, future)
         .await
-        .expect("it happens in time")
+        .expect("the future completes in time")
 }
 
 /// Starts a server at an address where another one has just stopped.

@@ -1,4 +1,4 @@
-//! Making a host run a system, and asking it how that went.
+//! Activates a system on a host and retrieves the result.
 
 use std::time::{Duration, Instant};
 
@@ -9,19 +9,19 @@ use super::copying::Copied;
 use super::{Run, StepError};
 use crate::nix::host::{self, Activation, Cause, HostState, Record, RecordState};
 
-/// How long the SSH server of a host may be silent. A configuration may have given the host another
-/// address, and it waits no longer than the confirm timeout to be found there.
+/// Timeout for an unresponsive SSH server. It is short because the new system may have changed the
+/// host's address, and NICO must reconnect there within the confirm timeout.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// What a host is asked until it answers.
+/// A request that is repeated until the host responds.
 pub(super) enum Question<'a> {
     Activate(Activation<'a>),
     Confirm(String),
 }
 
 impl Run<'_> {
-    /// Activates the system. A connection that is lost meanwhile, which an activation may well
-    /// bring about, does not end the attempt: the host is asked again how it went.
+    /// Activates the system. Activation often drops the SSH connection, so a lost connection does
+    /// not fail the attempt: NICO reconnects and reads the result.
     pub(super) async fn activate(
         &self,
         copied: Copied,
@@ -42,7 +42,7 @@ impl Run<'_> {
         self.judge(&state)
     }
 
-    /// Asks until there is an answer, over a new connection when one is lost.
+    /// Repeats a request until the host responds, reconnecting whenever the connection is lost.
     pub(super) async fn until_answered(
         &self,
         mut session: Session,
@@ -79,7 +79,7 @@ impl Run<'_> {
         }
     }
 
-    /// Whether what the host remembers of this attempt lets it go on.
+    /// Fails if the host's record of this attempt shows a failure or a rollback.
     pub(super) fn judge(&self, state: &HostState) -> Result<(), StepError> {
         match &state.record {
             Some(record) if record.attempt == self.name() => judge_record(record),

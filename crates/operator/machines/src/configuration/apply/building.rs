@@ -1,4 +1,4 @@
-//! Builds a system, on the operator or on its host.
+//! Builds a system, either locally or on the target host.
 
 use kube::ResourceExt;
 use nico_api::names::StorePath;
@@ -9,15 +9,16 @@ use super::super::workspace::Workspace;
 use super::{Run, StepError};
 
 impl Run<'_> {
-    /// Gives the system, and whether it was built on the host. Only Nix knows all its builders, so it is
-    /// tried here also for a host of another architecture.
+    /// Returns the system and whether it was built on the host. Only Nix knows which remote
+    /// builders are configured, so a local build is tried even for a host with another
+    /// architecture.
     pub(super) async fn build(
         &self,
         derivation: &StorePath,
         installation: &Installation,
         workspace: &Workspace,
     ) -> Result<(StorePath, bool), StepError> {
-        // Whoever installs from scratch has no store to build in yet.
+        // Before a full installation, the host has no Nix store to build in.
         let host_can_build = *installation == Installation::NotWanted;
         if self.world.settings.build_on == BuildOn::Operator || !host_can_build {
             let (nix, root) = (&self.world.nix, workspace.path().join("system"));
@@ -29,7 +30,7 @@ impl Run<'_> {
                     let machine = self.attempt.machine.name_any();
                     tracing::info!(
                         machine,
-                        "no builder for its platform here; it builds its system itself"
+                        "no builder is available for the host's platform; building on the host"
                     );
                 }
                 built => return Ok((built?, false)),
@@ -38,7 +39,7 @@ impl Run<'_> {
         Ok((self.build_on_host(derivation, workspace).await?, true))
     }
 
-    /// Builds where the system will run, from a derivation that is brought there.
+    /// Copies the derivation to the host and builds it there.
     async fn build_on_host(
         &self,
         derivation: &StorePath,

@@ -1,4 +1,4 @@
-//! Letting a host keep what it was made to run, after it was seen to run it.
+//! Confirms an activation, so that the host keeps the new system instead of rolling back.
 
 use std::time::{Duration, Instant};
 
@@ -12,11 +12,11 @@ use super::sessions::RECONNECT;
 use super::{Run, StepError};
 use crate::nix::host::{self, HostState, Record, RecordState};
 
-/// How long a host may take to boot.
+/// Maximum time for a host to boot.
 const BOOTING: Duration = Duration::from_secs(900);
 
 impl Run<'_> {
-    /// Tells the host over a new connection to keep the system, and asks whether it runs.
+    /// Confirms the activation over a new connection and verifies that the host runs the system.
     pub(super) async fn confirm(&mut self, system: &StorePath) -> Result<Applied, StepError> {
         let session = self.reconnect().await?;
         let question = Question::Confirm(self.name());
@@ -37,7 +37,7 @@ impl Run<'_> {
             let is_new_kernel = state.reboot_required == Some(true);
             self.progress.rebooting(is_new_kernel, Timestamp::now());
             self.write().await?;
-            // What failed before the reboot may well not do so any more.
+            // Units that failed before the reboot may be healthy now.
             applied = Applied {
                 failed_units: Vec::new(),
                 remark: None,
@@ -76,14 +76,14 @@ impl Run<'_> {
         }
     }
 
-    /// What the host remembers of a change that it kept.
+    /// Returns the host's record of a confirmed activation of this desired state.
     fn remembered<'a>(&self, state: &'a HostState) -> Option<&'a Record> {
         let record = state.record.as_ref()?;
         let is_own = record.attempt == self.name() || self.is_of_a_sibling(record);
         (is_own && record.state == RecordState::Kept).then_some(record)
     }
 
-    /// Reboots the host, and gives what it runs then.
+    /// Reboots the host and returns its state afterwards.
     async fn reboot(&self, boot: &str) -> Result<HostState, StepError> {
         let started = Instant::now();
         let patience = BOOTING.min(self.world.settings.apply_timeout);
@@ -94,7 +94,7 @@ impl Run<'_> {
         loop {
             looks += 1;
             tokio::time::sleep(RECONNECT.delay(looks, rand::random())).await;
-            // Whatever fails now may do so because the host is just going down or coming up.
+            // Errors are expected while the host shuts down and starts up.
             if let Ok(state) = self.look().await
                 && state.boot.as_deref().is_some_and(|now| now != boot)
             {

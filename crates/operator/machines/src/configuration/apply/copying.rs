@@ -1,4 +1,4 @@
-//! Copies systems and files to a host before it is changed.
+//! Copies the system and the host files to a host before activation.
 
 use kube::ResourceExt;
 use nico_api::condition;
@@ -15,17 +15,17 @@ use super::{Run, StepError};
 use crate::nix::Destination;
 use crate::nix::host::{self, HostState, Record, RecordState};
 
-/// What an activation needs of the step before.
+/// The result of the copy step, which the activation needs.
 pub(super) struct Copied {
     pub(super) session: Session,
-    /// The set of files that goes with the system.
+    /// The name of the file set that is activated with the system.
     pub(super) files: Option<String>,
     /// Whether the host was still booting.
     pub(super) is_booting: bool,
 }
 
 impl Run<'_> {
-    /// Brings the system to the host and touches nothing else there.
+    /// Copies the system to the host without changing anything else there.
     pub(super) async fn stage(
         &self,
         system: &StorePath,
@@ -45,8 +45,8 @@ impl Run<'_> {
         })
     }
 
-    /// Brings the system, unless it was built there, and the files to the host. Gives what the
-    /// activation needs, or nothing when the host needs none.
+    /// Copies the system (unless it was built on the host) and the host files. Returns `None` if no
+    /// activation is needed.
     pub(super) async fn copy(
         &self,
         system: &StorePath,
@@ -60,7 +60,7 @@ impl Run<'_> {
                 let (deadline, redactor) = (self.world.settings.apply_timeout, &self.redactor);
                 state = host::confirm(&session, &earlier.attempt, deadline, redactor).await?;
             }
-            // That it was undone is told before it is tried again.
+            // Report the rollback of the earlier attempt before retrying.
             if let Some(undone) = state.record.as_ref().filter(|it| self.is_of_a_sibling(it))
                 && undone.state == RecordState::RolledBack
             {
@@ -76,7 +76,7 @@ impl Run<'_> {
             self.bring(system, &session, workspace).await?;
         }
         let files = &self.attempt.wanted.files.host;
-        // Without files, an empty set takes the place of what the host shows.
+        // If no files are desired, an empty set replaces the host's current files.
         let files = if files.is_empty() && state.files.is_none() {
             None
         } else {
@@ -90,7 +90,7 @@ impl Run<'_> {
         }))
     }
 
-    /// Copies what the host lacks of the system.
+    /// Copies the store paths of the system that are missing on the host.
     async fn bring(
         &self,
         system: &StorePath,
@@ -104,7 +104,7 @@ impl Run<'_> {
             .await?)
     }
 
-    /// The host, as the programs of Nix reach it.
+    /// Prepares the host as an SSH destination for Nix commands.
     pub(super) async fn destination(
         &self,
         session: &Session,
@@ -115,8 +115,8 @@ impl Run<'_> {
         Ok(Destination::prepare(&target, session, workspace.path()).await?)
     }
 
-    /// Whether the host, which remembers no failure, needs no activation: it runs the system,
-    /// with the files that go with it.
+    /// Returns whether the host already runs the system with the desired files and has no recorded
+    /// failure, so that no activation is needed.
     fn is_done(&self, state: &HostState, system: &StorePath) -> bool {
         let has_failed = state.has_failed && state.current.as_ref() == Some(system);
         !has_failed
@@ -127,7 +127,7 @@ impl Run<'_> {
     fn has_files(&self, state: &HostState) -> bool {
         let wanted = &self.attempt.wanted;
         let status = self.progress.status();
-        // Whatever was begun since the confirmation may have brought other files.
+        // An attempt that started after the last confirmation may have delivered other files.
         let is_confirmed = condition::is_true(&status.conditions, ACTIVATED)
             && status.additional_files_hash.as_ref() == Some(&wanted.files_hash);
         let siblings = delivery::set_of(&self.siblings());
@@ -135,25 +135,26 @@ impl Run<'_> {
         shows_files(state.files.as_deref(), wants_files, is_confirmed, &siblings)
     }
 
-    /// Whether a record is of another attempt for the same wanted state.
+    /// Returns whether a record belongs to another attempt for the same desired state.
     pub(super) fn is_of_a_sibling(&self, record: &Record) -> bool {
         record.attempt.starts_with(&self.siblings()) && record.attempt != self.name()
     }
 
-    /// How the names of all attempts for the same wanted state begin.
+    /// Returns the name prefix shared by all attempts for this desired state.
     fn siblings(&self) -> String {
         let uid = self.configuration.uid().unwrap_or_default();
         attempts_prefix(&uid, &self.attempt.wanted.input_hash)
     }
 }
 
-/// Whether a change that a host remembers has not ended.
+/// Returns whether the recorded activation is still in progress.
 fn is_open(record: &Record) -> bool {
     matches!(record.state, RecordState::Underway | RecordState::Waiting)
 }
 
-/// Whether a host shows the files that are wanted: those that were confirmed, or those that an
-/// attempt for the same wanted state brought, for what was undone is not shown.
+/// Returns whether the host's active file set is the desired one. That is the case if the set was
+/// confirmed, or if an attempt for the same desired state delivered it: a set that was rolled back
+/// is never active.
 fn shows_files(shown: Option<&str>, wants_files: bool, is_confirmed: bool, siblings: &str) -> bool {
     match shown {
         None => !wants_files,
@@ -166,19 +167,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_brought_unless_the_host_shows_them() {
+    fn files_are_delivered_unless_the_desired_set_is_active() {
         let (of_this, of_another) = (Some("sets/uid.aaaa.7.0.x"), Some("sets/uid.bbbb.3.0.x"));
         for (shown, wants_files, is_confirmed, expected) in [
             (None, false, false, true),
             (None, true, false, false),
-            // Somebody removed what was confirmed.
+            // The confirmed files were deleted from the host.
             (None, true, true, false),
-            // The process that brought it was killed before it said so.
+            // The operator was killed after it delivered the set, before it updated the status.
             (of_this, true, false, true),
             (of_this, false, false, true),
             (of_another, true, true, true),
             (of_another, true, false, false),
-            // What is not wanted any more has to go.
+            // Files that are no longer desired must be removed.
             (of_another, false, true, false),
         ] {
             let shows = shows_files(shown, wants_files, is_confirmed, "sets/uid.aaaa.");

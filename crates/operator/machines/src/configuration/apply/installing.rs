@@ -1,4 +1,4 @@
-//! The step that installs a machine from scratch, or finds out how that ended.
+//! The full installation step: installs a machine, or checks the result of an earlier installation.
 
 use std::time::{Duration, Instant};
 
@@ -21,20 +21,20 @@ use crate::facts;
 use crate::nix::anywhere::{self, MARK};
 use crate::nix::{NixError, Tree};
 
-/// How long a machine may take from the reboot that ends an installation until its SSH server
-/// answers: servers test their memory for many minutes.
+/// Maximum time from the installer's final reboot until the SSH server responds. Servers can spend
+/// many minutes on memory tests.
 const BOOT_PATIENCE: Duration = Duration::from_secs(1200);
 
-/// How long a machine that does not answer is waited for when nobody knows what it does.
+/// Maximum wait for an unreachable machine while checking an interrupted installation.
 const FIND_OUT_PATIENCE: Duration = Duration::from_secs(60);
 
-/// How long the machine may take to say what it is.
+/// Timeout for short commands, such as gathering facts.
 const QUESTION_DEADLINE: Duration = Duration::from_secs(60);
 
-/// How long the machine may take to say what is on its disks, which may have to start turning.
+/// Timeout for inspecting the disks, which may have to spin up first.
 const DISKS_DEADLINE: Duration = Duration::from_secs(180);
 
-/// A machine that may be installed: how to reach it, and what it is, for people.
+/// A machine that passed the preflight checks: its connection details and a hardware summary.
 struct Preflight {
     target: Target,
     host_key: PublicKey,
@@ -43,7 +43,7 @@ struct Preflight {
 }
 
 impl Run<'_> {
-    /// What this attempt does about an installation from scratch.
+    /// Decides whether this attempt performs a full installation.
     pub(super) fn installation(&self) -> Installation {
         install::decide(
             self.configuration,
@@ -53,8 +53,8 @@ impl Run<'_> {
         )
     }
 
-    /// Installs the machine, or finds out whether it was installed. After a success it runs what
-    /// was installed, which of an earlier installation may be an earlier system.
+    /// Installs the machine, or checks whether an earlier installation completed. On success the
+    /// machine runs the installed system, which in the second case may be an older one.
     pub(super) async fn install(
         &mut self,
         installation: &Installation,
@@ -73,7 +73,7 @@ impl Run<'_> {
     }
 
     async fn begin(&mut self, workspace: &Workspace) -> Result<(), StepError> {
-        // Whatever can be missing is looked for before the disk is touched.
+        // Check all prerequisites before the disk is erased.
         self.world.nix.installer()?;
         let preflight = self.cancellable(self.preflight()).await?;
         if self.stop.is_cancelled() {
@@ -107,7 +107,7 @@ impl Run<'_> {
             })
     }
 
-    /// Looks whether the machine is the right one and fit for the installer.
+    /// Checks that this is the expected machine and that it meets the installer's requirements.
     async fn preflight(&self) -> Result<Preflight, StepError> {
         let machine = &self.attempt.machine;
         let access = &self.world.access;
@@ -121,9 +121,9 @@ impl Run<'_> {
         let mut summary = install::preflight(machine, &facts)?;
         let seen = look_at_disks(&session).await?;
         if let Some(unseen) = seen.unseen() {
-            summary = format!("{summary}; not looked at: {unseen}");
+            summary = format!("{summary}; not inspected: {unseen}");
         }
-        // Whoever knows when the last one began knows what the disk has.
+        // A user who asks to repeat a recorded installation already knows what is on the disk.
         if self.progress.status().full_install_started_time.is_none() {
             self.refuse_occupied(&seen, &facts)?;
         }
@@ -138,7 +138,8 @@ impl Run<'_> {
         })
     }
 
-    /// Refuses to wipe what this object does not know of and nobody asked to wipe.
+    /// Refuses to erase an installation that this object has no record of, unless the user has
+    /// explicitly requested it.
     fn refuse_occupied(&self, seen: &Disks, facts: &Map<String, Value>) -> Result<(), Refusal> {
         let name_of = |uid: &str| {
             let all = self.world.store.state();
@@ -198,11 +199,11 @@ impl Run<'_> {
             .await
     }
 
-    /// Waits until the machine runs from the disk that this installation wrote. Whatever host
-    /// key it has then is trusted from now on, unless the spec lists the trusted ones.
+    /// Waits until the machine has booted from the disk that this installation wrote. Its host key
+    /// is then pinned, unless the spec lists the trusted keys.
     ///
-    /// A machine that answers without the mark may still be shutting down; with `may_come`
-    /// false, it counts as not installed.
+    /// A machine that responds without the installation marker may still be shutting down. If
+    /// `may_come` is false, it counts as not installed instead.
     async fn await_mark(
         &self,
         began: &Time,
@@ -247,7 +248,7 @@ impl Run<'_> {
         found.is_ok_and(|found| found.is_some_and(|found| found.is_of_same(&self.mark(began))))
     }
 
-    /// What names this installation on the disk that it writes.
+    /// Returns the marker that identifies this installation on the disk.
     fn mark(&self, began: &Time) -> Mark {
         Mark {
             uid: self.configuration.uid().unwrap_or_default(),
@@ -262,14 +263,14 @@ impl Run<'_> {
             kind: EventKind::Normal,
             reason: "InstallStarted",
             action: "Install",
-            note: format!("wipes the disk of Machine {machine} and installs it: {summary}"),
+            note: format!("erasing the disk of Machine {machine} and installing NixOS: {summary}"),
         };
         let events = &self.world.context.events;
         events.publish(self.configuration, event).await;
     }
 }
 
-/// What is installed on the disks of the machine.
+/// Detects the systems that are installed on the machine's disks.
 async fn look_at_disks(session: &Session) -> Result<Disks, StepError> {
     let said = session
         .run_as_root(disks::COMMAND, disks::SCRIPT.as_bytes(), DISKS_DEADLINE)
@@ -278,13 +279,13 @@ async fn look_at_disks(session: &Session) -> Result<Disks, StepError> {
     Disks::read(&said.stdout).ok_or_else(|| {
         let stderr = String::from_utf8_lossy(&said.stderr).trim().to_owned();
         StepError::Preflight(format!(
-            "the script that looks at its disks ended early (status {}): {stderr}",
+            "the disk inspection script exited early (exit code {}): {stderr}",
             said.status
         ))
     })
 }
 
-/// The time as the API keeps it.
+/// Truncates a time to seconds, the precision of the Kubernetes API.
 fn whole_seconds(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }

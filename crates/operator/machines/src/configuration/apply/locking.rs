@@ -1,4 +1,4 @@
-//! Keeps an attempt from changing a host while a disruptive operation runs on it.
+//! Prevents an attempt from changing a host while a disruptive MachineOperation runs on it.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use crate::operation::running_disruption;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Run<'_> {
-    /// Waits until no operation runs on the host. None starts until the lock is dropped.
+    /// Waits until no disruptive operation runs on the host. None can start until the lock is
+    /// dropped.
     pub(super) async fn lock_host(&mut self) -> Result<HostLock, StepError> {
         let (world, machine) = (self.world, &self.attempt.machine);
         let mut reported = None;

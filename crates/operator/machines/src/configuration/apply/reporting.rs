@@ -1,4 +1,4 @@
-//! Writes the progress of a long step into status and log.
+//! Reports the progress of a long-running step in the status and the log.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::Run;
 
-/// Between two writes, and before the first: a short step costs none.
+/// Interval between status writes. It also precedes the first write, so short steps cause none.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
-    /// Does `work`, and reports what it tells meanwhile. The next write of the status takes that away.
+    /// Runs `work` and reports its progress messages. The next status write clears the message.
     pub(super) async fn reporting<T>(&self, work: impl Future<Output = T>) -> T {
         let done = CancellationToken::new();
         let mut told = self.tell.subscribe();
@@ -22,7 +22,7 @@ impl Run<'_> {
             let _done = done.drop_guard_ref();
             work.await
         });
-        // A write is not cut off: it could overtake that of the next step.
+        // Never cancel a write in flight: it could arrive after the write of the next step.
         let report = async {
             while done.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
                 if told.has_changed().unwrap_or_default() {
@@ -51,7 +51,7 @@ impl Run<'_> {
         )
         .await
         {
-            tracing::debug!(%error, "progress not written");
+            tracing::debug!(%error, "cannot write the progress to the status");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Sessions to the host of an attempt.
+//! Opens SSH sessions to the host of an attempt.
 
 use std::time::{Duration, Instant};
 
@@ -13,21 +13,20 @@ use super::super::delivery;
 use super::{Run, StepError};
 use crate::nix::host::{self, HostState};
 
-/// How often a host that went away is looked for again.
+/// Backoff between attempts to reconnect to a host.
 pub(super) const RECONNECT: Backoff = Backoff {
     base: Duration::from_millis(500),
     max: Duration::from_secs(5),
 };
 
-/// How much longer than it waits for a confirmation a host may take to go back, and to be
-/// reached again.
+/// Time that a host gets, on top of the confirm timeout, to roll back and become reachable again.
 const GOING_BACK: Duration = Duration::from_secs(60);
 
-/// How long the API may take to say where a machine is, for which a host waits.
+/// Timeout for reading the Machine. It is short because the host may be waiting for a confirmation.
 const READ: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
-    /// What the host runs, over a connection of its own.
+    /// Reads the state of the host over a new connection.
     pub(super) async fn look(&self) -> Result<HostState, StepError> {
         let session = self.connect().await?;
         let state = host::inspect(&session).await?;
@@ -41,8 +40,9 @@ impl Run<'_> {
         access.connect(&machine, &Deadlines::default()).await
     }
 
-    /// The machine as its object is now: a configuration may give the host another address, which
-    /// somebody then writes there. While the API does not say, what was known when the attempt began.
+    /// Reads the current Machine, because a configuration can change the host's address and a user
+    /// may then update the spec. If the API server does not respond, returns the Machine as it was
+    /// at the start of the attempt.
     pub(super) async fn machine(&self) -> Machine {
         let known = &self.attempt.machine;
         let namespace = known.namespace().unwrap_or_default();
@@ -53,7 +53,7 @@ impl Run<'_> {
         }
     }
 
-    /// A new session, for which the host has as long as it may take to go back.
+    /// Opens a new session, retrying for as long as a rollback could take.
     pub(super) async fn reconnect(&self) -> Result<Session, ConnectError> {
         let started = Instant::now();
         let patience = self.attempt.wanted.request.confirm_timeout + GOING_BACK;
@@ -72,21 +72,21 @@ impl Run<'_> {
         }
     }
 
-    /// Lets the host forget what was told, and the files that were brought for it. One that
-    /// cannot be reached now tells it once more.
+    /// Deletes a reported attempt's record and unused files from the host. If the host is
+    /// unreachable, the record stays and is reported again later.
     pub(super) async fn acknowledge(&self, attempt: &str) {
         let Ok(session) = self.connect().await else {
             return;
         };
         if let Err(error) = host::forget(&session, attempt).await {
             let machine = self.attempt.machine.name_any();
-            tracing::warn!(machine, %error, "record left on the host");
+            tracing::warn!(machine, %error, "cannot remove the attempt's record from the host");
         }
         if !self.progress.status().host_files.is_empty()
             && let Err(error) = delivery::tidy(&session).await
         {
             let machine = self.attempt.machine.name_any();
-            tracing::warn!(machine, %error, "files of the attempt left on the host");
+            tracing::warn!(machine, %error, "cannot remove the attempt's files from the host");
         }
         session.close().await;
     }

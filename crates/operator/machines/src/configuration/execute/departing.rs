@@ -1,4 +1,5 @@
-//! A machine that leaves its cluster: Kubernetes ends on it first, and it is looked at last.
+//! Actions for a machine that leaves its cluster: stop Kubernetes first, and check for leftovers
+//! last.
 
 use kube::ResourceExt;
 use nico_api::{Machine, NixosConfiguration};
@@ -11,13 +12,13 @@ use super::super::progress::Progress;
 use super::{ExecuteError, held_up, report};
 use crate::departure::{self, DepartureError};
 
-/// Why a machine cannot leave its cluster yet.
+/// An error that prevents a machine from leaving its cluster.
 #[derive(Debug, thiserror::Error)]
 pub(in super::super) enum LeaveError {
-    /// It cannot be reached.
+    /// The machine is unreachable.
     #[error("cannot reach the machine: {0}")]
     Connect(#[from] ConnectError),
-    /// It refused.
+    /// A command failed on the machine.
     #[error(transparent)]
     Departure(#[from] DepartureError),
 }
@@ -31,7 +32,7 @@ impl Categorized for LeaveError {
     }
 }
 
-/// Ends Kubernetes on the machine and keeps it from starting, or says why that cannot be done.
+/// Stops Kubernetes on the machine and prevents it from starting. Reports a failure in the status.
 pub(super) async fn stop(
     world: &World,
     configuration: &NixosConfiguration,
@@ -58,7 +59,7 @@ pub(super) async fn stop(
         reason: "KubernetesStopped",
         action: "Remove",
         note: format!(
-            "Kubernetes does not run on Machine {} until this configuration is off it",
+            "Kubernetes is stopped on Machine {} until this configuration is removed from it",
             machine.name_any()
         ),
     };
@@ -66,8 +67,8 @@ pub(super) async fn stop(
     Ok(())
 }
 
-/// Gives what a cluster left on the machine, on which Kubernetes may start again, or says why
-/// that cannot be told.
+/// Allows Kubernetes to start again and returns the cluster's leftovers on the machine. Reports a
+/// failure in the status.
 pub(super) async fn leave(
     world: &World,
     configuration: &NixosConfiguration,
@@ -90,8 +91,8 @@ pub(super) async fn leave(
     }
 }
 
-/// Lets Kubernetes start again on a machine that is given up, as far as it can be reached: a
-/// reboot does the same.
+/// Allows Kubernetes to start again on a machine that is released by force. This is best effort,
+/// because a reboot has the same effect.
 pub(super) async fn allow(world: &World, configuration: &NixosConfiguration, machine: &Machine) {
     let status = configuration.status.as_ref();
     if status.and_then(|status| status.kubernetes_stopped) != Some(true) {
@@ -103,7 +104,7 @@ pub(super) async fn allow(world: &World, configuration: &NixosConfiguration, mac
     };
     if let Err(error) = departure::allow_kubernetes(&session).await {
         let machine = machine.name_any();
-        tracing::warn!(machine, %error, "Kubernetes is still kept from starting on the host");
+        tracing::warn!(machine, %error, "cannot allow Kubernetes to start again on the host");
     }
     session.close().await;
 }

@@ -1,5 +1,5 @@
-//! Detects what is installed on disks before they are wiped: the script, and its output. Labels and
-//! contents of disks are not trusted.
+//! Detects installed systems before disks are erased: provides the script and parses its output.
+//! Disk labels and contents are untrusted input.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,33 +9,33 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::written;
 
-/// The script, for [`COMMAND`].
+/// The inspection script, to be run with [`COMMAND`].
 pub(in super::super) const SCRIPT: &str = include_str!("disks.sh");
 
-/// Reads [`SCRIPT`] from its standard input. Where that is possible, its mounts are its own and go
-/// with it, however it ends.
+/// Runs [`SCRIPT`] from standard input. If possible, it uses a private mount namespace, so that the
+/// script's mounts disappear even if it is killed.
 pub(in super::super) const COMMAND: &str = "sh -c 'if unshare -m true 2>/dev/null; \
      then exec unshare -m sh -s own; else exec sh -s; fi'";
 
-/// The longest text that is taken over from a disk, in characters.
+/// Maximum length of a string read from a disk, in characters.
 const MAX_TEXT: usize = 100;
 
-/// No more findings are kept, whatever a machine prints.
+/// Maximum number of findings that are kept, regardless of the size of the output.
 const MAX_FINDINGS: usize = 64;
 
-/// What NICO writes on a disk that it installs, in one line.
+/// The one-line marker file that NICO writes to a disk that it installs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in super::super) struct Mark {
     /// The `uid` of the NixosConfiguration.
     pub(in super::super) uid: String,
-    /// When the installation began, as in its status.
+    /// The start time of the installation, as in the status.
     pub(in super::super) began: String,
-    /// Its namespace and name; marks of earlier versions do not have them.
+    /// The NixosConfiguration's namespace and name. Absent in markers written by earlier versions.
     pub(in super::super) object: Option<String>,
 }
 
 impl Mark {
-    /// Reads a mark; `None` for what is none.
+    /// Parses a marker. Returns `None` if it is malformed.
     pub(in super::super) fn read(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
         let (uid, began) = (words.next()?, words.next()?);
@@ -54,7 +54,7 @@ impl Mark {
         })
     }
 
-    /// Whether both are of the same installation.
+    /// Returns whether both markers identify the same installation.
     pub(in super::super) fn is_of_same(&self, other: &Self) -> bool {
         self.uid == other.uid && self.began == other.began
     }
@@ -70,46 +70,46 @@ impl fmt::Display for Mark {
     }
 }
 
-/// A system that is installed.
+/// An operating system installed on a disk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct System {
-    /// What it calls itself.
+    /// The name that the system reports.
     pub(super) name: String,
-    /// Since when it is there, by the clock of the machine.
+    /// The installation time, according to the machine's clock.
     pub(super) since: Timestamp,
-    /// Whether it is the one that runs.
+    /// Whether this is the running system.
     pub(super) runs: bool,
 }
 
-/// What one disk has.
+/// The findings for one disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Disk {
-    /// Its name in `/dev`; empty when it is not known.
+    /// The device name in `/dev`, or empty if unknown.
     pub(super) name: String,
-    /// The files that say that NICO installed it: when each was written, and what it says.
+    /// The installation markers, each with its modification time and parsed content.
     pub(super) marks: Vec<(Timestamp, Option<Mark>)>,
-    /// The systems on it.
+    /// The installed systems.
     pub(super) systems: BTreeSet<System>,
 }
 
-/// What was seen on the disks of a machine.
+/// The result of inspecting a machine's disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in super::super) struct Disks {
     /// Seconds since the machine booted.
     pub(super) uptime: i64,
-    /// Those with something on them.
+    /// The disks that have a marker or a system.
     pub(super) disks: Vec<Disk>,
-    /// Devices that could not be looked at, with what they are.
+    /// The devices that could not be inspected, each with its type.
     pub(super) unseen: Vec<String>,
 }
 
 impl Disks {
-    /// What could not be looked at, for people.
+    /// Lists the devices that could not be inspected, for messages.
     pub(in super::super) fn unseen(&self) -> Option<String> {
         (!self.unseen.is_empty()).then(|| self.unseen.join(", "))
     }
 
-    /// Reads what [`SCRIPT`] printed; `None` when its end is missing.
+    /// Parses the output of [`SCRIPT`]. Returns `None` if it is truncated.
     pub(in super::super) fn read(output: &[u8]) -> Option<Self> {
         let output = String::from_utf8_lossy(output);
         let mut seen = Self::default();
@@ -120,7 +120,7 @@ impl Disks {
                 ["uptime", seconds] => seen.uptime = seconds.parse().unwrap_or_default(),
                 ["mark", disk, changed, content @ ..] => {
                     let mark = Mark::read(&content.join(" "));
-                    // A file whose time cannot be read is a mark all the same.
+                    // A marker with an unreadable time still counts.
                     let changed = time(changed).unwrap_or(Timestamp::UNIX_EPOCH);
                     if let Some(disk) = seen.disk(disk)
                         && !disk.marks.contains(&(changed, mark.clone()))
@@ -171,12 +171,12 @@ fn text(value: &str) -> String {
     printable.take(MAX_TEXT).collect()
 }
 
-/// A type as `blkid` names it, for people.
+/// Converts a `blkid` type to a human-readable description.
 fn told(kind: &str) -> &str {
     match kind {
-        "LVM2_member" => "LVM that is not active",
+        "inactive LVM" => "LVM that is not active",
         "crypto_LUKS" | "BitLocker" => "encrypted",
-        "linux_raid_member" => "RAID that is not assembled",
+        "unassembled RAID" => "RAID that is not assembled",
         "zfs_member" => "ZFS",
         other => other,
     }

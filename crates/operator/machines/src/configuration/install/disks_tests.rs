@@ -1,4 +1,4 @@
-//! The script on file systems that are not mounted, and what is made of its words.
+//! Tests the inspection script on unmounted file systems, and the parser of its output.
 
 use std::fs;
 use std::io::Write;
@@ -10,14 +10,14 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// Runs a program that has to succeed, and gives what it printed.
+/// Runs a command that must succeed and returns its output.
 fn run(program: &str, arguments: &[&Path]) -> String {
     let output = Command::new(program).args(arguments).output().unwrap();
     assert!(output.status.success(), "{program}: {output:?}");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-/// Runs the script by the shell that a command starts.
+/// Runs the script in the shell that `shell` starts.
 fn look(shell: &mut Command) -> Disks {
     let mut child = shell
         .stdin(Stdio::piped())
@@ -31,7 +31,7 @@ fn look(shell: &mut Command) -> Disks {
     Disks::read(&output.stdout).unwrap_or_else(|| panic!("{output:?}"))
 }
 
-/// A file as a block device, for as long as this lives.
+/// A loop device, detached on drop.
 struct Loop(PathBuf);
 
 impl Loop {
@@ -47,14 +47,14 @@ impl Drop for Loop {
     }
 }
 
-/// A machine that runs from memory, whose disk `sda` has these files in its one partition.
+/// A simulated machine booted from an installer. Its disk `sda` has one partition.
 struct Installer {
     directory: TempDir,
     _partition: Loop,
 }
 
 impl Installer {
-    /// `None`, said loudly, where there are no loop devices.
+    /// Returns `None` and reports the test as skipped if loop devices are unavailable.
     fn new(fill: impl FnOnce(&Path)) -> Option<Self> {
         let can_loop = Command::new("losetup").arg("--find").output();
         let is_root = rustix::process::geteuid().is_root();
@@ -127,7 +127,7 @@ fn nixos(root: &Path) {
         "u 2026-01-31T12:00:00Z default/web\n",
     );
     write("nix/store/aaa-nixos/nixos-version", "25.05.1234");
-    // As NixOS has it: these links lead out of a file system that is not the root.
+    // As on NixOS, these links are absolute, so they point outside a file system mounted elsewhere.
     symlink("/etc/static/os-release", root.join("etc/os-release")).unwrap();
     let profiles = root.join("nix/var/nix/profiles");
     fs::create_dir_all(&profiles).unwrap();
@@ -136,7 +136,7 @@ fn nixos(root: &Path) {
 }
 
 #[test]
-fn what_is_on_a_disk_that_is_not_mounted_is_seen_and_nothing_is_written() {
+fn an_unmounted_disk_is_inspected_without_writing_to_it() {
     let Some(installer) = Installer::new(nixos) else {
         return;
     };
@@ -153,7 +153,7 @@ fn what_is_on_a_disk_that_is_not_mounted_is_seen_and_nothing_is_written() {
 }
 
 #[test]
-fn without_mounts_of_its_own_it_says_what_it_did_not_look_at() {
+fn without_a_mount_namespace_uninspected_devices_are_reported() {
     let Some(installer) = Installer::new(nixos) else {
         return;
     };
@@ -162,7 +162,7 @@ fn without_mounts_of_its_own_it_says_what_it_did_not_look_at() {
 }
 
 #[test]
-fn marks_are_read_and_told_apart() {
+fn markers_are_parsed_and_compared() {
     let mark = Mark::read("a-1 2026-01-31T12:00:00Z default/web\n").unwrap();
     assert_eq!(mark.object.as_deref(), Some("default/web"));
     let of_earlier_version = Mark::read("a-1 2026-01-31T12:00:00Z\n").unwrap();
@@ -175,7 +175,7 @@ fn marks_are_read_and_told_apart() {
 }
 
 #[test]
-fn what_a_disk_calls_itself_is_bounded_and_an_end_is_needed() {
+fn system_names_are_bounded_and_truncated_output_is_rejected() {
     let name = format!("A\u{1b}[31m{}", "x".repeat(1000));
     let printed = format!("system\tsda\t5\trunning\t{name}\tmore\nend\n");
     let seen = Disks::read(printed.as_bytes()).unwrap();

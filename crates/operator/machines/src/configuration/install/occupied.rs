@@ -1,9 +1,9 @@
-//! Disks with something on them that nobody asked to wipe. Pure.
+//! Protects existing installations from being erased by accident. Performs no I/O.
 //!
-//! An object that knows of no installation may be new, or may have lost its status: it was
-//! restored from a backup, copied to another API, made anew. So the disks are asked as well.
-//! Everything that was there when the machine was first probed may be wiped, except what NICO put
-//! there.
+//! An object whose status records no installation may be new, or it may have lost its status
+//! because it was restored from a backup, copied to another cluster or recreated. The disks are
+//! therefore checked too. Any system that existed when the machine was first probed may be erased,
+//! unless NICO installed it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -17,34 +17,37 @@ use serde_json::{Map, Value};
 use super::disks::{Disk, Disks, Mark, System};
 use super::{describe_disk, repeat_wish, written};
 
-/// Disks that are not wiped before somebody asks for it.
+/// An error for disks that may only be erased on explicit request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{}, and spec.fullInstall would wipe it; nothing was touched. If NixOS is on it and is to stay, set spec.fullInstall to false; to wipe it, annotate this object with {REPEAT_FULL_INSTALL}={wish}",
+    "{}, and spec.fullInstall would erase it; nothing was changed. To keep an existing NixOS \
+     installation, set spec.fullInstall to false; to erase the disk, annotate this object with \
+     {REPEAT_FULL_INSTALL}={wish}",
     disks.join("; ")
 )]
 pub(in super::super) struct Occupied {
-    /// A sentence for each thing that is there.
+    /// One description for each installation that was found.
     disks: Vec<String>,
-    /// The value of the annotation that asks for the installation: the time of the newest.
+    /// The annotation value that permits the installation: the time of the newest finding.
     wish: String,
 }
 
-/// What is known beside what was seen on the disks.
+/// The inputs of [`check`] other than the disk findings.
 pub(in super::super) struct Circumstances<'a, N> {
     pub(in super::super) configuration: &'a NixosConfiguration,
     pub(in super::super) machine: &'a Machine,
-    /// The facts that were gathered just now.
+    /// Freshly gathered facts.
     pub(in super::super) facts: &'a Map<String, Value>,
-    /// The namespace and name of the NixosConfiguration with a `uid`, if there is one.
+    /// Looks up the namespace and name of a NixosConfiguration by its `uid`.
     pub(in super::super) name_of: N,
     pub(in super::super) now: Timestamp,
 }
 
-/// Whether the disks may be wiped.
+/// Checks whether the disks may be erased.
 ///
 /// # Errors
-/// [`Occupied`], unless the user asked for the installation by naming the newest thing there.
+/// Returns [`Occupied`] if a protected installation exists, unless the annotation matches the time
+/// of the newest one.
 pub(in super::super) fn check<N>(
     seen: &Disks,
     circumstances: &Circumstances<'_, N>,
@@ -81,7 +84,8 @@ where
                 found.push((
                     system.since,
                     format!(
-                        "{named} has {}, which was installed at {}, after this machine was first looked at ({})",
+                        "{named} has {}, which was installed at {}, after this machine was \
+                         first probed ({})",
                         system.name,
                         written(&Time(system.since)),
                         written(&Time(first)),
@@ -101,7 +105,7 @@ where
     Err(Occupied { disks, wish })
 }
 
-/// When the facts of a machine were first gathered.
+/// Returns the time at which the machine's facts were first gathered.
 fn first_look(machine: &Machine) -> Option<Timestamp> {
     let conditions = &machine.status.as_ref()?.conditions;
     condition::find(conditions, HARDWARE_INSPECTED)
@@ -109,8 +113,8 @@ fn first_look(machine: &Machine) -> Option<Timestamp> {
         .map(|inspected| inspected.last_transition_time.0)
 }
 
-/// Whether a system came after the first look. One that runs since before that did not, whatever
-/// the clock of the machine said when it was installed.
+/// Returns whether a system was installed after the first probe. A system that has been running
+/// since before that probe is never new, even if a wrong clock gave it a later installation time.
 fn is_new(system: &System, disk: &Disk, first_look: Timestamp, booted: Timestamp) -> bool {
     let runs = |other: &System| other.runs && other.since == system.since;
     let was_seen = disk.systems.iter().any(runs) && booted <= first_look;
@@ -129,17 +133,17 @@ fn named(disk: &Disk, facts: &Map<String, Value>) -> String {
     }
 }
 
-/// Who installed a disk, as its mark says.
+/// Describes who installed a disk, according to its marker.
 fn installer<N>(mark: Option<&Mark>, circumstances: &Circumstances<'_, N>) -> String
 where
     N: Fn(&str) -> Option<String>,
 {
     let Some(mark) = mark else {
-        return "NICO (its mark /var/lib/nio/installation cannot be read)".to_owned();
+        return "NICO (its marker /var/lib/nio/installation cannot be read)".to_owned();
     };
     let me = circumstances.configuration;
     if me.uid().as_deref() == Some(mark.uid.as_str()) {
-        return "this object, whose status was lost since,".to_owned();
+        return "this object (whose status has since been lost)".to_owned();
     }
     let name = mark.object.clone();
     match name.or_else(|| (circumstances.name_of)(&mark.uid)) {
@@ -151,7 +155,7 @@ where
     }
 }
 
-/// The namespace and name of an object, as a mark has them.
+/// Returns `namespace/name`, as written in a marker.
 pub(in super::super) fn full_name(configuration: &NixosConfiguration) -> String {
     let namespace = configuration.namespace().unwrap_or_default();
     format!("{namespace}/{}", configuration.name_any())
@@ -173,7 +177,7 @@ mod tests {
         Timestamp::from_second(1_769_817_600 + hours * HOUR).unwrap()
     }
 
-    /// Which was first looked at then.
+    /// Returns a Machine that was first probed at the given time.
     fn machine(first_look: Option<Timestamp>) -> Machine {
         let inspected = first_look.map(|time| Condition {
             type_: HARDWARE_INSPECTED.to_owned(),
@@ -202,7 +206,8 @@ mod tests {
         web
     }
 
-    /// What is said of disks that print this, at 12 o'clock, of a machine that runs for an hour.
+    /// Returns the error for this script output, checked at 12:00 on a machine with one hour of
+    /// uptime.
     fn said(printed: &str, first_look: Option<i64>, wish: Option<&str>) -> Option<String> {
         let facts = json!({"storage": {"disks": [{
             "name": "sda", "sizeBytes": 512_110_190_592_u64, "model": "Samsung", "serial": "S6",
@@ -231,11 +236,11 @@ mod tests {
     }
 
     #[test]
-    fn what_nico_installed_is_kept_and_named() {
+    fn an_installation_by_nico_is_protected_and_its_owner_is_named() {
         let cases = [
             (
                 format!("{UID} 2026-01-31T01:00:00Z default/web"),
-                "this object, whose status was lost since, installed at 2026-01-31T01:00:00Z",
+                "this object (whose status has since been lost) installed at 2026-01-31T01:00:00Z",
             ),
             (
                 "other 2026-01-31T01:00:00Z default/web".to_owned(),
@@ -245,7 +250,7 @@ mod tests {
                 "other 2026-01-31T01:00:00Z lab/db".to_owned(),
                 "NixosConfiguration lab/db installed",
             ),
-            // Marks of earlier versions have no name.
+            // Markers written by earlier versions have no name.
             (
                 "known 2026-01-31T01:00:00Z".to_owned(),
                 "NixosConfiguration default/old installed",
@@ -260,7 +265,7 @@ mod tests {
             ),
         ];
         for (content, expected) in cases {
-            // Also on a machine that was never looked at.
+            // The result is the same for a machine that was never probed.
             for first_look in [None, Some(0), Some(11)] {
                 let said = said(&mark(&content), first_look, None).unwrap();
                 assert!(said.contains(expected), "{said}");
@@ -271,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn the_annotation_that_names_the_newest_thing_asks_for_the_installation() {
+    fn the_annotation_must_match_the_newest_installation() {
         let one = mark("a 2026-01-31T01:00:00Z lab/db");
         let two = format!("{one}mark\tsdb\t0\tb 2026-01-31T03:00:00Z lab/db\n");
         let (first, second) = ("2026-01-31T01:00:00Z", "2026-01-31T03:00:00Z");
@@ -294,14 +299,14 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_system_is_wiped_unless_it_came_after_the_first_look() {
+    fn a_foreign_system_is_erased_unless_installed_after_the_first_probe() {
         let (runs, lies) = (true, false);
         // The machine booted at 11 o'clock.
         let table = [
-            ("nothing is known of the machine", None, 9, runs, false),
-            ("it was there", Some(10), 9, runs, false),
+            ("never probed", None, 9, runs, false),
+            ("installed before the first probe", Some(10), 9, runs, false),
             (
-                "it was there, beside an installer",
+                "installed before the first probe, booted from an installer",
                 Some(10),
                 9,
                 lies,
@@ -310,7 +315,7 @@ mod tests {
             ("installed since", Some(8), 9, runs, true),
             ("installed since, by hand", Some(8), 9, lies, true),
             (
-                "looked at since it runs, with a wrong clock",
+                "running since before the first probe, with a wrong clock",
                 Some(11),
                 20,
                 runs,
@@ -328,8 +333,8 @@ mod tests {
         let said = said(&system("Debian GNU/Linux 12", 9, true), Some(8), None).unwrap();
         assert!(
             said.contains(
-                "has Debian GNU/Linux 12, which was installed at 2026-01-31T09:00:00Z, after this \
-                 machine was first looked at (2026-01-31T08:00:00Z)"
+                "has Debian GNU/Linux 12, which was installed at 2026-01-31T09:00:00Z, after \
+                 this machine was first probed (2026-01-31T08:00:00Z)"
             ),
             "{said}"
         );

@@ -1,7 +1,8 @@
-//! Removes a configuration that is being deleted from its machine.
+//! Plans the removal of a deleted configuration from its machine.
 //!
-//! Of a control plane, the Node is gone by then: Kubernetes is ended on the machine before
-//! anything else, so that it does not join anew, and stays so until the machine is given back.
+//! For a control plane node, the Node has already been deleted at this point. Kubernetes is
+//! therefore stopped on the machine first, so that it does not rejoin the cluster, and it stays
+//! stopped until the Machine is released.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use super::super::wanted::Purpose;
 use super::{Action, Plan, Rhythm, attempt, blocked, is_of, progress, ready_to_start, status};
 use crate::claim::Holder;
 
-/// What to do about a configuration that is being deleted, and that waits for this controller.
+/// Plans the actions for a configuration that is being deleted and still has the finalizer.
 pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
     let touched = status(configuration).is_some_and(touched_the_host);
@@ -49,7 +50,9 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
     if is_forced(configuration) {
         let name = configuration.name_any();
         return release(touched.then(|| {
-            format!("NixosConfiguration {name} was given up by force; the host still carries it")
+            format!(
+                "NixosConfiguration {name} was removed by force; its system is still on the host"
+            )
         }));
     }
     let stop = Action::StopKubernetes {
@@ -88,7 +91,7 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
         .iter()
         .any(|action| matches!(action, Action::Apply(_)))
     {
-        // A reboot since then has taken the stop back.
+        // Stop Kubernetes again, because a reboot would have allowed it to start.
         if leads_a_cluster(configuration) {
             plan.actions.insert(0, stop);
         }
@@ -97,8 +100,8 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
     plan
 }
 
-/// Whether Kubernetes has to be ended on the machine before it is even asked what should run
-/// there: k3s, for one, is back in five seconds.
+/// Returns whether Kubernetes must be stopped before the desired state is even resolved. This is
+/// urgent because k3s, for example, restarts within five seconds.
 pub(in super::super) fn stops_kubernetes_first(
     configuration: &NixosConfiguration,
     machine: &Machine,

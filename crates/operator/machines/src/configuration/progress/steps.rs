@@ -6,10 +6,10 @@ use nico_api::nixos_configuration::conditions::{
 };
 use nico_api::reason::ConfigurationReason;
 
-/// The conditions of the steps, in their order.
+/// The condition types of the steps, in order.
 pub(super) const STEPS: [&str; 5] = [SOURCE_READY, EVALUATED, BUILT, COPIED, ACTIVATED];
 
-/// The condition in which a step shows.
+/// Returns the condition type that reports a step.
 pub(super) fn condition_of(step: Step) -> &'static str {
     match step {
         Step::Source | Step::Files => SOURCE_READY,
@@ -20,7 +20,7 @@ pub(super) fn condition_of(step: Step) -> &'static str {
     }
 }
 
-/// What is said of a step that is done.
+/// Returns the reason for the condition of a completed step.
 pub(super) fn success_of(kind: &str) -> ConfigurationReason {
     match kind {
         SOURCE_READY => ConfigurationReason::Resolved,
@@ -31,17 +31,17 @@ pub(super) fn success_of(kind: &str) -> ConfigurationReason {
     }
 }
 
-/// What is said of a step under way.
+/// Returns the message for a step in progress.
 pub(super) fn doing(step: Step) -> &'static str {
     match step {
-        Step::Source => "the commit is being fetched",
-        Step::Files => "the additional files are being put in",
-        Step::Evaluate => "the flake output is being evaluated",
-        Step::Build => "the system is being built",
-        Step::Install => "the machine is looked at before it is installed from scratch",
-        Step::Copy => "the closure is being copied to the host",
-        Step::Activate => "the system is being activated",
-        Step::Confirm => "the host is being asked over a new connection",
-        Step::Record => "the result is being recorded",
+        Step::Source => "fetching the commit",
+        Step::Files => "adding the additional files",
+        Step::Evaluate => "evaluating the flake output",
+        Step::Build => "building the system",
+        Step::Install => "inspecting the machine before the full installation",
+        Step::Copy => "copying the closure to the host",
+        Step::Activate => "activating the system",
+        Step::Confirm => "confirming the activation over a new SSH connection",
+        Step::Record => "recording the result",
     }
 }

@@ -41,7 +41,7 @@ fn applied() -> Applied {
     }
 }
 
-/// Type, status and reason of every condition of a step, and of Ready.
+/// Returns the type, status and reason of each step's condition and of `Ready`.
 fn shown(progress: &Progress) -> Vec<String> {
     STEPS
         .into_iter()
@@ -52,7 +52,7 @@ fn shown(progress: &Progress) -> Vec<String> {
 }
 
 #[test]
-fn a_step_under_way_shows_what_is_done_and_what_is_still_to_come() {
+fn conditions_show_completed_current_and_pending_steps() {
     let mut progress = started();
     progress.enter(Step::Build, at(101));
     assert_eq!(
@@ -70,11 +70,11 @@ fn a_step_under_way_shows_what_is_done_and_what_is_still_to_come() {
 }
 
 #[test]
-fn the_host_counts_as_touched_from_the_moment_before_it_is() {
+fn the_host_counts_as_touched_once_activation_starts() {
     let mut progress = started();
     progress.enter(Step::Activate, at(101));
     assert!(touched_the_host(progress.status()));
-    // A later attempt that does not get so far does not change that.
+    // A later attempt that stops earlier does not reset this.
     progress.start(&wanted(), at(200), 0, at(200));
     assert!(touched_the_host(progress.status()));
 }
@@ -100,7 +100,7 @@ fn a_failure_shows_in_its_step_and_in_ready_and_is_counted() {
 }
 
 #[test]
-fn a_rollback_shows_in_the_activation_whichever_step_found_out() {
+fn a_rollback_is_reported_in_the_activated_condition_from_any_step() {
     let mut progress = started();
     for (step, rollbacks) in [(Step::Confirm, 1), (Step::Copy, 2)] {
         progress.start(&wanted(), at(100), 0, at(100));
@@ -121,7 +121,7 @@ fn a_rollback_shows_in_the_activation_whichever_step_found_out() {
 }
 
 #[test]
-fn a_success_is_recorded_whole() {
+fn a_success_updates_all_status_fields() {
     let mut progress = started();
     progress.succeed(&wanted(), &applied(), at(110));
     assert!(shown(&progress).iter().all(|line| line.contains("=True")));
@@ -133,7 +133,7 @@ fn a_success_is_recorded_whole() {
 }
 
 #[test]
-fn what_was_not_perfect_stays_in_the_messages_until_a_reboot() {
+fn activation_warnings_stay_in_the_messages_until_a_reboot() {
     let mut progress = started();
     let applied = Applied {
         reboot_required: Some(true),
@@ -167,7 +167,7 @@ fn what_was_not_perfect_stays_in_the_messages_until_a_reboot() {
 }
 
 #[test]
-fn the_host_counts_as_touched_from_the_moment_before_it_is_installed() {
+fn the_host_counts_as_touched_once_the_installation_starts() {
     let mut progress = started();
     progress.enter(Step::Install, at(101));
     assert!(!touched_the_host(progress.status()));
@@ -180,7 +180,7 @@ fn the_host_counts_as_touched_from_the_moment_before_it_is_installed() {
 }
 
 #[test]
-fn what_is_known_of_another_machine_is_left_behind() {
+fn the_status_of_another_machine_is_discarded() {
     let mut progress = started();
     progress.succeed(&wanted(), &applied(), at(110));
     let same = Progress::of(Some(progress.status()), Some(4), "m", Purpose::Install);

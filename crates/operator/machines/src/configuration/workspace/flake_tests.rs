@@ -1,4 +1,4 @@
-//! The repository as a flake sees it, with the real `git` and the real `nix`.
+//! Tests the source metadata that a flake sees, using the real `git` and `nix`.
 
 use std::process::Command;
 
@@ -13,7 +13,7 @@ use crate::nix::tests::{nix_in, nix_is_missing};
 use crate::nix::{Nix, Provenance, Tree};
 use crate::program::Redactor;
 
-/// All that a flake is told of its sources goes into the derivation.
+/// A flake whose derivation depends on all of its source metadata.
 const FLAKE: &str = r#"{ outputs = { self }: {
   nixosConfigurations.web.config.system.build.toplevel = derivation {
     name = "system"; system = "x86_64-linux"; builder = "/bin/sh";
@@ -24,7 +24,7 @@ const FLAKE: &str = r#"{ outputs = { self }: {
   };
 }; }"#;
 
-/// An operator's directory, with a repository beside it.
+/// An operator's state directory and a Git repository.
 struct Fixture {
     directory: TempDir,
     nix: Nix,
@@ -32,7 +32,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// `None` where something is missing that it needs.
+    /// Returns `None` if `git` or `nix` is missing.
     fn new() -> Option<Self> {
         if git_is_missing() || nix_is_missing() {
             return None;
@@ -50,7 +50,7 @@ impl Fixture {
         })
     }
 
-    /// Evaluates a commit as a new operator does that has nothing of it yet.
+    /// Evaluates a commit like a new operator with empty caches.
     async fn evaluate(&self, commit: &CommitId, subdirectory: &str, files: &[File]) -> StorePath {
         let operator = TempDir::new().unwrap();
         let mirrors = open(settings(operator.path()));
@@ -78,7 +78,7 @@ impl Fixture {
             .unwrap()
     }
 
-    /// What `nix` makes of a commit when it reads the repository itself.
+    /// Evaluates a commit by letting `nix` fetch the repository directly.
     fn evaluate_with_git(&self, commit: &CommitId, subdirectory: &str) -> String {
         let repository = self.origin.url();
         let flake = format!("git+{repository}?ref=main&rev={commit}&dir={subdirectory}");
@@ -99,7 +99,7 @@ impl Fixture {
 }
 
 #[tokio::test]
-async fn a_commit_gives_the_system_that_nix_makes_of_it_from_git() {
+async fn a_commit_evaluates_to_the_same_system_as_with_a_direct_git_fetch() {
     let Some(fixture) = Fixture::new() else {
         return;
     };
@@ -114,7 +114,7 @@ async fn a_commit_gives_the_system_that_nix_makes_of_it_from_git() {
 }
 
 #[tokio::test]
-async fn files_beside_the_sources_leave_the_commit_and_its_time() {
+async fn additional_files_do_not_change_the_revision_or_its_time() {
     let Some(fixture) = Fixture::new() else {
         return;
     };

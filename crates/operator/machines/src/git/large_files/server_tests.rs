@@ -1,4 +1,4 @@
-//! Files in Git LFS with the real `git lfs`, from a server that wants a password.
+//! Tests Git LFS with the real `git lfs` and a server that requires a password.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
@@ -15,7 +15,7 @@ use crate::hash::hexadecimal;
 
 const LOGIN: (&str, &str) = ("x-access-token", "t0ken");
 
-/// Whether `git lfs` is there. Says loudly when a test is skipped because it is not.
+/// Returns whether `git lfs` is missing, and if so reports the test as skipped.
 fn git_lfs_is_missing() -> bool {
     let version = Command::new("git").args(["lfs", "version"]).output();
     let missing = !version.is_ok_and(|version| version.status.success());
@@ -25,7 +25,7 @@ fn git_lfs_is_missing() -> bool {
     missing || git_is_missing()
 }
 
-/// A repository behind a login, and an operator.
+/// A password-protected repository and a set of mirrors.
 struct Fixture {
     directory: TempDir,
     mirrors: Mirrors,
@@ -34,7 +34,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// `None` where something is missing that it needs.
+    /// Returns `None` if `git` or `git lfs` is missing.
     async fn new() -> Option<Self> {
         if git_lfs_is_missing() {
             return None;
@@ -49,7 +49,7 @@ impl Fixture {
         })
     }
 
-    /// The content of a file in the tree of a commit.
+    /// Reads a file from the export of a commit.
     async fn read(&self, commit: &CommitId, path: &str) -> Result<String, MirrorError> {
         let token = Credentials::Token(LOGIN.1.to_owned());
         let url = self.server.url(".git").parse().unwrap();
@@ -59,7 +59,7 @@ impl Fixture {
     }
 }
 
-/// Writes a pointer into a repository, as its commit has it, and gives the name of the content.
+/// Writes a pointer file into a repository and returns its object ID.
 fn point(origin: &Origin, path: &str, content: &str) -> String {
     let object = hexadecimal(&Sha256::digest(content));
     let size = content.len();
@@ -68,7 +68,7 @@ fn point(origin: &Origin, path: &str, content: &str) -> String {
     object
 }
 
-/// Puts content where the server of a repository looks for it.
+/// Stores content in the LFS server's object directory.
 fn upload(root: &Path, object: &str, content: &str) {
     let directory = root.join("lfs/objects").join(&object[..2]);
     let directory = directory.join(&object[2..4]);
@@ -85,7 +85,7 @@ async fn content_is_fetched_once_with_the_credentials_of_the_repository() {
     fs::write(path.join(".gitattributes"), "*.bin filter=lfs -text\n").unwrap();
     let object = point(&fixture.origin, "dir/a b.bin", "large");
     upload(&path.join(".git"), &object, "large");
-    // Somebody forgot to commit the attribute of this one.
+    // This pointer has no `filter=lfs` attribute.
     point(&fixture.origin, "unmarked", "large");
     let executable = fs::Permissions::from_mode(0o755);
     fs::set_permissions(path.join("unmarked"), executable).unwrap();
@@ -102,7 +102,7 @@ async fn content_is_fetched_once_with_the_credentials_of_the_repository() {
 }
 
 #[tokio::test]
-async fn content_that_was_never_uploaded_is_named_with_what_to_do() {
+async fn missing_content_is_reported_with_a_hint() {
     let Some(fixture) = Fixture::new().await else {
         return;
     };
@@ -110,12 +110,15 @@ async fn content_that_was_never_uploaded_is_named_with_what_to_do() {
     let commit = fixture.origin.commit("a pointer");
     let error = fixture.read(&commit, "forgotten.bin").await.unwrap_err();
     let said = error.to_string();
-    assert!(said.contains("cannot get forgotten.bin of http"), "{said}");
+    assert!(
+        said.contains("cannot fetch forgotten.bin of http"),
+        "{said}"
+    );
     assert!(said.contains("git lfs push"), "{said}");
     let url = fixture.server.url(".git");
     assert!(said.contains(&url), "{said}");
 
-    // It may be what somebody writes about pointers.
+    // With `-filter`, the pointer is kept as text, for example in documentation about LFS.
     let attributes = fixture.origin.0.path().join(".gitattributes");
     fs::write(attributes, "forgotten.bin -filter\n").unwrap();
     let commit = fixture.origin.commit("a text");
@@ -124,7 +127,7 @@ async fn content_that_was_never_uploaded_is_named_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn a_server_of_its_own_for_large_files_gets_no_credentials() {
+async fn a_separate_lfs_server_gets_no_credentials() {
     let Some(fixture) = Fixture::new().await else {
         return;
     };
@@ -144,7 +147,7 @@ async fn a_server_of_its_own_for_large_files_gets_no_credentials() {
 }
 
 #[tokio::test]
-async fn a_repository_names_no_files_of_the_operator_as_its_large_ones() {
+async fn lfsconfig_cannot_point_to_local_files_of_the_operator() {
     let Some(mut fixture) = Fixture::new().await else {
         return;
     };
@@ -164,7 +167,7 @@ async fn a_repository_names_no_files_of_the_operator_as_its_large_ones() {
 }
 
 #[test]
-fn content_that_nobody_used_lately_is_removed() {
+fn unused_content_is_removed() {
     let directory = TempDir::new().unwrap();
     let lfs = directory.path().join("lfs");
     remove_unused(&lfs, Duration::ZERO).unwrap();

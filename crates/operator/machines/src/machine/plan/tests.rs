@@ -60,7 +60,7 @@ fn no_answer(reason: MachineReason) -> Observed {
     }
 }
 
-/// What stands in the API after a probe.
+/// Returns the Machine as stored after a probe.
 fn after(mut machine: Machine, observed: &Observed, now: Timestamp) -> Machine {
     let seen = machine
         .status
@@ -118,7 +118,7 @@ fn known() -> Machine {
 }
 
 #[test]
-fn a_machine_that_answers_is_discoverable_inspected_and_ready() {
+fn a_reachable_machine_is_discoverable_inspected_and_ready() {
     let machine = known();
     let status = machine.status.as_ref().expect("a status");
     assert_eq!(status.discoverable, Some(true));
@@ -133,7 +133,7 @@ fn a_machine_that_answers_is_discoverable_inspected_and_ready() {
 }
 
 #[test]
-fn each_failure_is_reported_for_what_it_is() {
+fn each_failure_has_its_own_reason() {
     for failure in [
         MachineReason::DnsFailure,
         MachineReason::ConnectionRefused,
@@ -166,7 +166,7 @@ fn one_failed_probe_shows_in_reachable_and_leaves_the_machine_discoverable() {
 }
 
 #[test]
-fn a_changed_host_key_and_refused_credentials_count_at_once() {
+fn a_changed_host_key_and_rejected_credentials_get_no_grace_period() {
     for failure in [
         MachineReason::HostKeyChanged,
         MachineReason::AuthenticationFailed,
@@ -180,13 +180,13 @@ fn a_changed_host_key_and_refused_credentials_count_at_once() {
 }
 
 #[test]
-fn a_machine_that_was_never_there_gets_no_grace() {
+fn a_machine_that_was_never_reached_gets_no_grace_period() {
     let first = after(machine(), &no_answer(MachineReason::TimedOut), at(0));
     assert!(!after(first, &no_answer(MachineReason::TimedOut), at(1)).is_discoverable());
 }
 
 #[test]
-fn the_last_success_in_memory_counts_though_the_status_is_older() {
+fn the_grace_period_starts_at_the_last_success_in_memory() {
     let plan = plan(
         &known(),
         &no_answer(MachineReason::TimedOut),
@@ -218,7 +218,7 @@ fn nothing_is_written_while_nothing_changes() {
 }
 
 #[test]
-fn the_time_of_the_last_success_is_written_now_and_then() {
+fn last_seen_time_is_refreshed_once_per_scan_interval() {
     let plan = plan(&known(), &answer(None), Some(at(240)), at(300), INTERVALS);
     let status = applied(&plan).expect("the time is old");
     assert_eq!(status.last_seen_time, Some(Time(at(300))));
@@ -226,7 +226,7 @@ fn the_time_of_the_last_success_is_written_now_and_then() {
 }
 
 #[test]
-fn people_are_told_when_a_machine_goes_and_when_it_comes_back() {
+fn events_are_published_when_reachability_changes() {
     let refused = no_answer(MachineReason::ConnectionRefused);
     assert_eq!(
         events(&plan(&machine(), &answer(None), None, at(0), INTERVALS)),
@@ -245,7 +245,7 @@ fn people_are_told_when_a_machine_goes_and_when_it_comes_back() {
 }
 
 #[test]
-fn failed_inspection_keeps_the_old_facts_and_says_why() {
+fn a_failed_inspection_keeps_the_old_facts_and_reports_the_error() {
     let machine = after(known(), &answer(Some(Err("awk: not found"))), at(300));
     assert_eq!(machine.fact("os.id"), Some(&json!("nixos")));
     assert_eq!(reason(&machine, HARDWARE_INSPECTED), "InspectionFailed");
@@ -260,7 +260,7 @@ fn failed_inspection_keeps_the_old_facts_and_says_why() {
 }
 
 #[test]
-fn facts_are_written_before_the_status_says_that_they_are_there() {
+fn facts_are_written_before_the_condition_that_announces_them() {
     let plan = plan(
         &machine(),
         &answer(Some(Ok("nixos"))),
@@ -343,7 +343,7 @@ fn the_host_key_is_pinned_before_the_status_is_written_unless_the_spec_names_it(
 }
 
 #[test]
-fn facts_are_asked_for_when_they_are_missing_old_or_failed_or_somebody_asks() {
+fn facts_are_gathered_when_missing_stale_failed_or_requested() {
     let facts = |machine: &Machine, changed, now| questions(machine, changed, now, INTERVALS).facts;
     assert!(facts(&machine(), false, at(0)));
     assert!(!facts(&known(), false, at(60)));
@@ -354,7 +354,7 @@ fn facts_are_asked_for_when_they_are_missing_old_or_failed_or_somebody_asks() {
 }
 
 #[test]
-fn a_success_that_is_yet_to_come_counts_for_nothing() {
+fn a_success_with_a_future_timestamp_is_ignored() {
     let year = 365 * 24 * 3600;
     let from_the_future = after(machine(), &answer(Some(Ok("nixos"))), at(year));
     let refused = no_answer(MachineReason::TimedOut);
@@ -376,7 +376,7 @@ fn observations() -> impl Strategy<Value = Observed> {
 
 proptest! {
     #[test]
-    fn a_plan_that_was_carried_out_leaves_nothing_to_write(
+    fn an_executed_plan_leaves_nothing_to_write(
         history in proptest::collection::vec((observations(), 1_i64..400), 1..20),
     ) {
         let mut machine = machine();
@@ -390,7 +390,7 @@ proptest! {
     }
 
     #[test]
-    fn a_machine_that_did_not_answer_for_two_intervals_is_not_discoverable(
+    fn a_machine_unreachable_for_two_intervals_is_not_discoverable(
         history in proptest::collection::vec((observations(), 1_i64..400), 0..20),
         silence in 120_i64..1000,
     ) {

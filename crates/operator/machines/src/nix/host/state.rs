@@ -1,95 +1,97 @@
-//! The state that a host reports: its running system, and the result of the last change.
+//! The state that a host reports: its running system and the result of the last activation.
 
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 
-/// What a host runs.
+/// The state of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostState {
-    /// Names the time since the host was booted.
+    /// The boot ID, which changes with every boot.
     pub boot: Option<String>,
-    /// What the system profile points at: what the next boot runs.
+    /// The target of the system profile, which is the system that boots next.
     pub profile: Option<StorePath>,
-    /// What was activated last. Absent on a system that was never activated as NixOS.
+    /// The most recently activated system. Absent if NixOS was never activated on the host.
     pub current: Option<StorePath>,
     /// Generation number of the system profile.
     pub generation: Option<i64>,
-    /// Whether kernel, initrd or kernel modules of the running system are others than those of
-    /// the profile. Absent when the host was not booted into NixOS.
+    /// Whether the booted kernel, initrd or kernel modules differ from those of the profile. Absent
+    /// if the host was not booted into NixOS.
     pub reboot_required: Option<bool>,
-    /// The set of files that the host shows at `/var/lib/nio/files`, as [`Activation::files`]
-    /// names it. Absent when it shows none.
+    /// The active file set at `/var/lib/nio/files`, named as in [`Activation::files`].
     pub files: Option<String>,
-    /// Whether a guard is at work.
+    /// Whether an activation guard is running.
     pub is_guarded: bool,
-    /// Whether the host is still starting what belongs to its boot.
+    /// Whether the host is still booting.
     pub is_booting: bool,
-    /// Whether the running system failed and stayed, and no activation has succeeded since.
+    /// Whether the running system failed to activate without a rollback, and no activation has
+    /// succeeded since.
     pub has_failed: bool,
-    /// The change that is under way, that did not end well, or of which there is more to tell.
+    /// The record of an activation that is in progress, failed, or succeeded with warnings.
     pub record: Option<Record>,
 }
 
-/// What a host remembers of a change until it is confirmed, or until the rest was told.
+/// The host's record of an activation. It is kept until a clean confirmation, or until the operator
+/// has reported the result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// The attempt that asked for it.
+    /// The name of the attempt.
     pub attempt: String,
-    /// The system that was to run.
+    /// The system that was being activated.
     pub system: StorePath,
-    /// How far it came.
+    /// The state of the activation.
     pub state: RecordState,
-    /// Why it was undone, or failed.
+    /// The cause of the rollback or failure.
     pub cause: Option<Cause>,
-    /// Exit status of what failed, or of `switch-to-configuration` where it was not perfect.
+    /// Exit code of the failed command, or of `switch-to-configuration` if it reported problems.
     pub status: Option<u32>,
-    /// Whether the running system could not take the change, which is for the next boot then.
+    /// Whether the activation was deferred to the next boot because the running system cannot
+    /// switch.
     pub is_deferred: bool,
-    /// The units that failed before the change and still do.
+    /// Units that had failed before the activation and are still failing.
     pub failing: Vec<String>,
-    /// The units that fail since the change.
+    /// Units that have failed since the activation.
     pub broken: Vec<String>,
-    /// Whether the system was kept although it failed, because the host is a member of etcd.
+    /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
-    /// What was said on the host up to the failure.
+    /// The output of the activation up to the failure.
     pub said: String,
 }
 
-/// How far a change came.
+/// The state of an activation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordState {
-    /// The guard is at it, or was killed at it.
+    /// The guard is activating the system, or was killed while doing so.
     Underway,
-    /// The new system runs, and a confirmation is waited for.
+    /// The new system is running and waiting for a confirmation.
     Waiting,
-    /// It is kept, and there is something to tell of it.
+    /// The new system was kept, with warnings to report.
     Kept,
-    /// The host runs again what it ran before.
+    /// The host rolled back to its previous system.
     RolledBack,
-    /// It failed, and the host did not go back: that was not asked for, or did not work.
+    /// The activation failed, and the rollback was disabled or failed too.
     Failed,
 }
 
-/// Why a change was undone.
+/// The cause of a rollback or a failed activation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// Nobody confirmed it in time.
+    /// The confirm timeout expired.
     NotConfirmed,
     /// `switch-to-configuration` failed.
     Switch,
-    /// Units fail since the change that did not before.
+    /// Units failed that were healthy before the activation.
     Units,
-    /// The running system cannot take the change, and it was not to be for the next boot.
+    /// The running system cannot switch without a reboot, and deferring was not allowed.
     Refused,
     /// The system profile could not be set.
     Profile,
-    /// The boot entry could not be made.
+    /// The boot entry could not be created.
     Boot,
     /// The record could not be written.
     Record,
     /// The guard was killed.
     Killed,
-    /// The host was rebooted before it was confirmed.
+    /// The host rebooted before the confirmation.
     Rebooted,
 }
 
@@ -111,55 +113,60 @@ impl Cause {
 }
 
 impl Record {
-    /// Why it did not end well, for people.
+    /// Describes the cause of the failure, for messages.
     pub fn describe(&self) -> String {
         let status = self.status.unwrap_or_default();
         let why = match self.cause {
             Some(Cause::NotConfirmed) => {
-                "nobody confirmed it over a new connection in time; did it change network, \
-                 firewall, sshd or authorized_keys? This also happens when the operator is \
-                 stopped meanwhile"
+                "the activation was not confirmed over a new SSH connection in time; check \
+                 whether the configuration changes the network, firewall, sshd or \
+                 authorized_keys. This also happens if the operator is stopped during the \
+                 activation"
                     .to_owned()
             }
             Some(Cause::Switch) if status == 124 || status == 137 => {
-                "switch-to-configuration did not end in time".to_owned()
+                "switch-to-configuration timed out".to_owned()
             }
-            Some(Cause::Switch) => format!("switch-to-configuration ended with status {status}"),
+            Some(Cause::Switch) => format!("switch-to-configuration exited with code {status}"),
             Some(Cause::Units) => format!(
-                "units fail that did not before: {} (switch-to-configuration ended with status \
-                 {status})",
+                "units failed after the activation: {} (switch-to-configuration exited with \
+                 code {status})",
                 self.broken.join(", ")
             ),
-            Some(Cause::Refused) => "the running system cannot take it before a reboot".to_owned(),
+            Some(Cause::Refused) => {
+                "the running system cannot switch to it without a reboot".to_owned()
+            }
             Some(Cause::Profile) => {
-                format!("the system profile could not be set (nix-env ended with status {status})")
+                format!("cannot set the system profile (nix-env exited with code {status})")
             }
             Some(Cause::Boot) => format!(
-                "the boot entry could not be made (switch-to-configuration boot ended with \
-                 status {status})"
+                "cannot create the boot entry (switch-to-configuration boot exited with code \
+                 {status})"
             ),
-            Some(Cause::Record) => "the host could not write its record".to_owned(),
-            Some(Cause::Killed) => "its guard on the host was killed".to_owned(),
-            Some(Cause::Rebooted) => "the host was rebooted before it was confirmed".to_owned(),
-            None => "for a reason that the host does not say".to_owned(),
+            Some(Cause::Record) => "the host could not write its activation record".to_owned(),
+            Some(Cause::Killed) => "the rollback guard on the host was killed".to_owned(),
+            Some(Cause::Rebooted) => {
+                "the host rebooted before the activation was confirmed".to_owned()
+            }
+            None => "the host did not report a cause".to_owned(),
         };
         self.with_words(why)
     }
 
-    /// The message for a change that failed and was not rolled back.
+    /// Describes an activation that failed and was not rolled back.
     pub fn describe_failure(&self) -> String {
         let system = &self.system;
         let outcome = if self.is_kept_for_etcd {
-            "failed and was not rolled back, because the host holds etcd data and has no earlier \
-             system with Kubernetes; a rollback would stop or empty an etcd member. Push a fix. \
-             The cause"
+            "failed and was not rolled back, because the host has etcd data and no earlier \
+             system with Kubernetes, so a rollback would stop or erase an etcd member. Push a \
+             fix. Cause"
         } else {
-            "was not activated as a whole, and the host did not go back"
+            "failed to activate completely and was not rolled back"
         };
         format!("{system} {outcome}: {}", self.describe())
     }
 
-    /// What is to be told of a change that was kept, for people.
+    /// Returns the warning for an activation that was kept despite problems.
     pub fn remark(&self) -> Option<String> {
         if self.state != RecordState::Kept {
             return None;
@@ -168,18 +175,19 @@ impl Record {
         let failing = match self.failing.as_slice() {
             [] => String::new(),
             units => format!(
-                "units that failed before the change still do: {}",
+                "units that had failed before the activation are still failing: {}",
                 units.join(", ")
             ),
         };
         let rest = if self.is_deferred {
-            "the running system cannot take the change, so it comes with the next reboot".to_owned()
+            "the running system cannot switch to this configuration, so it takes effect at the \
+             next reboot"
+                .to_owned()
         } else if status == 2 {
-            "a part of the activation script failed".to_owned()
+            "part of the activation script failed".to_owned()
         } else if failing.is_empty() {
             format!(
-                "switch-to-configuration ended with status {status}, though no unit of the system \
-                 fails since"
+                "switch-to-configuration exited with code {status}, but no system unit has failed"
             )
         } else {
             return Some(failing);
@@ -197,7 +205,7 @@ impl Record {
     }
 }
 
-/// Reads what the script says of a host. What it does not say is absent.
+/// Parses the script's output. Missing and malformed values are treated as absent.
 pub(super) fn read(answer: &str) -> HostState {
     let fact = |name: &str| {
         answer
@@ -253,8 +261,8 @@ fn words(text: Option<&str>) -> Vec<String> {
 }
 
 impl HostState {
-    /// Whether the host does what activating `system` with `action` makes it do. A host without
-    /// `/run/current-system` is believed by its profile.
+    /// Returns whether the host is in the state that activating `system` with `action` produces.
+    /// Without `/run/current-system`, only the profile is checked.
     pub fn runs(&self, system: &StorePath, action: ActivationAction) -> bool {
         let is_profile = self.profile.as_ref() == Some(system);
         let is_current = self.current.as_ref() == Some(system);
@@ -265,21 +273,20 @@ impl HostState {
         }
     }
 
-    /// The system that runs as long as the host is not rebooted into `system`, which is next to
-    /// boot.
+    /// Returns the running system if `system` is only set up for the next boot.
     pub fn runs_before(&self, system: &StorePath) -> Option<&StorePath> {
         let current = self.current.as_ref()?;
         (self.profile.as_ref() == Some(system) && current != system).then_some(current)
     }
 
-    /// What the host runs, for messages.
+    /// Describes the profile and the running system, for messages.
     pub fn describe(&self) -> String {
         let shown = |path: &Option<StorePath>| {
             path.as_ref()
-                .map_or_else(|| "nothing of NixOS".to_owned(), ToString::to_string)
+                .map_or_else(|| "none".to_owned(), ToString::to_string)
         };
         format!(
-            "the system profile is {}, {} is active",
+            "the system profile is {} and the active system is {}",
             shown(&self.profile),
             shown(&self.current)
         )
@@ -294,14 +301,14 @@ mod tests {
     const NEW: &str = "/nix/store/bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb-nixos-system-new";
 
     #[test]
-    fn what_a_host_does_not_say_is_absent() {
+    fn missing_and_malformed_values_are_absent() {
         assert_eq!(read(""), HostState::default());
         let said = read("profile=\ncurrent=/etc\ngeneration=x\nreboot=\nrecord.attempt=1\n");
         assert_eq!(said, HostState::default());
     }
 
     #[test]
-    fn an_answer_is_read_whole() {
+    fn all_fields_are_parsed() {
         let answer = format!(
             "boot=b\nprofile={NEW}\ncurrent={OLD}\ngeneration=42\nreboot=yes\n\
              files=sets/uid.1\nguard=running\n\
@@ -318,12 +325,12 @@ mod tests {
         assert_eq!(record.state, RecordState::RolledBack);
         assert_eq!(
             record.describe(),
-            "switch-to-configuration ended with status 4:\none\n\nx=y"
+            "switch-to-configuration exited with code 4:\none\n\nx=y"
         );
     }
 
     #[test]
-    fn what_was_not_perfect_is_told_of_a_change_that_was_kept() {
+    fn a_kept_activation_reports_its_warnings() {
         let remark = |lines: &str| {
             let head = format!("record.attempt=a\nrecord.system={NEW}\nrecord.said=words\n");
             read(&format!("{head}{lines}")).record.unwrap().remark()
@@ -332,17 +339,17 @@ mod tests {
         assert_eq!(remark("record.state=waiting\nrecord.status=4\n"), None);
         let failing = kept("record.status=4\nrecord.failing= a.service b.mount\n");
         assert!(
-            failing.ends_with("still do: a.service, b.mount"),
+            failing.ends_with("still failing: a.service, b.mount"),
             "{failing}"
         );
         let deferred = kept("record.status=1\nrecord.deferred=yes\n");
         assert!(deferred.ends_with("next reboot:\nwords"), "{deferred}");
         assert!(kept("record.status=2\n").contains("activation script"));
-        assert!(kept("record.status=4\n").contains("status 4"));
+        assert!(kept("record.status=4\n").contains("code 4"));
     }
 
     #[test]
-    fn the_system_of_before_is_named_until_the_reboot() {
+    fn the_previous_system_is_reported_until_the_reboot() {
         let (old, new): (StorePath, StorePath) = (OLD.parse().unwrap(), NEW.parse().unwrap());
         let state = read(&format!("profile={NEW}\ncurrent={OLD}\n"));
         assert_eq!(state.runs_before(&new), Some(&old));
@@ -351,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn each_action_is_judged_by_what_it_changes() {
+    fn each_action_is_checked_against_the_links_it_changes() {
         use ActivationAction::{Boot, Switch, Test};
         let state = |profile: Option<&str>, current: Option<&str>| HostState {
             profile: profile.map(|path| path.parse().unwrap()),

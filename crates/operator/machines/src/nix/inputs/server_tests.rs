@@ -1,4 +1,4 @@
-//! Inputs on servers that want a password, with the real `nix`.
+//! Tests private inputs with the real `nix` and servers that require a password.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,7 +17,7 @@ use crate::git::tests::{Origin, git_is_missing};
 
 const LOGIN: (&str, &str) = ("x-access-token", "t0ken-of-the-server");
 
-/// Evaluates a flake that comes from `server` and has a private input on `input`.
+/// Evaluates a flake from `server` that has a private input on the server `input`.
 async fn evaluate(server: &GitServer, input: &GitServer) -> Result<StorePath, NixError> {
     let directory = TempDir::new().unwrap();
     let nix = nix_in(directory.path(), &mut Registry::default());
@@ -56,7 +56,7 @@ async fn evaluate(server: &GitServer, input: &GitServer) -> Result<StorePath, Ni
 }
 
 #[tokio::test]
-async fn a_private_input_is_read_from_the_server_of_the_repository_and_from_no_other() {
+async fn credentials_are_used_only_for_inputs_on_the_same_server() {
     if git_is_missing() || nix_is_missing() {
         return;
     }
@@ -67,7 +67,7 @@ async fn a_private_input_is_read_from_the_server_of_the_repository_and_from_no_o
     let system = evaluate(&own, &own).await.unwrap();
     assert!(system.as_str().ends_with("-system-one.drv"), "{system}");
 
-    // It would take the token, and does not get it.
+    // The other server would accept the token, but must never receive it.
     let error = evaluate(&own, &other).await.unwrap_err();
     assert_eq!(other.lookups(), 0);
     assert_eq!(error.category(), Category::Waiting);

@@ -8,14 +8,14 @@ fn at(seconds: i64) -> Timestamp {
     Timestamp::UNIX_EPOCH + SignedDuration::from_secs(seconds)
 }
 
-/// An operation that was created at second 0, and everything around it.
+/// An operation created at second 0, with its Machine and host.
 struct Case {
     observed: Observed,
     host: Result<Host, &'static str>,
 }
 
 impl Case {
-    /// `facts` are words that change a new operation on a free machine whose host answers.
+    /// Creates a new operation on an idle, reachable machine, modified by the keywords in `facts`.
     fn new(type_: OperationType, facts: &str) -> Self {
         let spec = MachineOperationSpec {
             type_,
@@ -140,11 +140,11 @@ fn the_removal_of_a_member_needs_no_approval_and_no_idle_host() {
 #[rustfmt::skip]
 fn an_operation_that_cannot_reach_its_host_fails_after_a_minute() {
     check(&[
-        (Reboot, "down", 59, "Pending: The host does not answer: refused"),
-        (Reboot, "down", 60, "Failed: The host does not answer: refused"),
-        (Reboot, "no-machine", 59, "Pending: There is no Machine m"),
-        (Reboot, "no-machine", 60, "Failed: There is no Machine m"),
-        (RemoveEtcdMember, "running down", 60, "Failed: The host does not answer"),
+        (Reboot, "down", 59, "Pending: The host is unreachable: refused"),
+        (Reboot, "down", 60, "Failed: The host is unreachable: refused"),
+        (Reboot, "no-machine", 59, "Pending: Machine m does not exist"),
+        (Reboot, "no-machine", 60, "Failed: Machine m does not exist"),
+        (RemoveEtcdMember, "running down", 60, "Failed: The host is unreachable"),
     ]);
 }
 
@@ -160,10 +160,10 @@ fn a_reboot_is_repeated_only_for_the_boot_at_which_it_started() {
         (Reboot, "running cluster", 1, "Run(Reboot"),
         (Reboot, "running guard", 1, "Running: Waiting for the activation"),
         (Reboot, "running maintenance", 1, "Running: Machine m is in maintenance"),
-        (Reboot, "running down", 899, "Running: The host does not answer"),
+        (Reboot, "running down", 899, "Running: The host is unreachable"),
         (Reboot, "running rebooted", 1, "Succeeded"),
         (Reboot, "running rebooted maintenance guard", 9000, "Succeeded"),
-        (Reboot, "running down", 900, "Failed: Timed out after 15 minutes. The host does not"),
+        (Reboot, "running down", 900, "Failed: Timed out after 15 minutes. The host is unreachable"),
         (Reboot, "running", 900, "Failed: Timed out"),
         (Reboot, "running no-machine", 900, "Failed: Timed out"),
         (RestartKubernetes, "running", 1, "Run(RestartKubernetes)"),
@@ -190,7 +190,7 @@ fn a_finished_operation_is_deleted_a_day_after_it_finished() {
 
 #[test]
 #[rustfmt::skip]
-fn only_errors_that_may_pass_are_retried() {
+fn only_transient_errors_are_retried() {
     let reboot = Command::Reboot { boot_id: "first".to_owned() };
     let (restart, remove) = (Command::RestartKubernetes, Command::RemoveEtcdMember(MemberId(0xa1)));
     let failed = |cause: &str| Err(CommandError::Failed(cause.to_owned()));
@@ -203,7 +203,7 @@ fn only_errors_that_may_pass_are_retried() {
         (&restart, lost(), 1, "Running: lost"),
         (&restart, lost(), 900, "Failed: Timed out after 15 minutes. lost"),
         (&restart, failed(unhealthy), 1, "Failed: etcdserver: unhealthy cluster"),
-        (&remove, Ok(()), 1, "Succeeded: etcd no longer has the member a1"),
+        (&remove, Ok(()), 1, "Succeeded: The etcd member a1 has been removed"),
         (&remove, failed(unhealthy), 29, "Running: etcdserver: unhealthy cluster"),
         (&remove, failed(unhealthy), 30, "Failed: etcdserver: unhealthy cluster"),
         (&remove, failed("no leader"), 1, "Failed: no leader"),

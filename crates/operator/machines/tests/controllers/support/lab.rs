@@ -1,4 +1,4 @@
-//! A cluster with a real host.
+//! A management cluster with one sandbox host.
 
 use std::path::Path;
 
@@ -6,14 +6,14 @@ use nico_sandbox::{Sandbox, tools};
 
 use super::Cluster;
 
-/// What root of a host that went through [`give_password`] logs in with.
+/// The root password that [`give_password`] sets.
 pub const PASSWORD: &str = "correct horse";
 
 /// SHA-512 crypt of [`PASSWORD`].
 const HASH: &str = "$6$nicotest$gknt27zUiauSUJeDPV/XnAo2klzObXXKRoQhyqvLmqNxmCB7LRRONB9bu1wWxi5zBcDDmIBxzte7Mb4hEXXBn/";
 
-/// Gives root of a host the password [`PASSWORD`], and its SSH server options that win over the
-/// usual ones.
+/// Sets a host's root password to [`PASSWORD`], and adds `options` that override the `sshd`
+/// defaults.
 pub fn give_password(disk: &Path, options: &str) {
     let edit = |path: &str, change: &dyn Fn(String) -> String| {
         let path = disk.join(path);
@@ -28,25 +28,25 @@ pub fn give_password(disk: &Path, options: &str) {
     });
 }
 
-/// A cluster with one host, whose Machine is `m`.
+/// A management cluster with one host, whose Machine is `m`.
 pub struct Lab {
     pub cluster: Cluster,
     pub sandbox: Sandbox,
 }
 
 impl Lab {
-    /// `None`, said loudly, where hosts cannot be made.
+    /// Returns `None` and reports the test as skipped if sandbox hosts are unavailable.
     pub async fn start() -> Option<Self> {
         Self::start_with(|_| {}).await
     }
 
-    /// The same, with changes of what the host has on its disk before it is powered on.
+    /// Like [`Self::start`], but applies `change` to the host's disk before powering it on.
     pub async fn start_with(change: impl FnOnce(&Path)) -> Option<Self> {
         if let Err(missing) = tools::check(&[]) {
             tools::skip(&missing.to_string());
             return None;
         }
-        // The hosts do not run it.
+        // The hosts never run the `nico` binary, so any path works.
         let nico = Path::new("/bin/true");
         let sandbox = tokio::task::block_in_place(|| {
             let mut sandbox = Sandbox::create(nico).unwrap();
@@ -65,13 +65,13 @@ impl Lab {
         Some(Self { cluster, sandbox })
     }
 
-    /// What a command says on the host.
+    /// Runs a command on the host and returns its output.
     pub fn on_host(&self, command: &str) -> String {
         let output = self.sandbox.hosts()[0].run(command).unwrap();
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
-    /// Waits until a condition of the shell holds on the host.
+    /// Waits until a shell condition is true on the host.
     pub fn until(&self, condition: &str) {
         let script = format!(
             "i=0; until {condition}; do sleep 0.05; i=$((i+1)); [ $i -lt 1200 ] || exit 1; done"
@@ -79,12 +79,12 @@ impl Lab {
         let output = self.sandbox.hosts()[0].run(&script).unwrap();
         assert!(
             output.status.success(),
-            "{condition} never held on the host"
+            "{condition} never became true on the host"
         );
     }
 
-    /// The content of the systems that were made to run on the host, in their order. That
-    /// their boot entries were made is no activation.
+    /// Returns the `content` file of each system that was activated on the host, in order. Creating
+    /// a boot entry does not count as an activation.
     pub fn activations(&self) -> Vec<String> {
         let script = "while read -r action system; do \
                       [ $action = boot ] || cat $system/content; done </var/log/switches";

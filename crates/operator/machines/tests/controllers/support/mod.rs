@@ -1,5 +1,5 @@
-//! A management cluster, the machine layer in a task that can be killed, and a
-//! Git repository with a flake that needs no nixpkgs.
+//! Test fixtures: a management cluster, an operator task that can be killed, and a Git repository
+//! with a flake that does not need nixpkgs.
 
 pub mod lab;
 
@@ -27,7 +27,7 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// Whether `git` is there. Says loudly when a test is skipped because it is not.
+/// Returns whether `git` is missing, and if so reports the test as skipped.
 pub fn git_is_missing() -> bool {
     let missing = Command::new("git").arg("--version").output().is_err();
     if missing {
@@ -36,7 +36,7 @@ pub fn git_is_missing() -> bool {
     missing
 }
 
-/// Nothing that a test waits for takes longer, on a machine that is busy with other tests.
+/// Timeout for every wait, long enough for a machine that is busy with other tests.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 /// The management cluster and the operator's directory.
@@ -47,9 +47,9 @@ pub struct Cluster {
     control_plane: ControlPlane,
 }
 
-/// The machine layer at work. Killed, like by SIGKILL, when it is dropped.
+/// The running controllers. Dropping this value aborts them, like SIGKILL.
 pub struct Operator {
-    /// Its metrics.
+    /// The operator's metrics.
     pub registry: Registry,
     task: JoinHandle<()>,
     shutdown: CancellationToken,
@@ -81,8 +81,8 @@ impl Cluster {
         std::fs::write(
             home.join("nix.conf"),
             format!(
-                // A store of its own, in which Nix builds only in a sandbox, which has to see a
-                // shell: nothing of this machine is written.
+                // Use a private store, so that the system's store is untouched. Nix builds in such
+                // a store only with the sandbox, which needs access to a shell.
                 "store = local?root={}\nsandbox-paths = /bin /usr /lib /lib64\n\
                  build-users-group =\nsubstitute = false\n",
                 store.display()
@@ -97,8 +97,8 @@ impl Cluster {
         }
     }
 
-    /// Where nobody answers at the address of the Machine `m`, with an operator. `None`, said
-    /// loudly, where there is no `git`.
+    /// Starts a cluster and an operator with an unreachable Machine `m`. Returns `None` and reports
+    /// the test as skipped if `git` is missing.
     pub async fn with_unreachable_machine() -> Option<(Self, Operator)> {
         if git_is_missing() {
             return None;
@@ -109,12 +109,12 @@ impl Cluster {
         Some((cluster, operator))
     }
 
-    /// Starts the machine layer as a new process would find it.
+    /// Starts the controllers with no in-memory state, like a new process.
     pub fn operator(&self) -> Operator {
         self.operator_with(|_| {})
     }
 
-    /// The same, with other settings than those of the tests.
+    /// Like [`Self::operator`], but applies `change` to the settings.
     pub fn operator_with(&self, change: impl FnOnce(&mut Settings)) -> Operator {
         let mut settings = Settings::default();
         settings.configurations.base_path = self.directory.path().to_owned();
@@ -153,13 +153,13 @@ impl Cluster {
         Api::namespaced(self.client.clone(), "default")
     }
 
-    /// What an operator keeps while it works on an attempt.
+    /// Returns the number of attempt workspaces on disk.
     pub fn attempts(&self) -> usize {
         let attempts = self.directory.path().join("attempts");
         std::fs::read_dir(attempts).map_or(0, Iterator::count)
     }
 
-    /// The operator's directory.
+    /// Returns the operator's state directory.
     pub fn base_path(&self) -> &Path {
         self.directory.path()
     }
@@ -187,7 +187,7 @@ impl Cluster {
         .await;
     }
 
-    /// A machine that is reached at `address`, with the key in the Secret `machine-key`.
+    /// Creates a Machine at `address` that uses the key in the Secret `machine-key`.
     pub async fn machine(&self, name: &str, address: &str) {
         self.apply(json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
@@ -197,7 +197,7 @@ impl Cluster {
         .await;
     }
 
-    /// A machine whose SSH server listens there, with the key in the Secret `machine-key`.
+    /// Creates a Machine at an address and port, using the key in the Secret `machine-key`.
     pub async fn machine_at(&self, name: &str, address: std::net::SocketAddr) {
         self.apply(json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
@@ -210,7 +210,7 @@ impl Cluster {
         .await;
     }
 
-    /// A configuration of the output `web` for the machine of the same name, with changes.
+    /// Applies a configuration of the output `web` for `machine`. `change` overrides spec fields.
     pub async fn configuration(&self, name: &str, machine: &str, change: Value) {
         let mut spec = json!({
             "gitRepo": self.repository.url(),
@@ -245,7 +245,7 @@ impl Cluster {
             .unwrap();
     }
 
-    /// Waits until a Machine is reachable, or not, for this reason, and gives the condition.
+    /// Waits until a Machine's `Reachable` condition has this reason, and returns the condition.
     pub async fn reachable(&self, name: &str, reason: &str) -> Condition {
         let of = |machine: &Machine| {
             let status = machine.status.as_ref()?;
@@ -255,7 +255,7 @@ impl Cluster {
         of(&eventually(&self.machines(), name, is_it).await).unwrap()
     }
 
-    /// Waits until a configuration is Ready, or not, for this reason at its newest generation.
+    /// Waits until a configuration's `Ready` condition has this reason at the current generation.
     pub async fn reason(&self, name: &str, reason: &str) -> NixosConfiguration {
         eventually(&self.configurations(), name, |configuration| {
             let status = configuration.status.as_ref();
@@ -286,13 +286,13 @@ impl Cluster {
 }
 
 impl Operator {
-    /// Ends it at once, whatever it does.
+    /// Aborts the operator immediately.
     pub async fn kill(mut self) {
         self.task.abort();
         let _ = (&mut self.task).await;
     }
 
-    /// Asks it to end, and waits until it has.
+    /// Requests a graceful shutdown and waits for it.
     pub async fn shut_down(mut self) {
         self.shutdown.cancel();
         (&mut self.task).await.unwrap();
@@ -305,7 +305,7 @@ impl Drop for Operator {
     }
 }
 
-/// The message of the condition of type `kind`.
+/// Returns the message of the condition of type `kind`.
 pub fn message(configuration: &NixosConfiguration, kind: &str) -> String {
     let status = configuration.status.as_ref().unwrap();
     condition::find(&status.conditions, kind)
@@ -314,12 +314,12 @@ pub fn message(configuration: &NixosConfiguration, kind: &str) -> String {
         .clone()
 }
 
-/// Waits until an object is as it should be. Fails with what it was last.
+/// Waits until an object satisfies a predicate. On timeout, panics with its last state.
 pub async fn eventually<K>(api: &Api<K>, name: &str, is_right: impl Fn(&K) -> bool) -> K
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
-    let what = format!("{name} is as it should be");
+    let what = format!("{name} reaches the expected state");
     nico_testbed::eventually(DEADLINE, &what, async || {
         match api.get_opt(name).await.unwrap() {
             Some(object) if is_right(&object) => Ok(object),
@@ -347,8 +347,8 @@ where
 /// A Git repository with a flake of two systems. `web` needs the additional file `token`.
 pub struct Repository(TempDir);
 
-/// Notes every activation, waits while there is `/var/hold`, and is then the running system, as
-/// its namesake in NixOS does.
+/// A fake `switch-to-configuration`. It logs each call, waits while `/var/hold` exists, and then
+/// updates `/run/current-system` like the real one.
 const SWITCH: &str = r#"#!/bin/sh
 system=$(readlink -f "$0")
 system=${system%/bin/switch-to-configuration}
@@ -357,7 +357,7 @@ while [ -e /var/hold ]; do sleep 0.05; done
 [ "$1" = boot ] || ln -sfn "$system" /run/current-system
 "#;
 
-/// `${../shared}` is above the directory of the flake; `token` is an additional file.
+/// The test flake. `../switch` is outside the flake's directory, and `token` is an additional file.
 const FLAKE: &str = r#"{
   outputs = { self }:
     let
@@ -408,7 +408,7 @@ impl Repository {
         std::fs::write(path, content).unwrap();
     }
 
-    /// Commits everything, and gives the commit.
+    /// Commits all changes and returns the commit hash.
     pub fn commit(&self) -> String {
         self.git(&["add", "--all"]);
         self.git(&["commit", "--quiet", "-m", "a change"]);
@@ -429,7 +429,7 @@ impl Repository {
     }
 }
 
-/// Waits until something outside of the cluster holds; gives whether it came to that.
+/// Polls a condition outside the cluster, and returns whether it became true before the timeout.
 pub async fn came(holds: impl Fn() -> bool) -> bool {
     let look = async || if holds() { Ok(()) } else { Err(()) };
     nico_testbed::within(DEADLINE, look).await.is_ok()
