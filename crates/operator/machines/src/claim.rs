@@ -23,9 +23,9 @@ use crate::departure;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Holder {
     /// The Machine is unclaimed.
-    Nobody,
+    Unclaimed,
     /// The configuration that is being reconciled.
-    Me,
+    This,
     /// Another configuration, by name.
     Other(String),
 }
@@ -38,8 +38,8 @@ pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
         .and_then(|status| status.applied_configuration.as_deref())
         .filter(|applied| !applied.is_empty());
     match applied {
-        None => Holder::Nobody,
-        Some(applied) if applied == name => Holder::Me,
+        None => Holder::Unclaimed,
+        Some(applied) if applied == name => Holder::This,
         Some(other) => Holder::Other(other.to_owned()),
     }
 }
@@ -48,20 +48,20 @@ pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
 ///
 /// # Errors
 /// Returns a conflict if the Machine changed since it was read, or any other API error.
-pub(crate) async fn take(
+pub(crate) async fn claim_machine(
     client: &Client,
     machine: &Machine,
     name: &str,
 ) -> Result<(), kube::Error> {
     let namespace = machine.namespace().unwrap_or_default();
     let api: Api<Machine> = Api::namespaced(client.clone(), &namespace);
-    let written = MachineStatus {
+    let desired = MachineStatus {
         has_configuration: Some(true),
         applied_configuration: Some(name.to_owned()),
         conditions: cleanup_condition(machine),
         ..MachineStatus::default()
     };
-    apply_unchanged(&api, machine, written).await
+    apply_unchanged(&api, machine, desired).await
 }
 
 /// Records that a machine runs a commit of the configuration `name`, which clears `NeedsCleanup`.
@@ -75,14 +75,14 @@ pub(crate) async fn record(
     commit: &CommitId,
     now: Timestamp,
 ) -> Result<(), kube::Error> {
-    let written = MachineStatus {
+    let desired = MachineStatus {
         has_configuration: Some(true),
         applied_configuration: Some(name.to_owned()),
         applied_commit: Some(commit.to_string()),
         last_applied_time: Some(Time(now)),
         ..MachineStatus::default()
     };
-    status::apply(client, CONFIGURATION_CONTROLLER, machine, written).await?;
+    status::apply(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
     Ok(())
 }
 
@@ -119,7 +119,7 @@ pub(crate) async fn mark_installed(
 ///
 /// # Errors
 /// Returns any API error.
-pub(crate) async fn give_back(
+pub(crate) async fn release(
     client: &Client,
     machine: &Machine,
     left_behind: Option<(MachineReason, &str)>,
@@ -137,21 +137,21 @@ pub(crate) async fn give_back(
             now,
         );
     }
-    let written = MachineStatus {
+    let desired = MachineStatus {
         has_configuration: Some(false),
         conditions,
         ..MachineStatus::default()
     };
-    status::apply(client, CONFIGURATION_CONTROLLER, machine, written).await?;
+    status::apply(client, CONFIGURATION_CONTROLLER, machine, desired).await?;
     Ok(())
 }
 
 /// Returns whether the Machine has `NeedsCleanup` with the reason `ClusterRemains`.
-pub(crate) fn has_remains(machine: &Machine) -> bool {
-    remains_condition(machine).is_some()
+pub(crate) fn has_leftovers(machine: &Machine) -> bool {
+    leftovers_condition(machine).is_some()
 }
 
-fn remains_condition(machine: &Machine) -> Option<&Condition> {
+fn leftovers_condition(machine: &Machine) -> Option<&Condition> {
     let conditions = &machine.status.as_ref()?.conditions;
     condition::find(conditions, NEEDS_CLEANUP).filter(|condition| {
         condition.status == "True" && condition.reason == MachineReason::ClusterRemains.as_str()
@@ -163,10 +163,10 @@ fn remains_condition(machine: &Machine) -> Option<&Condition> {
 ///
 /// # Errors
 /// Returns a conflict if the Machine is modified concurrently, or any other API error.
-pub(crate) async fn note_remains(
+pub(crate) async fn update_leftovers(
     client: &Client,
     machine: &Machine,
-    remains: &[String],
+    leftovers: &[String],
     now: Timestamp,
 ) -> Result<(), kube::Error> {
     let namespace = machine.namespace().unwrap_or_default();
@@ -174,14 +174,15 @@ pub(crate) async fn note_remains(
     let Some(current) = api.get_opt(&machine.name_any()).await? else {
         return Ok(());
     };
-    let Some(before) = remains_condition(&current).filter(|_| !current.has_configuration()) else {
+    let Some(before) = leftovers_condition(&current).filter(|_| !current.has_configuration())
+    else {
         return Ok(());
     };
     let mut conditions = cleanup_condition(&current);
-    if remains.is_empty() {
+    if leftovers.is_empty() {
         conditions.clear();
     } else {
-        let message = departure::describe(remains);
+        let message = departure::describe(leftovers);
         if before.message == message {
             return Ok(());
         }
@@ -198,12 +199,12 @@ pub(crate) async fn note_remains(
             now,
         );
     }
-    let written = MachineStatus {
+    let desired = MachineStatus {
         has_configuration: Some(false),
         conditions,
         ..MachineStatus::default()
     };
-    apply_unchanged(&api, &current, written).await
+    apply_unchanged(&api, &current, desired).await
 }
 
 /// Applies a status, provided that the Machine has not changed since it was read.
@@ -254,10 +255,10 @@ mod tests {
                 ..Machine::default()
             }
         };
-        assert_eq!(holder(&Machine::default(), "web"), Holder::Nobody);
-        assert_eq!(holder(&machine(None), "web"), Holder::Nobody);
-        assert_eq!(holder(&machine(Some("")), "web"), Holder::Nobody);
-        assert_eq!(holder(&machine(Some("web")), "web"), Holder::Me);
+        assert_eq!(holder(&Machine::default(), "web"), Holder::Unclaimed);
+        assert_eq!(holder(&machine(None), "web"), Holder::Unclaimed);
+        assert_eq!(holder(&machine(Some("")), "web"), Holder::Unclaimed);
+        assert_eq!(holder(&machine(Some("web")), "web"), Holder::This);
         let other = Holder::Other("db".to_owned());
         assert_eq!(holder(&machine(Some("db")), "web"), other);
     }

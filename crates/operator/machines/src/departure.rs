@@ -8,21 +8,20 @@
 use std::time::Duration;
 
 use nico_distribution::Distribution;
+use nico_process::{Redactor, tail};
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{Output, RunError, Session, quote};
-
-use crate::program::{Redactor, tail};
 
 const SCRIPT: &str = include_str!("departure.sh");
 
 /// Timeout for stopping Kubernetes. systemd waits 90 s for a unit before killing it.
-const ENDING: Duration = Duration::from_secs(180);
+const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Timeout for the other commands.
-const SHORT: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Limits on the number of reported leftovers and on the length of each.
-const MAX_REMAINS: usize = 16;
+const MAX_LEFTOVERS: usize = 16;
 const MAX_TEXT: usize = 80;
 
 /// An error while running the departure script on a host.
@@ -38,7 +37,7 @@ pub(crate) enum DepartureError {
     },
     /// The command failed on the host.
     #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
-    Refused {
+    Failed {
         /// The operation, worded to follow "cannot".
         task: &'static str,
         /// The exit code.
@@ -60,7 +59,7 @@ impl Categorized for DepartureError {
 /// # Errors
 /// [`DepartureError`].
 pub(crate) async fn stop_kubernetes(session: &Session) -> Result<(), DepartureError> {
-    run(session, "stop", "stop Kubernetes", ENDING).await?;
+    run(session, "stop", "stop Kubernetes", STOP_TIMEOUT).await?;
     Ok(())
 }
 
@@ -73,7 +72,7 @@ pub(crate) async fn allow_kubernetes(session: &Session) -> Result<(), DepartureE
         session,
         "allow Kubernetes to start again",
         "let Kubernetes start again",
-        SHORT,
+        COMMAND_TIMEOUT,
     )
     .await?;
     Ok(())
@@ -83,31 +82,37 @@ pub(crate) async fn allow_kubernetes(session: &Session) -> Result<(), DepartureE
 ///
 /// # Errors
 /// [`DepartureError`].
-pub(crate) async fn remains(session: &Session) -> Result<Vec<String>, DepartureError> {
-    let output = run(session, "look", "check for cluster leftovers", SHORT).await?;
+pub(crate) async fn leftovers(session: &Session) -> Result<Vec<String>, DepartureError> {
+    let output = run(
+        session,
+        "look",
+        "check for cluster leftovers",
+        COMMAND_TIMEOUT,
+    )
+    .await?;
     Ok(read(&output.stdout))
 }
 
 /// Returns the condition message for a machine with leftovers.
-pub(crate) fn describe(remains: &[String]) -> String {
+pub(crate) fn describe(leftovers: &[String]) -> String {
     format!(
         "the machine left a cluster but still has leftovers: {}. Remove them in the flake's \
          reset configuration, or manually (for k3s, run k3s-killall.sh and then delete the \
          directories); the machine becomes available when a probe finds it clean",
-        remains.join(", ")
+        leftovers.join(", ")
     )
 }
 
-fn read(answer: &[u8]) -> Vec<String> {
-    let answer = String::from_utf8_lossy(answer);
-    let lines = answer.lines().take(MAX_REMAINS).map(|line| {
+fn read(response: &[u8]) -> Vec<String> {
+    let response = String::from_utf8_lossy(response);
+    let lines = response.lines().take(MAX_LEFTOVERS).map(|line| {
         let characters = line.chars().filter(|it| !it.is_control());
         characters.take(MAX_TEXT).collect::<String>()
     });
     lines.filter(|line| !line.trim().is_empty()).collect()
 }
 
-/// The distinct values of all distributions, as one quoted shell word.
+/// Returns the distinct values of all distributions as one quoted shell word.
 fn of_all(values: fn(Distribution) -> &'static [&'static str]) -> String {
     let mut distinct = Vec::new();
     for value in Distribution::ALL.into_iter().flat_map(values) {
@@ -122,7 +127,7 @@ async fn run(
     session: &Session,
     command: &str,
     task: &'static str,
-    deadline: Duration,
+    timeout: Duration,
 ) -> Result<Output, DepartureError> {
     let command = format!("sh -s -- {command}");
     let script = format!(
@@ -130,14 +135,14 @@ async fn run(
         of_all(Distribution::units),
         of_all(Distribution::data_directories)
     );
-    let answer = session.run_as_root(&command, script.as_bytes(), deadline);
-    let output = answer
+    let response = session.run_as_root(&command, script.as_bytes(), timeout);
+    let output = response
         .await
         .map_err(|source| DepartureError::Session { task, source })?;
     if output.success() {
         return Ok(output);
     }
-    Err(DepartureError::Refused {
+    Err(DepartureError::Failed {
         task,
         status: output.status,
         tail: tail(&output.stderr, &Redactor::default()),
@@ -157,7 +162,7 @@ mod tests {
         );
         let long = "x\x1b".repeat(1000) + "\n";
         let lines = read(long.repeat(1000).as_bytes());
-        assert_eq!(lines.len(), MAX_REMAINS);
+        assert_eq!(lines.len(), MAX_LEFTOVERS);
         assert!(lines.iter().all(|line| *line == "x".repeat(MAX_TEXT)));
     }
 }

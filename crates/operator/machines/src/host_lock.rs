@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use kube::ResourceExt;
 use nico_api::Machine;
 
-/// The work for which a host is locked.
+/// The kind of work that holds the lock of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Work {
     /// A configuration is being copied, installed or activated.

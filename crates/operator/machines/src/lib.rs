@@ -24,7 +24,7 @@ mod settings;
 mod tree;
 
 pub use metrics::{Metrics, descriptions as metric_descriptions};
-pub use nix::{check_tools, look_at_version as look_at_nix_version};
+pub use nix::{check_tools, check_version as look_at_nix_version};
 pub use settings::Settings;
 
 use nico_runtime::context::Context;

@@ -23,6 +23,7 @@ use nico_api::NixosConfiguration;
 use nico_api::labels::{CONFIGURATION_CONTROLLER, RESTORED};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{StagedSystem, Step};
+use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::causes::chain;
 use nico_runtime::events::{Event, EventKind};
@@ -30,20 +31,19 @@ use nico_runtime::status;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::controller::World;
+use super::controller::Reconciler;
+use super::desired::{Purpose, attempt_name};
+use super::host_errors;
 use super::install::Installation;
 use super::plan::Apply;
 use super::progress::{Applied, Failure, Progress};
 use super::related;
 use super::step_error::StepError;
-use super::trouble;
-use super::wanted::{Purpose, attempt_name};
 use super::workspace::Workspace;
 use crate::claim;
 use crate::host_lock::HostLock;
 use crate::nix::host::Cause;
-use crate::nix::{Provenance, Tell, Tree};
-use crate::program::Redactor;
+use crate::nix::{ProgressSender, Provenance, Tree};
 
 /// Retries stop after this many rollbacks, until the input changes. Each rollback may have left the
 /// host unreachable for the whole confirm timeout.
@@ -65,16 +65,16 @@ pub(super) enum ApplyError {
 
 /// An attempt in progress.
 struct Run<'a> {
-    world: &'a World,
+    reconciler: &'a Reconciler,
     configuration: &'a NixosConfiguration,
     attempt: &'a Apply,
     progress: Progress,
     step: Step,
     redactor: Redactor,
     /// Receives progress messages from the current step.
-    tell: Tell,
+    progress_sender: ProgressSender,
     /// The attempt whose record on the host still has to be acknowledged.
-    told: Option<String>,
+    unacknowledged: Option<String>,
     /// The `revCount` of the commit, if the flake uses it.
     revisions: Option<u64>,
     /// Canceled to abort the attempt before it changes the host.
@@ -96,34 +96,34 @@ enum Delivery {
 /// # Errors
 /// [`ApplyError`].
 pub(super) async fn apply(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     attempt: &Apply,
 ) -> Result<(), ApplyError> {
     let mut progress = attempt.progress.clone();
     progress.start(
-        &attempt.wanted,
+        &attempt.desired,
         attempt.started_at,
         attempt.failures,
         Timestamp::now(),
     );
     let mut run = Run {
-        world,
+        reconciler,
         configuration,
         attempt,
         progress,
         step: Step::Source,
-        tell: Tell::default(),
-        told: None,
+        progress_sender: ProgressSender::default(),
+        unacknowledged: None,
         revisions: None,
         lock: None,
-        stop: world.context.shutdown.child_token(),
-        redactor: attempt.wanted.files.redactor.clone(),
+        stop: reconciler.context.shutdown.child_token(),
+        redactor: attempt.desired.files.redactor.clone(),
     };
-    let _watch = run.stop_when_out_of_date();
+    let _watch = run.cancel_when_outdated();
     match run.steps().await {
         Ok(()) => Ok(()),
-        Err(StepError::Interrupted(why)) => Err(ApplyError::Interrupted(why)),
+        Err(StepError::Interrupted(reason)) => Err(ApplyError::Interrupted(reason)),
         Err(StepError::Api(error)) => Err(ApplyError::Api(error)),
         Err(error) => Err(run.fail(&error).await?),
     }
@@ -131,13 +131,14 @@ pub(super) async fn apply(
 
 impl Run<'_> {
     async fn steps(&mut self) -> Result<(), StepError> {
-        let system = match self.left_on_the_host().await {
+        let system = match self.resumed_system().await {
             Some(system) => system,
             None => match self.deliver().await? {
                 Delivery::Active(system) => system,
                 Delivery::Staged(staged) => {
                     if self.is_restored() {
-                        self.progress.found(self.look().await?.current);
+                        self.progress
+                            .record_running_system(self.inspect_host().await?.current);
                     }
                     self.progress.stage(staged, Timestamp::now());
                     return Ok(self.write().await?);
@@ -149,7 +150,7 @@ impl Run<'_> {
 
         self.enter(Step::Record).await?;
         self.record(&applied).await?;
-        if let Some(attempt) = self.told.take() {
+        if let Some(attempt) = self.unacknowledged.take() {
             self.acknowledge(&attempt).await;
         }
         Ok(())
@@ -158,17 +159,17 @@ impl Run<'_> {
     /// Returns whether the object was restored from a backup and its status does not yet say which
     /// system the host runs.
     fn is_restored(&self) -> bool {
-        let notes = self.configuration.annotations();
-        notes.contains_key(RESTORED) && self.progress.status().system_path.is_none()
+        let annotations = self.configuration.annotations();
+        annotations.contains_key(RESTORED) && self.progress.status().system_path.is_none()
     }
 
     /// Returns the system that this attempt activated, or started to activate, before the operator
     /// restarted. The host may still be waiting for the confirmation.
-    async fn left_on_the_host(&self) -> Option<StorePath> {
+    async fn resumed_system(&self) -> Option<StorePath> {
         if self.attempt.resumed_from < Some(Step::Activate) {
             return None;
         }
-        let state = self.look().await.ok()?;
+        let state = self.inspect_host().await.ok()?;
         let record = state.record.filter(|it| it.attempt == self.name())?;
         Some(record.system)
     }
@@ -179,7 +180,9 @@ impl Run<'_> {
         let export = self.cancellable(self.export()).await?;
 
         self.enter(Step::Files).await?;
-        let workspace = self.cancellable(self.fill(export.path())).await?;
+        let workspace = self
+            .cancellable(self.create_workspace(export.path()))
+            .await?;
         self.revisions = export.revisions();
         drop(export);
 
@@ -191,21 +194,21 @@ impl Run<'_> {
         let build = self.build(&derivation, &installation, &workspace);
         let (system, on_host) = self.cancellable(build).await?;
 
-        if self.attempt.wanted.request.hold {
+        if self.attempt.desired.request.hold {
             self.enter(Step::Copy).await?;
             let staged = self.stage(&system, on_host, &workspace);
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
         self.lock = Some(self.lock_host().await?);
-        if installation != Installation::NotWanted {
+        if installation != Installation::Skip {
             self.enter(Step::Install).await?;
             self.install(&installation, &workspace).await?;
         }
         // The installer does not deliver host files, so they need a separate activation.
-        let has_files = !self.attempt.wanted.files.host.is_empty();
-        if installation != Installation::Begin || has_files {
+        let has_files = !self.attempt.desired.files.host.is_empty();
+        if installation != Installation::Start || has_files {
             self.progress
-                .deliver(self.attempt.wanted.files.host_paths());
+                .deliver(self.attempt.desired.files.host_paths());
             self.enter(Step::Copy).await?;
             let copy = self.copy(&system, on_host, &workspace);
             if let Some(copied) = self.cancellable(copy).await? {
@@ -221,27 +224,27 @@ impl Run<'_> {
     }
 
     async fn export(&self) -> Result<std::sync::Arc<crate::git::Export>, StepError> {
-        let wanted = &self.attempt.wanted;
-        let mirrors = &self.world.observer.mirrors;
-        let mirror = mirrors.get(&wanted.request.repository, &wanted.credentials)?;
-        Ok(mirror.export(&wanted.commit).await?)
+        let desired = &self.attempt.desired;
+        let mirrors = &self.reconciler.observer.mirrors;
+        let mirror = mirrors.get(&desired.request.repository, &desired.credentials)?;
+        Ok(mirror.export(&desired.commit).await?)
     }
 
-    async fn fill(&self, export: &std::path::Path) -> Result<Workspace, StepError> {
-        let wanted = &self.attempt.wanted;
-        let directory = &wanted.request.directory;
-        let files = wanted.files.files.clone();
-        let workspaces = &self.world.workspaces;
+    async fn create_workspace(&self, export: &std::path::Path) -> Result<Workspace, StepError> {
+        let desired = &self.attempt.desired;
+        let directory = &desired.request.directory;
+        let files = desired.files.files.clone();
+        let workspaces = &self.reconciler.workspaces;
         Ok(workspaces.create(export, directory, files).await?)
     }
 
     /// Identifies the source of the tree that is evaluated.
     fn provenance(&self) -> Provenance {
-        self.attempt.wanted.provenance(self.revisions)
+        self.attempt.desired.provenance(self.revisions)
     }
 
     async fn evaluate(&self, workspace: &Workspace) -> Result<StorePath, StepError> {
-        let request = &self.attempt.wanted.request;
+        let request = &self.attempt.desired.request;
         let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
         let tree = Tree {
             root: &root,
@@ -249,9 +252,9 @@ impl Run<'_> {
             entry: &entry,
             provenance: &self.provenance(),
         };
-        let (nix, cached) = (&self.world.nix, self.world.store.state());
+        let (nix, cached) = (&self.reconciler.nix, self.reconciler.store.state());
         let cached = cached.iter().filter_map(|object| object.0.as_ref().ok());
-        let others = related::outputs(self.configuration, &self.attempt.wanted, cached);
+        let others = related::outputs(self.configuration, &self.attempt.desired, cached);
         let machine = self.attempt.machine.name_any();
         let attribute = match request.purpose {
             Purpose::Install => request.attribute.clone(),
@@ -277,7 +280,7 @@ impl Run<'_> {
     }
 
     fn interrupted(&self) -> StepError {
-        StepError::Interrupted(if self.world.context.shutdown.is_cancelled() {
+        StepError::Interrupted(if self.reconciler.context.shutdown.is_cancelled() {
             "the operator is shutting down"
         } else {
             "the NixosConfiguration was modified"
@@ -297,12 +300,12 @@ impl Run<'_> {
 
     /// Cancels the attempt when the spec changes or, unless this is a removal, when the object is
     /// deleted. The watch runs until the handle is dropped.
-    fn stop_when_out_of_date(&self) -> AbortOnDropHandle<()> {
-        let client = self.world.context.client.clone();
+    fn cancel_when_outdated(&self) -> AbortOnDropHandle<()> {
+        let client = self.reconciler.context.client.clone();
         let namespace = self.configuration.namespace().unwrap_or_default();
         let name = self.configuration.name_any();
         let generation = self.configuration.metadata.generation;
-        let is_install = self.attempt.wanted.request.purpose == Purpose::Install;
+        let is_install = self.attempt.desired.request.purpose == Purpose::Install;
         let stop = self.stop.clone();
         AbortOnDropHandle::new(tokio::spawn(async move {
             let api: Api<PartialObjectMeta<NixosConfiguration>> =
@@ -324,14 +327,14 @@ impl Run<'_> {
     async fn fail(&mut self, error: &StepError) -> Result<ApplyError, kube::Error> {
         let reason = error.reason(self.step);
         let mut message = chain(error);
-        if let Some(advice) = trouble::advice(reason) {
+        if let Some(advice) = host_errors::advice(reason) {
             message = format!("{message}\n{advice}");
         }
         let is_rolled_back = matches!(error, StepError::RolledBack(_));
         let failure = Failure {
             reason,
             message: self.redactor.redact(&message),
-            category: if self.is_hopeless(error) {
+            category: if self.is_permanent_failure(error) {
                 Category::InvalidInput
             } else {
                 error.category()
@@ -350,31 +353,34 @@ impl Run<'_> {
 
     /// Returns whether a retry would only do harm: either the host has rolled back too often, or
     /// rollback is disabled and the desired system is running with failed units.
-    fn is_hopeless(&self, error: &StepError) -> bool {
-        let (record, is_enough) = match error {
+    fn is_permanent_failure(&self, error: &StepError) -> bool {
+        let (record, is_exhausted) = match error {
             StepError::RolledBack(record) => {
                 (record, self.progress.rollbacks() + 1 >= MAX_ROLLBACKS)
             }
             StepError::NotActivated(record) => {
-                let may_go_back = self.attempt.wanted.request.rollback;
-                (record, !may_go_back && record.cause == Some(Cause::Units))
+                let rollback_enabled = self.attempt.desired.request.rollback;
+                (
+                    record,
+                    !rollback_enabled && record.cause == Some(Cause::Units),
+                )
             }
             _ => return false,
         };
-        is_enough && trouble::of_the_host(&record.said).is_none()
+        is_exhausted && host_errors::classify(&record.output).is_none()
     }
 
     /// Records the system that the host runs. The Machine is updated first, so that its status is
     /// current by the time the configuration is Ready.
     async fn record(&mut self, applied: &Applied) -> Result<(), StepError> {
         let now = Timestamp::now();
-        if self.attempt.wanted.request.purpose == Purpose::Install {
+        if self.attempt.desired.request.purpose == Purpose::Install {
             let name = self.configuration.name_any();
-            let commit = &self.attempt.wanted.commit;
-            let client = &self.world.context.client;
+            let commit = &self.attempt.desired.commit;
+            let client = &self.reconciler.context.client;
             claim::record(client, &self.attempt.machine, &name, commit, now).await?;
         }
-        self.progress.succeed(&self.attempt.wanted, applied, now);
+        self.progress.succeed(&self.attempt.desired, applied, now);
         self.write().await?;
         if let Some(remark) = &applied.remark {
             let event = Event {
@@ -383,14 +389,14 @@ impl Run<'_> {
                 action: "Apply",
                 note: remark.clone(),
             };
-            let events = &self.world.context.events;
+            let events = &self.reconciler.context.events;
             events.publish(self.configuration, event).await;
         }
         Ok(())
     }
 
     async fn write(&self) -> Result<(), kube::Error> {
-        let client = &self.world.context.client;
+        let client = &self.reconciler.context.client;
         let status = self.progress.status();
         status::apply(client, CONFIGURATION_CONTROLLER, self.configuration, status).await?;
         Ok(())
@@ -399,7 +405,7 @@ impl Run<'_> {
     fn name(&self) -> String {
         attempt_name(
             &self.configuration.uid().unwrap_or_default(),
-            &self.attempt.wanted.input_hash,
+            &self.attempt.desired.input_hash,
             self.attempt.started_at,
             self.attempt.failures,
         )

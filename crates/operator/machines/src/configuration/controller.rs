@@ -31,7 +31,7 @@ use super::Guarded;
 use super::apply::ApplyError;
 use super::execute::{ExecuteError, execute};
 use super::observe::Observer;
-use super::plan::{Rhythm, plan};
+use super::plan::{RequeuePolicy, plan};
 use super::settings::Settings;
 use super::workspace::Workspaces;
 use crate::git::{MirrorError, Mirrors};
@@ -44,10 +44,10 @@ use crate::nix::Nix;
 const KIND: &str = "NixosConfiguration";
 
 /// Maximum interval between cleanups of unused Git mirrors.
-const HOUR: Duration = Duration::from_secs(3600);
+const MAX_CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Delay before reconciling again after a write conflict.
-const CONFLICT: Backoff = Backoff {
+const CONFLICT_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(200),
     max: Duration::from_millis(200),
 };
@@ -81,7 +81,7 @@ impl Categorized for Error {
 }
 
 /// State shared by all reconciles.
-pub(super) struct World {
+pub(super) struct Reconciler {
     pub(super) context: Context,
     pub(super) access: Access,
     pub(super) locks: HostLocks,
@@ -96,7 +96,7 @@ pub(super) struct World {
     pub(super) store: Store<Guarded>,
 }
 
-impl World {
+impl Reconciler {
     /// Drops the cached state and metrics of a deleted object.
     fn forget(&self, object: &Guarded) {
         let uid = object.uid().unwrap_or_default();
@@ -159,7 +159,7 @@ pub(crate) async fn run(
     let controller = Controller::new(configurations, watcher::Config::default());
     let store = controller.store();
     metrics.watch(store.clone());
-    let world = Arc::new(World {
+    let reconciler = Arc::new(Reconciler {
         nix: Nix::new(settings.nix(), metrics.clone()),
         observer: Observer::new(client.clone(), mirrors),
         workspaces,
@@ -172,7 +172,7 @@ pub(crate) async fn run(
         store: store.clone(),
         context: context.clone(),
     });
-    let _cleaning = AbortOnDropHandle::new(tokio::spawn(clean_mirrors(Arc::clone(&world))));
+    let _cleaning = AbortOnDropHandle::new(tokio::spawn(clean_mirrors(Arc::clone(&reconciler))));
     let changes = MachineChanges::default();
     let by_machine = store.clone();
     let by_secret = store.clone();
@@ -181,7 +181,7 @@ pub(crate) async fn run(
             Api::<Machine>::all(client.clone()),
             small_pages(),
             move |machine| {
-                let changed = changes.notice(&machine);
+                let changed = changes.update(&machine);
                 referring(&by_machine, changed, |it| uses_machine(it, &machine))
             },
         )
@@ -191,7 +191,7 @@ pub(crate) async fn run(
             move |secret| referring(&by_secret, true, |it| uses_secret(it, &secret)),
         )
         .graceful_shutdown_on(context.shutdown.clone().cancelled_owned())
-        .run(reconcile, retry, world)
+        .run(reconcile, error_policy, reconciler)
         .take_until(before_sync(context.shutdown.clone(), store))
         .for_each(|result| async move {
             if let Err(error) = result {
@@ -212,58 +212,66 @@ fn storage(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
 }
 
 /// Periodically removes unused Git mirrors and compacts the others.
-async fn clean_mirrors(world: Arc<World>) {
-    let kept = world.settings.keep_unused_mirrors;
-    let mut turns = tokio::time::interval((kept / 8).clamp(Duration::from_millis(100), HOUR));
+async fn clean_mirrors(reconciler: Arc<Reconciler>) {
+    let kept = reconciler.settings.keep_unused_mirrors;
+    let mut ticks =
+        tokio::time::interval((kept / 8).clamp(Duration::from_millis(100), MAX_CLEANUP_INTERVAL));
     loop {
-        turns.tick().await;
-        let mirrors = Arc::clone(&world);
+        ticks.tick().await;
+        let mirrors = Arc::clone(&reconciler);
         let removed =
             tokio::task::spawn_blocking(move || mirrors.observer.mirrors.remove_unused()).await;
         if let Ok(Err(error)) = removed {
             tracing::warn!(%error, "cannot remove an unused Git mirror");
         }
-        if let Err(error) = world.observer.mirrors.compact().await {
+        if let Err(error) = reconciler.observer.mirrors.compact().await {
             tracing::warn!(%error, "cannot compact a Git mirror");
         }
     }
 }
 
-async fn reconcile(object: Arc<Guarded>, world: Arc<World>) -> Result<Action, ReconcileError> {
+async fn reconcile(
+    object: Arc<Guarded>,
+    reconciler: Arc<Reconciler>,
+) -> Result<Action, ReconcileError> {
     let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
     if let Err(invalid) = &object.0 {
-        report_unreadable(&world, &object, &invalid.error).await?;
+        report_unreadable(&reconciler, &object, &invalid.error).await?;
         return Ok(Action::await_change());
     }
-    world.unreadable.forget(&object.uid().unwrap_or_default());
+    reconciler
+        .unreadable
+        .forget(&object.uid().unwrap_or_default());
     let started = Instant::now();
-    let observed = world.observer.observe(&namespace, &name).await;
+    let observed = reconciler.observer.observe(&namespace, &name).await;
     let Some(observed) = observed.map_err(ReconcileError::Observe)? else {
-        world.forget(&object);
+        reconciler.forget(&object);
         return Ok(Action::await_change());
     };
-    let rhythm = Rhythm {
-        interval: world.settings.reconcile_interval,
-        backoff: world.settings.backoff,
+    let policy = RequeuePolicy {
+        interval: reconciler.settings.reconcile_interval,
+        backoff: reconciler.settings.backoff,
         jitter: jitter(&observed.configuration.uid().unwrap_or_default()),
     };
-    if let Some(Err(obstacle)) = &observed.wanted {
-        match (obstacle.step, obstacle.category) {
-            (None, Category::InvalidInput) => world.reconciles.invalid(KIND, &namespace),
-            (_, category) => world.reconciles.error(KIND, &namespace, category),
+    if let Some(Err(blocker)) = &observed.desired {
+        match (blocker.step, blocker.category) {
+            (None, Category::InvalidInput) => reconciler.reconciles.invalid(KIND, &namespace),
+            (_, category) => reconciler.reconciles.error(KIND, &namespace, category),
         }
     }
-    let plan = plan(&observed, &rhythm, Timestamp::now());
+    let plan = plan(&observed, &policy, Timestamp::now());
     tracing::debug!(namespace, name, actions = plan.actions.len(), "planned");
-    let executed = execute(&world, &observed.configuration, plan.actions).await;
-    world.reconciles.observe(KIND, started.elapsed());
+    let executed = execute(&reconciler, &observed.configuration, plan.actions).await;
+    reconciler.reconciles.observe(KIND, started.elapsed());
     match executed {
         Ok(()) => Ok(plan
             .requeue
             .map_or_else(Action::await_change, Action::requeue)),
         // The failure is already in the status, from which the next reconcile computes the backoff.
         Err(ExecuteError::Apply(ApplyError::Failed(failure))) => {
-            world.reconciles.error(KIND, &namespace, failure.category);
+            reconciler
+                .reconciles
+                .error(KIND, &namespace, failure.category);
             Ok(Action::requeue(Duration::ZERO))
         }
         Err(ExecuteError::Apply(ApplyError::Interrupted(_))) => Ok(Action::requeue(Duration::ZERO)),
@@ -275,10 +283,14 @@ async fn reconcile(object: Arc<Guarded>, world: Arc<World>) -> Result<Action, Re
     clippy::needless_pass_by_value,
     reason = "kube requires this signature"
 )]
-fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Action {
+fn error_policy(
+    object: Arc<Guarded>,
+    error: &ReconcileError,
+    reconciler: Arc<Reconciler>,
+) -> Action {
     let namespace = object.namespace().unwrap_or_default();
     let category = error.category();
-    world.reconciles.failed(KIND, &namespace, category);
+    reconciler.reconciles.failed(KIND, &namespace, category);
     let name = object.name_any();
     tracing::warn!(
         namespace,
@@ -288,8 +300,8 @@ fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Act
         "reconcile failed; retrying"
     );
     let backoff = match category {
-        Category::Conflict => CONFLICT,
-        _ => world.settings.backoff,
+        Category::Conflict => CONFLICT_BACKOFF,
+        _ => reconciler.settings.backoff,
     };
     Action::requeue(backoff.delay(1, rand::random()))
 }
@@ -297,21 +309,24 @@ fn retry(object: Arc<Guarded>, error: &ReconcileError, world: Arc<World>) -> Act
 /// Reports an object that does not match the schema, and otherwise ignores it. The Event reason
 /// `Unreadable` predates the reason that all controllers share and is kept for compatibility.
 async fn report_unreadable(
-    world: &World,
+    reconciler: &Reconciler,
     object: &Guarded,
     error: &str,
 ) -> Result<(), ReconcileError> {
-    let reported = world.unreadable.report(&world.context, object, error).await;
+    let reported = reconciler
+        .unreadable
+        .report(&reconciler.context, object, error)
+        .await;
     if let Some(note) = reported.map_err(ReconcileError::Report)? {
         let namespace = object.namespace().unwrap_or_default();
-        world.reconciles.invalid(KIND, &namespace);
+        reconciler.reconciles.invalid(KIND, &namespace);
         let event = Event {
             kind: EventKind::Warning,
             reason: "Unreadable",
             action: "Reconcile",
             note,
         };
-        world.context.events.publish(object, event).await;
+        reconciler.context.events.publish(object, event).await;
     }
     Ok(())
 }
@@ -335,12 +350,12 @@ fn referring(
 
 fn uses_machine(configuration: &NixosConfiguration, machine: &Machine) -> bool {
     let name = machine.name_any();
-    let carrier = configuration
+    let applied_machine = configuration
         .status
         .as_ref()
         .and_then(|status| status.target_machine.as_ref());
     configuration.namespace() == machine.namespace()
-        && (configuration.spec.machine_ref.name == name || carrier == Some(&name))
+        && (configuration.spec.machine_ref.name == name || applied_machine == Some(&name))
 }
 
 fn uses_secret(configuration: &NixosConfiguration, secret: &PartialObjectMeta<Secret>) -> bool {
@@ -373,7 +388,7 @@ struct MachineView {
 
 impl MachineChanges {
     /// Returns whether a field that is relevant to configurations has changed.
-    fn notice(&self, machine: &Machine) -> bool {
+    fn update(&self, machine: &Machine) -> bool {
         let status = machine.status.as_ref();
         let view = MachineView {
             generation: machine.metadata.generation,
@@ -404,19 +419,19 @@ mod tests {
     fn a_probe_without_relevant_changes_triggers_no_reconcile() {
         let changes = MachineChanges::default();
         let mut machine = Machine::default();
-        assert!(changes.notice(&machine));
+        assert!(changes.update(&machine));
         machine.status = Some(MachineStatus {
             last_seen_time: Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(
                 Timestamp::now(),
             )),
             ..MachineStatus::default()
         });
-        assert!(!changes.notice(&machine));
+        assert!(!changes.update(&machine));
         machine.status = Some(MachineStatus {
             discoverable: Some(true),
             ..MachineStatus::default()
         });
-        assert!(changes.notice(&machine));
+        assert!(changes.update(&machine));
     }
 
     #[test]

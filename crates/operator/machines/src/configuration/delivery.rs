@@ -9,16 +9,16 @@
 use std::time::Duration;
 
 use nico_api::Machine;
+use nico_process::{Redactor, tail};
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{Access, ConnectError, Deadlines, Output, RunError, Session, quote};
 
 use super::files::HostFile;
-use crate::program::{Redactor, tail};
 
 const SCRIPT: &str = include_str!("files.sh");
 
 /// Timeout for one command. A set has at most 64 files of at most 1 MiB each.
-const DEADLINE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Terminates the input after the last file.
 const END: &[u8] = b"end\n";
@@ -44,7 +44,7 @@ pub(super) enum DeliveryError {
     },
     /// The command failed on the host.
     #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
-    Refused {
+    Failed {
         /// The operation, worded to follow "cannot".
         task: &'static str,
         /// The exit code.
@@ -59,7 +59,7 @@ impl Categorized for DeliveryError {
     /// event.
     fn category(&self) -> Category {
         match self {
-            Self::Connect { .. } | Self::Session { .. } | Self::Refused { .. } => {
+            Self::Connect { .. } | Self::Session { .. } | Self::Failed { .. } => {
                 Category::Transient
             }
         }
@@ -100,7 +100,7 @@ pub(super) fn set_of(attempt: &str) -> String {
 ///
 /// # Errors
 /// [`DeliveryError`].
-pub(super) async fn settle(
+pub(super) async fn finalize(
     session: &Session,
     files: &[HostFile],
     redactor: &Redactor,
@@ -117,7 +117,7 @@ pub(super) async fn settle(
 ///
 /// # Errors
 /// [`DeliveryError`].
-pub(super) async fn tidy(session: &Session) -> Result<(), DeliveryError> {
+pub(super) async fn remove_stale(session: &Session) -> Result<(), DeliveryError> {
     let (task, redactor) = ("remove files of an earlier attempt", Redactor::default());
     run(session, task, &["tidy"], Vec::new(), &redactor).await
 }
@@ -132,7 +132,7 @@ pub(super) async fn remove(access: &Access, machine: &Machine) -> Result<(), Del
         task: "remove the files under /var/lib/nio/files",
         source,
     })?;
-    settle(&session, &[], &Redactor::default()).await?;
+    finalize(&session, &[], &Redactor::default()).await?;
     session.close().await;
     Ok(())
 }
@@ -155,12 +155,12 @@ async fn run(
     input.extend_from_slice(END);
     let command = ["sh", "-c", SCRIPT, "nio"].iter().chain(arguments);
     let command: Vec<String> = command.map(|word| quote(word)).collect();
-    let answer = session
-        .run_as_root(&command.join(" "), &input, DEADLINE)
+    let result = session
+        .run_as_root(&command.join(" "), &input, TIMEOUT)
         .await;
-    match answer.map_err(|source| DeliveryError::Session { task, source })? {
+    match result.map_err(|source| DeliveryError::Session { task, source })? {
         Output { status: 0, .. } => Ok(()),
-        Output { status, stderr, .. } => Err(DeliveryError::Refused {
+        Output { status, stderr, .. } => Err(DeliveryError::Failed {
             task,
             status,
             tail: tail(&stderr, redactor),

@@ -15,12 +15,12 @@ use nico_runtime::events::{Event, EventKind};
 use nico_runtime::{finalizers, status};
 
 use super::apply::{ApplyError, apply};
-use super::controller::World;
+use super::controller::Reconciler;
 use super::delivery::{self, DeliveryError};
+use super::desired::{Blocker, Purpose};
+use super::host_errors;
 use super::plan::{Action, Apply};
 use super::progress::Progress;
-use super::trouble;
-use super::wanted::{Obstacle, Purpose};
 use crate::claim;
 use crate::departure;
 
@@ -63,62 +63,73 @@ impl Categorized for ExecuteError {
 /// # Errors
 /// [`ExecuteError`].
 pub(super) async fn execute(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     actions: Vec<Action>,
 ) -> Result<(), ExecuteError> {
-    let client = &world.context.client;
+    let client = &reconciler.context.client;
     for action in actions {
         match action {
             Action::AddFinalizer => set_finalizer(client, configuration, true).await?,
             Action::RemoveFinalizer => set_finalizer(client, configuration, false).await?,
-            Action::Report(progress) => report(world, configuration, &progress).await?,
-            Action::Claim(machine) => claim::take(client, &machine, &configuration.name_any())
-                .await
-                .map_err(failed("claim the Machine"))?,
-            Action::Apply(attempt) => change_host(world, configuration, &attempt).await?,
+            Action::Report(progress) => report(reconciler, configuration, &progress).await?,
+            Action::Claim(machine) => {
+                claim::claim_machine(client, &machine, &configuration.name_any())
+                    .await
+                    .map_err(failed("claim the Machine"))?
+            }
+            Action::Apply(attempt) => change_host(reconciler, configuration, &attempt).await?,
             Action::RemoveFiles { machine, progress } => {
-                remove_files(world, configuration, &machine, *progress).await?;
+                remove_files(reconciler, configuration, &machine, *progress).await?;
             }
             Action::StopKubernetes { machine, progress } => {
-                departing::stop(world, configuration, &machine, *progress).await?;
+                departing::stop(reconciler, configuration, &machine, *progress).await?;
             }
             Action::Leave { machine, progress } => {
-                let remains = departing::leave(world, configuration, &machine, *progress).await?;
-                let left = (!remains.is_empty()).then(|| departure::describe(&remains));
+                let leftovers =
+                    departing::leave(reconciler, configuration, &machine, *progress).await?;
+                let left_behind = (!leftovers.is_empty()).then(|| departure::describe(&leftovers));
                 let reason = MachineReason::ClusterRemains;
-                give_back(world, configuration, &machine, reason, left).await?;
+                release(reconciler, configuration, &machine, reason, left_behind).await?;
             }
-            Action::ReportAbandonedHost => report_abandoned_host(world, configuration).await,
+            Action::ReportAbandonedHost => report_abandoned_host(reconciler, configuration).await,
             Action::Release {
                 machine,
                 left_behind,
             } => {
-                departing::allow(world, configuration, &machine).await;
+                departing::allow(reconciler, configuration, &machine).await;
                 let reason = MachineReason::RemovalForced;
-                give_back(world, configuration, &machine, reason, left_behind).await?;
+                release(reconciler, configuration, &machine, reason, left_behind).await?;
             }
         }
     }
     Ok(())
 }
 
-/// Releases a Machine and publishes an Event. If `left` describes leftovers on the host, sets
+/// Releases a Machine and publishes an Event. If `left_behind` describes leftovers on the host, sets
 /// `NeedsCleanup` with `reason`.
-async fn give_back(
-    world: &World,
+async fn release(
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     machine: &Machine,
     reason: MachineReason,
-    left: Option<String>,
+    left_behind: Option<String>,
 ) -> Result<(), ExecuteError> {
-    let mark = left.as_deref().map(|left| (reason, left));
-    let given = claim::give_back(&world.context.client, machine, mark, Timestamp::now()).await;
-    unless_gone(given).map_err(failed("release the Machine"))?;
+    let marker = left_behind
+        .as_deref()
+        .map(|left_behind| (reason, left_behind));
+    let given = claim::release(
+        &reconciler.context.client,
+        machine,
+        marker,
+        Timestamp::now(),
+    )
+    .await;
+    ignore_not_found(given).map_err(failed("release the Machine"))?;
     let namespace = configuration.namespace().unwrap_or_default();
-    world.metrics.forget(&namespace, &machine.name_any());
-    let (kind, note) = match left {
-        Some(left) => (EventKind::Warning, left),
+    reconciler.metrics.forget(&namespace, &machine.name_any());
+    let (kind, note) = match left_behind {
+        Some(left_behind) => (EventKind::Warning, left_behind),
         None => (
             EventKind::Normal,
             format!("Machine {} was released", machine.name_any()),
@@ -130,12 +141,16 @@ async fn give_back(
         action: "Release",
         note,
     };
-    world.context.events.publish(configuration, event).await;
+    reconciler
+        .context
+        .events
+        .publish(configuration, event)
+        .await;
     Ok(())
 }
 
 /// Publishes an Event about a host whose Machine was deleted, for example with its whole namespace.
-async fn report_abandoned_host(world: &World, configuration: &NixosConfiguration) {
+async fn report_abandoned_host(reconciler: &Reconciler, configuration: &NixosConfiguration) {
     let (name, machine) = (
         configuration.name_any(),
         &configuration.spec.machine_ref.name,
@@ -150,23 +165,27 @@ async fn report_abandoned_host(world: &World, configuration: &NixosConfiguration
              it"
         ),
     };
-    world.context.events.publish(configuration, event).await;
+    reconciler
+        .context
+        .events
+        .publish(configuration, event)
+        .await;
 }
 
 /// Writes the status if it changed, and publishes an Event if the object is not Ready for a new
 /// reason.
 async fn report(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     progress: &Progress,
 ) -> Result<(), ExecuteError> {
     if configuration.status.as_ref() == Some(progress.status()) {
         return Ok(());
     }
-    let client = &world.context.client;
+    let client = &reconciler.context.client;
     let status = progress.status();
     let written = status::apply(client, CONFIGURATION_CONTROLLER, configuration, status).await;
-    unless_gone(written).map_err(failed("write the status"))?;
+    ignore_not_found(written).map_err(failed("write the status"))?;
     let reason = |status: Option<&NixosConfigurationStatus>| {
         let ready = condition::find(&status?.conditions, READY)?;
         Some((ready.status.clone(), ready.reason.clone()))
@@ -183,60 +202,64 @@ async fn report(
             action: "Reconcile",
             note: ready.message.clone(),
         };
-        world.context.events.publish(configuration, event).await;
+        reconciler
+            .context
+            .events
+            .publish(configuration, event)
+            .await;
     }
     Ok(())
 }
 
 /// Removes the configuration's host files, and reports a failure in the status.
 async fn remove_files(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     machine: &Machine,
     progress: Progress,
 ) -> Result<(), ExecuteError> {
-    let Err(error) = delivery::remove(&world.access, machine).await else {
+    let Err(error) = delivery::remove(&reconciler.access, machine).await else {
         return Ok(());
     };
-    held_up(world, configuration, progress, &error.to_string()).await?;
+    report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
     Err(ExecuteError::RemoveFiles(error))
 }
 
 /// Reports in the status that the removal is blocked by the machine.
-async fn held_up(
-    world: &World,
+async fn report_blocked(
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     mut progress: Progress,
     message: &str,
 ) -> Result<(), ExecuteError> {
-    let reason = trouble::of_the_host(message);
-    let obstacle = Obstacle {
+    let reason = host_errors::classify(message);
+    let blocker = Blocker {
         step: None,
         reason: reason.unwrap_or(ConfigurationReason::MachineNotReachable),
         message: message.to_owned(),
         category: Category::Waiting,
         retry_in: None,
     };
-    progress.blocked(&obstacle, Timestamp::now());
-    report(world, configuration, &progress).await
+    progress.blocked(&blocker, Timestamp::now());
+    report(reconciler, configuration, &progress).await
 }
 
 /// Runs an attempt, updates the metrics and publishes the result as an Event.
 async fn change_host(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     attempt: &Apply,
 ) -> Result<(), ExecuteError> {
     let namespace = configuration.namespace().unwrap_or_default();
     let machine = attempt.machine.name_any();
     if attempt.failures > 0 {
-        world.metrics.retried(&namespace);
+        reconciler.metrics.retried(&namespace);
     }
-    let result = apply(world, configuration, attempt).await;
+    let result = apply(reconciler, configuration, attempt).await;
     let event = match &result {
         Ok(()) => {
-            let request = &attempt.wanted.request;
-            let commit = attempt.wanted.commit.short();
+            let request = &attempt.desired.request;
+            let commit = attempt.desired.commit.short();
             let (reason, note) = match request.purpose {
                 Purpose::Install if request.hold => (
                     "Staged",
@@ -249,7 +272,7 @@ async fn change_host(
                 ),
             };
             if !request.hold {
-                world.metrics.applied(&namespace, &machine);
+                reconciler.metrics.applied(&namespace, &machine);
             }
             Some(Event {
                 kind: EventKind::Normal,
@@ -259,11 +282,11 @@ async fn change_host(
             })
         }
         Err(ApplyError::Failed(failure)) => {
-            world
+            reconciler
                 .metrics
                 .failed(&namespace, &machine, failure.reason.as_str());
             if failure.category == Category::InvalidInput {
-                world.metrics.stalled(&namespace);
+                reconciler.metrics.stalled(&namespace);
             }
             Some(Event {
                 kind: EventKind::Warning,
@@ -275,7 +298,11 @@ async fn change_host(
         Err(ApplyError::Interrupted(_) | ApplyError::Api(_)) => None,
     };
     if let Some(event) = event {
-        world.context.events.publish(configuration, event).await;
+        reconciler
+            .context
+            .events
+            .publish(configuration, event)
+            .await;
     }
     Ok(result?)
 }
@@ -285,7 +312,7 @@ async fn change_host(
 async fn set_finalizer(
     client: &Client,
     configuration: &NixosConfiguration,
-    wanted: bool,
+    desired: bool,
 ) -> Result<(), ExecuteError> {
     let namespace = configuration.namespace().unwrap_or_default();
     let api: Api<NixosConfiguration> = Api::namespaced(client.clone(), &namespace);
@@ -302,14 +329,14 @@ async fn set_finalizer(
         CONFIGURATION_CONTROLLER,
         &current.metadata,
         CONFIGURATION_FINALIZER,
-        wanted,
+        desired,
     )
     .await
     .map_err(failed("write the finalizers"))
 }
 
 /// Treats a write to a deleted object as a success.
-fn unless_gone<T>(result: Result<T, kube::Error>) -> Result<(), kube::Error> {
+fn ignore_not_found<T>(result: Result<T, kube::Error>) -> Result<(), kube::Error> {
     match result {
         Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
         result => result.map(|_| ()),

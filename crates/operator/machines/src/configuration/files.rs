@@ -12,10 +12,10 @@ use nico_api::Machine;
 use nico_api::nixos_configuration::{AdditionalFile, Delivery, ValueType};
 use nico_api::reason::ConfigurationReason;
 use nico_api::references::SecretKeyReference;
+use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 
 use crate::hash::FieldHash;
-use crate::program::Redactor;
 
 /// A file that is added to the flake's source tree. `Debug` omits the content.
 #[derive(Clone, PartialEq, Eq)]
@@ -217,10 +217,10 @@ impl Categorized for FileError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Missing {
     /// Fail, so that nothing is applied.
-    Refuse,
+    Fail,
     /// Omit the file. Used during deletion, when the Secrets may already be gone. Host files are
     /// always omitted, because all of them are removed from the host.
-    LeaveOut,
+    Omit,
 }
 
 /// Collects all additional files.
@@ -299,11 +299,11 @@ fn assemble(
     let mut files = Files::default();
     for file in specs {
         let is_for_host = file.deliver == Delivery::Host;
-        if is_for_host && missing == Missing::LeaveOut {
+        if is_for_host && missing == Missing::Omit {
             continue;
         }
         let content = match content(namespace, file, secrets, machine) {
-            Err(error) if missing == Missing::LeaveOut && error.is_missing_secret() => continue,
+            Err(error) if missing == Missing::Omit && error.is_missing_secret() => continue,
             content => content?,
         };
         if file.value_type == ValueType::SecretRef {
@@ -464,13 +464,13 @@ mod tests {
     #[test]
     fn a_missing_secret_or_key_is_an_error_that_names_it() {
         let file = [secret_file(Some("token"))];
-        let error = gathered(&file, None, Missing::Refuse).unwrap_err();
+        let error = gathered(&file, None, Missing::Fail).unwrap_err();
         assert_eq!(
             error.to_string(),
             "Secret default/join does not exist; the additional file \"join-token\" needs it"
         );
         let other = secret(&[("tokn", "x")]);
-        let error = gathered(&file, Some(other), Missing::Refuse).unwrap_err();
+        let error = gathered(&file, Some(other), Missing::Fail).unwrap_err();
         assert_eq!(
             error.to_string(),
             "cannot read key \"token\" of Secret default/join for the additional file \
@@ -483,17 +483,17 @@ mod tests {
     fn the_key_may_be_omitted_only_if_the_secret_has_exactly_one() {
         let file = [secret_file(None)];
         let one = secret(&[("any", "value")]);
-        let files = gathered(&file, Some(one), Missing::Refuse).unwrap();
+        let files = gathered(&file, Some(one), Missing::Fail).unwrap();
         assert_eq!(files.files[0].content, b"value");
         let two = secret(&[("a", "1"), ("b", "2")]);
-        let error = gathered(&file, Some(two), Missing::Refuse).unwrap_err();
+        let error = gathered(&file, Some(two), Missing::Fail).unwrap_err();
         assert!(error.to_string().contains("\"a\", \"b\""), "{error}");
     }
 
     #[test]
     fn a_removal_omits_files_whose_secrets_are_missing() {
         let specs = [secret_file(Some("token")), inline("kept", "text")];
-        let files = gathered(&specs, None, Missing::LeaveOut).unwrap();
+        let files = gathered(&specs, None, Missing::Omit).unwrap();
         assert_eq!(files.files.len(), 1);
     }
 
@@ -510,7 +510,7 @@ mod tests {
         owned.owner = Some("k3s:k3s".to_owned());
         owned.mode = Some("640".to_owned());
         let specs = [owned, for_host("a", "1"), inline("a", "flake")];
-        let files = gathered(&specs, None, Missing::Refuse).unwrap();
+        let files = gathered(&specs, None, Missing::Fail).unwrap();
         assert_eq!(files.files.len(), 1);
         assert_eq!(files.host_paths(), ["a", "b"]);
         let shown: Vec<String> = files.host.iter().map(|file| format!("{file:?}")).collect();
@@ -521,7 +521,7 @@ mod tests {
                 "HostFile(\"b\", 640 k3s:k3s, 1 bytes)"
             ]
         );
-        let left = gathered(&specs, None, Missing::LeaveOut).unwrap();
+        let left = gathered(&specs, None, Missing::Omit).unwrap();
         assert_eq!(left.host, []);
     }
 
@@ -537,7 +537,7 @@ mod tests {
             (&nested[..], "is also the parent directory of another file"),
             (&[for_host("a\nb", "1")][..], "line break"),
         ] {
-            let error = gathered(specs, None, Missing::Refuse).unwrap_err();
+            let error = gathered(specs, None, Missing::Fail).unwrap_err();
             assert_eq!(error.category(), Category::InvalidInput);
             assert!(error.to_string().contains(expected), "{error}");
         }
@@ -545,7 +545,7 @@ mod tests {
 
     #[test]
     fn the_hash_covers_every_field_of_a_host_file() {
-        let hash = |spec: AdditionalFile| gathered(&[spec], None, Missing::Refuse).unwrap().hash();
+        let hash = |spec: AdditionalFile| gathered(&[spec], None, Missing::Fail).unwrap().hash();
         let mut others = vec![for_host("a", "2"), for_host("b", "1"), inline("a", "1")];
         for change in [
             |file: &mut AdditionalFile| file.mode = Some("0440".to_owned()),
@@ -562,8 +562,7 @@ mod tests {
 
     #[test]
     fn the_hash_depends_on_paths_and_contents_but_not_on_order() {
-        let hash =
-            |specs: &[AdditionalFile]| gathered(specs, None, Missing::Refuse).unwrap().hash();
+        let hash = |specs: &[AdditionalFile]| gathered(specs, None, Missing::Fail).unwrap().hash();
         let one = hash(&[inline("a", "1"), inline("b", "2")]);
         assert_eq!(one, hash(&[inline("b", "2"), inline("a", "1")]));
         assert_ne!(one, hash(&[inline("a", "1"), inline("b", "3")]));
@@ -573,11 +572,11 @@ mod tests {
     #[test]
     fn contents_of_secrets_are_redacted_and_not_shown() {
         let token = secret(&[("token", "abcdef.0123456789abcdef")]);
-        let files = gathered(&[secret_file(Some("token"))], Some(token), Missing::Refuse).unwrap();
-        let said = files
+        let files = gathered(&[secret_file(Some("token"))], Some(token), Missing::Fail).unwrap();
+        let redacted = files
             .redactor
             .redact("token abcdef.0123456789abcdef refused");
-        assert_eq!(said, "token [redacted] refused");
+        assert_eq!(redacted, "token [redacted] refused");
         assert!(!format!("{files:?}").contains("abcdef"));
     }
 }

@@ -19,19 +19,19 @@ use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use serde_json::{Map, Value};
 
 use self::occupied::Occupied;
-use super::wanted::Purpose;
+use super::full_install::Purpose;
 
 /// The full installation work that an attempt has to do.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Installation {
     /// No installation: the system is only copied and activated.
-    NotWanted,
+    Skip,
     /// Start an installation.
-    Begin,
+    Start,
     /// Only check the result of an earlier installation whose outcome is unknown.
-    FindOut {
+    Verify {
         /// The start time of that installation.
-        began: Time,
+        started_at: Time,
     },
 }
 
@@ -90,21 +90,23 @@ pub(super) fn decide(
             .annotations()
             .contains_key(FULL_INSTALLATION_APPLIED);
     if purpose != Purpose::Install || !configuration.spec.full_install || is_installed {
-        return Installation::NotWanted;
+        return Installation::Skip;
     }
     match &status.full_install_started_time {
-        None => Installation::Begin,
-        Some(began) if repeat_wish(configuration) == Some(written(began).as_str()) => {
-            Installation::Begin
+        None => Installation::Start,
+        Some(started_at)
+            if repeat_annotation(configuration) == Some(format_time(started_at).as_str()) =>
+        {
+            Installation::Start
         }
-        Some(began) => Installation::FindOut {
-            began: began.clone(),
+        Some(started_at) => Installation::Verify {
+            started_at: started_at.clone(),
         },
     }
 }
 
 /// Returns the value of the annotation that requests a repeated installation.
-pub(super) fn repeat_wish(configuration: &NixosConfiguration) -> Option<&str> {
+pub(super) fn repeat_annotation(configuration: &NixosConfiguration) -> Option<&str> {
     let annotations = configuration.metadata.annotations.as_ref()?;
     annotations
         .get(REPEAT_FULL_INSTALL)
@@ -112,17 +114,17 @@ pub(super) fn repeat_wish(configuration: &NixosConfiguration) -> Option<&str> {
 }
 
 /// Describes how to recover from an installation that started but did not complete.
-pub(super) fn way_out(began: &Time) -> String {
+pub(super) fn recovery_hint(started_at: &Time) -> String {
     format!(
         "check the machine's console; to erase its disk and install again, annotate this object \
          with {REPEAT_FULL_INSTALL}={}; if NixOS is already installed, set spec.fullInstall to \
          false",
-        written(began)
+        format_time(started_at)
     )
 }
 
 /// Formats a time exactly as it appears in the status.
-pub(super) fn written(time: &Time) -> String {
+pub(super) fn format_time(time: &Time) -> String {
     match serde_json::to_value(time) {
         Ok(Value::String(text)) => text,
         _ => String::new(),
@@ -183,19 +185,19 @@ mod tests {
 
     use super::*;
 
-    fn wanted() -> NixosConfiguration {
+    fn full_install() -> NixosConfiguration {
         let mut configuration = NixosConfiguration::default();
         configuration.spec.full_install = true;
         configuration
     }
 
-    fn began() -> Time {
+    fn started_at() -> Time {
         Time(Timestamp::from_second(1_700_000_000).unwrap())
     }
 
     fn interrupted() -> NixosConfigurationStatus {
         NixosConfigurationStatus {
-            full_install_started_time: Some(began()),
+            full_install_started_time: Some(started_at()),
             ..NixosConfigurationStatus::default()
         }
     }
@@ -210,41 +212,46 @@ mod tests {
     #[test]
     fn installs_only_if_the_spec_requests_it_and_never_on_removal() {
         let fresh = NixosConfigurationStatus::default();
-        assert_eq!(decided(&wanted(), &fresh), Installation::Begin);
+        assert_eq!(decided(&full_install(), &fresh), Installation::Start);
         assert_eq!(
             decided(&NixosConfiguration::default(), &fresh),
-            Installation::NotWanted
+            Installation::Skip
         );
-        let removal = decide(&wanted(), &Machine::default(), &fresh, Purpose::Remove);
-        assert_eq!(removal, Installation::NotWanted);
+        let removal = decide(
+            &full_install(),
+            &Machine::default(),
+            &fresh,
+            Purpose::Remove,
+        );
+        assert_eq!(removal, Installation::Skip);
     }
 
     #[test]
-    fn a_machine_that_was_installed_or_configured_is_never_wiped() {
+    fn a_machine_that_was_installed_or_configured_is_never_erased() {
         let completed = NixosConfigurationStatus {
             full_disk_install_completed: Some(true),
             ..interrupted()
         };
-        assert_eq!(decided(&wanted(), &completed), Installation::NotWanted);
+        assert_eq!(decided(&full_install(), &completed), Installation::Skip);
         let applied = NixosConfigurationStatus {
             applied_commit: Some("a".repeat(40)),
             ..NixosConfigurationStatus::default()
         };
-        assert_eq!(decided(&wanted(), &applied), Installation::NotWanted);
+        assert_eq!(decided(&full_install(), &applied), Installation::Skip);
         let mut machine = Machine::default();
-        let mark = (FULL_INSTALLATION_APPLIED.to_owned(), "web".to_owned());
-        machine.metadata.annotations = Some([mark].into());
+        let marker = (FULL_INSTALLATION_APPLIED.to_owned(), "web".to_owned());
+        machine.metadata.annotations = Some([marker].into());
         let fresh = NixosConfigurationStatus::default();
-        let decided = decide(&wanted(), &machine, &fresh, Purpose::Install);
-        assert_eq!(decided, Installation::NotWanted);
+        let decided = decide(&full_install(), &machine, &fresh, Purpose::Install);
+        assert_eq!(decided, Installation::Skip);
 
         // The configuration's status was lost, but the Machine's status was not.
-        let mut web = wanted();
+        let mut web = full_install();
         web.metadata.name = Some("web".to_owned());
         let cases = [
-            ("web", Some("a"), Installation::NotWanted),
-            ("web", None, Installation::Begin),
-            ("db", Some("a"), Installation::Begin),
+            ("web", Some("a"), Installation::Skip),
+            ("web", None, Installation::Start),
+            ("db", Some("a"), Installation::Start),
         ];
         for (name, commit, expected) in cases {
             let status = MachineStatus {
@@ -263,18 +270,24 @@ mod tests {
 
     #[test]
     fn an_installation_is_repeated_only_if_the_annotation_matches_its_start_time() {
-        let look = Installation::FindOut { began: began() };
-        assert_eq!(decided(&wanted(), &interrupted()), look);
+        let verify = Installation::Verify {
+            started_at: started_at(),
+        };
+        assert_eq!(decided(&full_install(), &interrupted()), verify);
         let annotated = |value: &str| {
-            let mut configuration = wanted();
-            let wish = (REPEAT_FULL_INSTALL.to_owned(), value.to_owned());
-            configuration.metadata.annotations = Some([wish].into());
+            let mut configuration = full_install();
+            let annotation = (REPEAT_FULL_INSTALL.to_owned(), value.to_owned());
+            configuration.metadata.annotations = Some([annotation].into());
             configuration
         };
-        let wish = annotated("2023-11-14T22:13:20Z");
-        assert_eq!(decided(&wish, &interrupted()), Installation::Begin);
+        let annotation = annotated("2023-11-14T22:13:20Z");
+        assert_eq!(decided(&annotation, &interrupted()), Installation::Start);
         for other in ["true", "", "2023-11-14T22:13:21Z"] {
-            assert_eq!(decided(&annotated(other), &interrupted()), look, "{other}");
+            assert_eq!(
+                decided(&annotated(other), &interrupted()),
+                verify,
+                "{other}"
+            );
         }
         // The repeated installation has a new start time, so the annotation no longer matches.
         let again = NixosConfigurationStatus {
@@ -282,10 +295,10 @@ mod tests {
             ..NixosConfigurationStatus::default()
         };
         assert!(matches!(
-            decided(&wish, &again),
-            Installation::FindOut { .. }
+            decided(&annotation, &again),
+            Installation::Verify { .. }
         ));
-        assert!(way_out(&began()).contains("repeat-full-install=2023-11-14T22:13:20Z"));
+        assert!(recovery_hint(&started_at()).contains("repeat-full-install=2023-11-14T22:13:20Z"));
     }
 
     proptest! {
@@ -299,7 +312,7 @@ mod tests {
                 full_install_started_time: Some(Time(Timestamp::from_second(second).unwrap())),
                 ..NixosConfigurationStatus::default()
             };
-            prop_assert_ne!(decided(&wanted(), &status), Installation::Begin);
+            prop_assert_ne!(decided(&full_install(), &status), Installation::Start);
         }
     }
 
@@ -314,7 +327,7 @@ mod tests {
         }
     }
 
-    fn flight(machine: &Machine, facts: &Value) -> Result<String, Refusal> {
+    fn run_preflight(machine: &Machine, facts: &Value) -> Result<String, Refusal> {
         preflight(machine, facts.as_object().unwrap())
     }
 
@@ -331,11 +344,11 @@ mod tests {
     #[test]
     fn another_machine_at_the_address_is_refused_and_an_unknown_one_is_not() {
         let machine = recorded(&json!({"system": {"uuid": "bb-2"}}));
-        let refusal = flight(&machine, &good()).unwrap_err();
+        let refusal = run_preflight(&machine, &good()).unwrap_err();
         assert!(matches!(refusal, Refusal::OtherMachine { .. }), "{refusal}");
         let same = recorded(&json!({"system": {"uuid": "aa-1"}}));
-        assert!(flight(&same, &good()).is_ok());
-        assert!(flight(&Machine::default(), &good()).is_ok());
+        assert!(run_preflight(&same, &good()).is_ok());
+        assert!(run_preflight(&Machine::default(), &good()).is_ok());
     }
 
     #[test]
@@ -343,17 +356,17 @@ mod tests {
         let machine = Machine::default();
         let mut facts = good();
         facts["memory"]["mb"] = json!(512);
-        let refusal = flight(&machine, &facts).unwrap_err();
+        let refusal = run_preflight(&machine, &facts).unwrap_err();
         assert_eq!(refusal, Refusal::TooLittleMemory { has: 512 });
         let mut facts = good();
         facts["storage"] = json!({});
-        assert_eq!(flight(&machine, &facts), Err(Refusal::NoDisk));
+        assert_eq!(run_preflight(&machine, &facts), Err(Refusal::NoDisk));
     }
 
     #[test]
     fn the_summary_lists_memory_and_disks() {
         assert_eq!(
-            flight(&Machine::default(), &good()).unwrap(),
+            run_preflight(&Machine::default(), &good()).unwrap(),
             "memory 2000 MB, disks nvme0n1 512 GB Samsung serial S6, vda"
         );
     }

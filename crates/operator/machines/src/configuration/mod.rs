@@ -17,10 +17,12 @@
 mod apply;
 mod controller;
 mod delivery;
+mod desired;
 mod drift;
 mod execute;
 mod files;
 mod flake_url;
+mod host_errors;
 mod install;
 mod observe;
 mod plan;
@@ -28,8 +30,6 @@ mod progress;
 mod related;
 mod settings;
 mod step_error;
-mod trouble;
-mod wanted;
 mod workspace;
 
 pub use crate::metrics::configurations as metrics;

@@ -13,9 +13,9 @@ use nico_api::{Machine, NixosConfiguration};
 use nico_git::Credentials;
 use nico_runtime::category::{Categorized, Category};
 
+use super::desired::{Blocker, Desired, Purpose, Request, reconcile_at};
 use super::files::{self, Missing};
 use super::plan::removal::stops_kubernetes_first;
-use super::wanted::{Obstacle, Purpose, Request, Wanted, reconcile_at};
 use crate::claim::{self, Holder};
 use crate::git::{Freshness, Mirrors};
 
@@ -28,9 +28,9 @@ pub(super) struct Observed {
     pub(super) machine: Option<Machine>,
     pub(super) holder: Holder,
     /// A Machine that the spec used to refer to and that this configuration has not released yet.
-    pub(super) left_machine: Option<Machine>,
+    pub(super) previous_machine: Option<Machine>,
     /// The desired state of the machine. `None` if this reconcile does not need it.
-    pub(super) wanted: Option<Result<Wanted, Obstacle>>,
+    pub(super) desired: Option<Result<Desired, Blocker>>,
 }
 
 /// Reads the inputs of reconciles.
@@ -38,12 +38,12 @@ pub(super) struct Observer {
     pub(super) client: Client,
     pub(super) mirrors: Mirrors,
     /// The last seen trigger of each object, by UID. A new trigger bypasses the cached Git lookup.
-    seen: Mutex<HashMap<String, Wish>>,
+    seen: Mutex<HashMap<String, Trigger>>,
 }
 
 /// The generation and the `reconcile-at` annotation. After changing either, a user expects a fresh
 /// Git lookup.
-type Wish = (Option<i64>, Option<String>);
+type Trigger = (Option<i64>, Option<String>);
 
 impl Observer {
     pub(super) fn new(client: Client, mirrors: Mirrors) -> Self {
@@ -68,30 +68,30 @@ impl Observer {
             return Ok(None);
         };
         let machines: Api<Machine> = Api::namespaced(self.client.clone(), namespace);
-        let carrier = configuration
+        let applied_machine = configuration
             .status
             .as_ref()
             .and_then(|status| status.target_machine.as_deref());
         let named = configuration.spec.machine_ref.name.as_str();
         let is_deleted = configuration.metadata.deletion_timestamp.is_some();
-        let target = carrier.filter(|_| is_deleted).unwrap_or(named);
+        let target = applied_machine.filter(|_| is_deleted).unwrap_or(named);
         let machine = machines.get_opt(target).await?;
         let holder = match &machine {
             Some(machine) => self.holder(machine, &configuration).await?,
-            None => Holder::Nobody,
+            None => Holder::Unclaimed,
         };
-        let left_machine = match carrier {
-            Some(carrier) if carrier != target => machines
-                .get_opt(carrier)
+        let previous_machine = match applied_machine {
+            Some(applied_machine) if applied_machine != target => machines
+                .get_opt(applied_machine)
                 .await?
-                .filter(|machine| claim::holder(machine, name) == Holder::Me),
+                .filter(|machine| claim::holder(machine, name) == Holder::This),
             _ => None,
         };
-        let wanted = match (&machine, purpose(&configuration)) {
+        let desired = match (&machine, purpose(&configuration)) {
             // Stopping Kubernetes must not wait for an unresponsive Git server.
             (Some(machine), _) if stops_kubernetes_first(&configuration, machine) => None,
             (Some(machine), Some(purpose)) => {
-                Some(self.wanted(&configuration, machine, purpose).await?)
+                Some(self.desired(&configuration, machine, purpose).await?)
             }
             _ => None,
         };
@@ -99,8 +99,8 @@ impl Observer {
             configuration,
             machine,
             holder,
-            left_machine,
-            wanted,
+            previous_machine,
+            desired,
         }))
     }
 
@@ -123,57 +123,57 @@ impl Observer {
         let namespace = configuration.namespace().unwrap_or_default();
         let api: Api<NixosConfiguration> = Api::namespaced(self.client.clone(), &namespace);
         let is_alive = api.get_opt(&other).await?.is_some_and(|holder| {
-            let carrier = holder.status.and_then(|status| status.target_machine);
+            let applied_machine = holder.status.and_then(|status| status.target_machine);
             let name = machine.name_any();
-            holder.spec.machine_ref.name == name || carrier == Some(name)
+            holder.spec.machine_ref.name == name || applied_machine == Some(name)
         });
         Ok(if is_alive {
             Holder::Other(other)
         } else {
-            Holder::Nobody
+            Holder::Unclaimed
         })
     }
 
-    async fn wanted(
+    async fn desired(
         &self,
         configuration: &NixosConfiguration,
         machine: &Machine,
         purpose: Purpose,
-    ) -> Result<Result<Wanted, Obstacle>, kube::Error> {
+    ) -> Result<Result<Desired, Blocker>, kube::Error> {
         let request = match Request::read(configuration, purpose) {
             Ok(request) => request,
-            Err(obstacle) => return Ok(Err(obstacle)),
+            Err(blocker) => return Ok(Err(blocker)),
         };
         let credentials = match self.credentials(configuration).await? {
             Ok(credentials) => request.credentials(&credentials),
-            Err(obstacle) => return Ok(Err(obstacle)),
+            Err(blocker) => return Ok(Err(blocker)),
         };
         let missing = match purpose {
-            Purpose::Install => Missing::Refuse,
-            Purpose::Remove => Missing::LeaveOut,
+            Purpose::Install => Missing::Fail,
+            Purpose::Remove => Missing::Omit,
         };
         let namespace = configuration.namespace().unwrap_or_default();
         let specs = &configuration.spec.additional_files;
         let files = match files::gather(&self.client, &namespace, specs, machine, missing).await {
             Ok(files) => files,
             Err(files::FileError::Api { source, .. }) => return Err(source),
-            Err(error) => return Ok(Err(obstacle(Step::Files, error.reason(), &error))),
+            Err(error) => return Ok(Err(blocker(Step::Files, error.reason(), &error))),
         };
         let mirror = match self.mirrors.get(&request.repository, &credentials) {
             Ok(mirror) => mirror,
-            Err(error) => return Ok(Err(obstacle(Step::Source, error.reason(), &error))),
+            Err(error) => return Ok(Err(blocker(Step::Source, error.reason(), &error))),
         };
         let freshness = self.freshness(configuration);
         let commit = match mirror.resolve(&request.reference, freshness).await {
             Ok(commit) => commit,
             Err(failure) => {
-                return Ok(Err(Obstacle {
+                return Ok(Err(Blocker {
                     retry_in: Some(failure.retry_in),
-                    ..obstacle(Step::Source, failure.error.reason(), &*failure.error)
+                    ..blocker(Step::Source, failure.error.reason(), &*failure.error)
                 }));
             }
         };
-        Ok(Ok(Wanted::new(
+        Ok(Ok(Desired::new(
             configuration,
             request,
             credentials,
@@ -185,13 +185,13 @@ impl Observer {
     async fn credentials(
         &self,
         configuration: &NixosConfiguration,
-    ) -> Result<Result<Credentials, Obstacle>, kube::Error> {
+    ) -> Result<Result<Credentials, Blocker>, kube::Error> {
         let Some(reference) = &configuration.spec.credentials_ref else {
             return Ok(Ok(Credentials::Anonymous));
         };
         let namespace = configuration.namespace().unwrap_or_default();
         let api: Api<Secret> = Api::namespaced(self.client.clone(), &namespace);
-        let missing = |message| Obstacle {
+        let missing = |message| Blocker {
             step: Some(Step::Source),
             reason: ConfigurationReason::SecretNotFound,
             message,
@@ -211,14 +211,14 @@ impl Observer {
 
     /// Requires a fresh Git lookup if the user changed the object since the last reconcile.
     fn freshness(&self, configuration: &NixosConfiguration) -> Freshness {
-        let wish = (
+        let trigger = (
             configuration.metadata.generation,
             reconcile_at(configuration).map(str::to_owned),
         );
         let uid = configuration.uid().unwrap_or_default();
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        match seen.insert(uid, wish.clone()) {
-            Some(before) if before != wish => Freshness::Now,
+        match seen.insert(uid, trigger.clone()) {
+            Some(before) if before != trigger => Freshness::Now,
             _ => Freshness::Shared,
         }
     }
@@ -240,12 +240,12 @@ pub(super) fn has_finalizer(configuration: &NixosConfiguration) -> bool {
     finalizers.any(|finalizer| finalizer == CONFIGURATION_FINALIZER)
 }
 
-fn obstacle<E: Categorized + std::fmt::Display>(
+fn blocker<E: Categorized + std::fmt::Display>(
     step: Step,
     reason: ConfigurationReason,
     error: &E,
-) -> Obstacle {
-    Obstacle {
+) -> Blocker {
+    Blocker {
         step: Some(step),
         reason,
         message: error.to_string(),

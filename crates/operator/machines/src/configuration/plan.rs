@@ -14,14 +14,14 @@ use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::Category;
 
+use super::desired::{Blocker, Desired, Purpose};
 use super::drift;
 use super::observe::{Observed, has_finalizer};
 use super::progress::{Progress, touched_the_host};
-use super::wanted::{Obstacle, Purpose, Wanted};
 use crate::claim::Holder;
 
 /// A rollback lengthens the backoff by as much as this many additional failures.
-const AFTER_ROLLBACK: u32 = 4;
+const ROLLBACK_PENALTY: u32 = 4;
 
 /// The actions to execute in order, and the delay until the next reconcile.
 #[derive(Clone, Debug)]
@@ -82,7 +82,7 @@ pub(super) enum Action {
 #[derive(Clone, Debug)]
 pub(super) struct Apply {
     pub(super) machine: Machine,
-    pub(super) wanted: Wanted,
+    pub(super) desired: Desired,
     pub(super) progress: Progress,
     pub(super) started_at: Timestamp,
     /// Failed attempts for the same input before this one.
@@ -93,7 +93,7 @@ pub(super) struct Apply {
 
 /// The reconcile interval and the backoff after failures.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rhythm {
+pub(super) struct RequeuePolicy {
     pub(super) interval: Duration,
     pub(super) backoff: Backoff,
     /// A number from 0 to 1, stable for each object, that spreads the requeues of many objects.
@@ -101,11 +101,11 @@ pub(super) struct Rhythm {
 }
 
 /// Plans the actions for the observed state.
-pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
+pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
     if configuration.metadata.deletion_timestamp.is_some() {
         return if has_finalizer(configuration) {
-            removal::plan(observed, rhythm, now)
+            removal::plan(observed, policy, now)
         } else {
             Plan::idle(None)
         };
@@ -114,7 +114,7 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
     if !has_finalizer(configuration) {
         actions.push(Action::AddFinalizer);
     }
-    if let Some(left) = &observed.left_machine {
+    if let Some(left) = &observed.previous_machine {
         actions.push(Action::Release {
             machine: left.clone(),
             left_behind: status(configuration)
@@ -128,7 +128,7 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
                 }),
         });
     }
-    let rest = plan_install(observed, rhythm, now);
+    let rest = plan_install(observed, policy, now);
     actions.extend(rest.actions);
     Plan {
         actions,
@@ -136,25 +136,25 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
     }
 }
 
-fn plan_install(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
+fn plan_install(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
     let purpose = Purpose::Install;
-    let (machine, wanted) = match ready_to_start(observed, purpose) {
+    let (machine, desired) = match ready_to_start(observed, purpose) {
         Ok(ready) => ready,
-        Err(obstacle) => return blocked(observed, purpose, &obstacle, rhythm, now),
+        Err(blocker) => return blocked(observed, purpose, &blocker, policy, now),
     };
     let mut progress = progress(configuration, purpose);
-    if wanted.request.hold {
-        return hold(observed, machine, wanted, progress, rhythm, now);
+    if desired.request.hold {
+        return hold(observed, machine, desired, progress, policy, now);
     }
-    if observed.holder == Holder::Me && is_up_to_date(progress.status(), wanted) {
-        let request = &wanted.request;
+    if observed.holder == Holder::This && is_up_to_date(progress.status(), desired) {
+        let request = &desired.request;
         let (action, may_reboot) = (request.action, request.may_reboot);
         if let Some(drift) = drift::of(progress.status(), machine, action, may_reboot) {
             progress.drifted(&drift, now);
             return Plan {
                 actions: vec![Action::Report(progress)],
-                requeue: Some(rhythm.backoff.base),
+                requeue: Some(policy.backoff.base),
             };
         }
         if drift::is_rebooted(progress.status(), machine) {
@@ -166,42 +166,42 @@ fn plan_install(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
         progress.ready(now);
         return Plan {
             actions: vec![Action::Report(progress)],
-            requeue: Some(spread(rhythm)),
+            requeue: Some(jittered_interval(policy)),
         };
     }
-    attempt(observed, machine, wanted, progress, rhythm, now)
+    attempt(observed, machine, desired, progress, policy, now)
 }
 
 /// Plans for `spec.hold`: stages the system on the host once, without activating it.
 fn hold(
     observed: &Observed,
     machine: &Machine,
-    wanted: &Wanted,
+    desired: &Desired,
     mut progress: Progress,
-    rhythm: &Rhythm,
+    policy: &RequeuePolicy,
     now: Timestamp,
 ) -> Plan {
     let is_staged = |last: &Attempt| {
-        is_of(last, wanted)
+        is_attempt_for(last, desired)
             && last.outcome == Some(Outcome::Succeeded)
             && progress.status().staged.is_some()
     };
     let last = progress.status().last_attempt.as_ref();
-    if observed.holder == Holder::Me && last.is_some_and(is_staged) {
-        progress.waiting(now);
+    if observed.holder == Holder::This && last.is_some_and(is_staged) {
+        progress.awaiting_activation(now);
         return Plan {
             actions: vec![Action::Report(progress)],
-            requeue: Some(spread(rhythm)),
+            requeue: Some(jittered_interval(policy)),
         };
     }
-    attempt(observed, machine, wanted, progress, rhythm, now)
+    attempt(observed, machine, desired, progress, policy, now)
 }
 
 /// Returns the Machine and its desired state, or the blocker that prevents an attempt.
-fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &Wanted), Obstacle> {
+fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &Desired), Blocker> {
     let configuration = &observed.configuration;
     let name = &configuration.spec.machine_ref.name;
-    let waiting = |reason, message| Obstacle {
+    let waiting = |reason, message| Blocker {
         step: None,
         reason,
         message,
@@ -224,9 +224,9 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &W
             ),
         ));
     }
-    let wanted = match &observed.wanted {
-        Some(Ok(wanted)) => wanted,
-        Some(Err(obstacle)) => return Err(obstacle.clone()),
+    let desired = match &observed.desired {
+        Some(Ok(desired)) => desired,
+        Some(Err(blocker)) => return Err(blocker.clone()),
         None => {
             return Err(waiting(
                 ConfigurationReason::Pending,
@@ -235,21 +235,21 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &W
         }
     };
     let is_settled = purpose == Purpose::Install
-        && observed.holder == Holder::Me
-        && status(configuration).is_some_and(|status| is_up_to_date(status, wanted));
+        && observed.holder == Holder::This
+        && status(configuration).is_some_and(|status| is_up_to_date(status, desired));
     if machine.spec.maintenance && !is_settled {
         return Err(waiting(
             ConfigurationReason::MachineInMaintenance,
             format!("Machine {name} is in maintenance; changes are applied when maintenance ends"),
         ));
     }
-    Ok((machine, wanted))
+    Ok((machine, desired))
 }
 
 /// Returns whether the desired state was confirmed on the host and no activation has started since.
-fn is_up_to_date(status: &NixosConfigurationStatus, wanted: &Wanted) -> bool {
-    status.configuration_hash.as_deref() == Some(wanted.configuration_hash.as_str())
-        && status.applied_commit.as_deref() == Some(wanted.commit.as_str())
+fn is_up_to_date(status: &NixosConfigurationStatus, desired: &Desired) -> bool {
+    status.configuration_hash.as_deref() == Some(desired.configuration_hash.as_str())
+        && status.applied_commit.as_deref() == Some(desired.commit.as_str())
         && condition::is_true(&status.conditions, ACTIVATED)
 }
 
@@ -257,28 +257,28 @@ fn is_up_to_date(status: &NixosConfigurationStatus, wanted: &Wanted) -> bool {
 fn attempt(
     observed: &Observed,
     machine: &Machine,
-    wanted: &Wanted,
+    desired: &Desired,
     progress: Progress,
-    rhythm: &Rhythm,
+    policy: &RequeuePolicy,
     now: Timestamp,
 ) -> Plan {
-    let (started_at, failures, resumed_from) = match turn(observed, wanted, &progress, rhythm, now)
-    {
-        Turn::Now {
-            started_at,
-            failures,
-            resumed_from,
-        } => (started_at, failures, resumed_from),
-        Turn::In(wait) => return Plan::idle(Some(wait)),
-        Turn::AfterChange => return Plan::idle(Some(spread(rhythm))),
-    };
+    let (started_at, failures, resumed_from) =
+        match next_attempt(observed, desired, &progress, policy, now) {
+            NextAttempt::Now {
+                started_at,
+                failures,
+                resumed_from,
+            } => (started_at, failures, resumed_from),
+            NextAttempt::In(wait) => return Plan::idle(Some(wait)),
+            NextAttempt::AfterChange => return Plan::idle(Some(jittered_interval(policy))),
+        };
     let mut actions = Vec::new();
-    if observed.holder != Holder::Me {
+    if observed.holder != Holder::This {
         actions.push(Action::Claim(machine.clone()));
     }
     actions.push(Action::Apply(Box::new(Apply {
         machine: machine.clone(),
-        wanted: wanted.clone(),
+        desired: desired.clone(),
         progress,
         started_at,
         failures,
@@ -286,11 +286,11 @@ fn attempt(
     })));
     Plan {
         actions,
-        requeue: Some(spread(rhythm)),
+        requeue: Some(jittered_interval(policy)),
     }
 }
 
-enum Turn {
+enum NextAttempt {
     Now {
         started_at: Timestamp,
         failures: u32,
@@ -302,15 +302,15 @@ enum Turn {
 
 /// Decides when the next attempt is due. An attempt that was interrupted by a killed operator is
 /// resumed under the same name, so that the host does not activate it twice.
-fn turn(
+fn next_attempt(
     observed: &Observed,
-    wanted: &Wanted,
+    desired: &Desired,
     progress: &Progress,
-    rhythm: &Rhythm,
+    policy: &RequeuePolicy,
     now: Timestamp,
-) -> Turn {
+) -> NextAttempt {
     let status = progress.status();
-    let new = Turn::Now {
+    let new = NextAttempt::Now {
         started_at: now,
         failures: 0,
         resumed_from: None,
@@ -318,7 +318,7 @@ fn turn(
     let Some(last) = status
         .last_attempt
         .as_ref()
-        .filter(|last| is_of(last, wanted))
+        .filter(|last| is_attempt_for(last, desired))
     else {
         return new;
     };
@@ -327,28 +327,28 @@ fn turn(
         .and_then(|failures| u32::try_from(failures).ok())
         .unwrap_or_default();
     match (last.outcome, &last.started_at, &last.finished_at) {
-        (None, Some(started_at), _) => Turn::Now {
+        (None, Some(started_at), _) => NextAttempt::Now {
             started_at: started_at.0,
             failures,
             resumed_from: last.step,
         },
         (Some(Outcome::Failed | Outcome::RolledBack), _, Some(finished_at)) => {
             if condition::is_true(&status.conditions, STALLED) {
-                return Turn::AfterChange;
+                return NextAttempt::AfterChange;
             }
             // Back off longer: the host may have been unreachable for the whole confirm timeout.
             let is_rolled_back = last.outcome == Some(Outcome::RolledBack);
-            let further = if is_rolled_back { AFTER_ROLLBACK } else { 0 };
-            let wait = rhythm.backoff.delay(failures + further, rhythm.jitter);
+            let penalty = if is_rolled_back { ROLLBACK_PENALTY } else { 0 };
+            let wait = policy.backoff.delay(failures + penalty, policy.jitter);
             let remaining = until(finished_at.0, wait, now);
-            if remaining.is_zero() || came_back(observed, status, finished_at.0) {
-                Turn::Now {
+            if remaining.is_zero() || is_reachable_again(observed, status, finished_at.0) {
+                NextAttempt::Now {
                     started_at: now,
                     failures,
                     resumed_from: None,
                 }
             } else {
-                Turn::In(remaining)
+                NextAttempt::In(remaining)
             }
         }
         _ => new,
@@ -356,7 +356,11 @@ fn turn(
 }
 
 /// Returns whether a machine that was unreachable has been probed successfully since the failure.
-fn came_back(observed: &Observed, status: &NixosConfigurationStatus, failed_at: Timestamp) -> bool {
+fn is_reachable_again(
+    observed: &Observed,
+    status: &NixosConfigurationStatus,
+    failed_at: Timestamp,
+) -> bool {
     let reason = ConfigurationReason::MachineNotReachable.as_str();
     let was_unreachable = status.conditions.iter().any(|it| it.reason == reason);
     let seen = observed
@@ -379,16 +383,16 @@ fn until(from: Timestamp, wait: Duration, now: Timestamp) -> Duration {
 fn blocked(
     observed: &Observed,
     purpose: Purpose,
-    obstacle: &Obstacle,
-    rhythm: &Rhythm,
+    blocker: &Blocker,
+    policy: &RequeuePolicy,
     now: Timestamp,
 ) -> Plan {
     let mut progress = progress(&observed.configuration, purpose);
-    progress.blocked(obstacle, now);
-    let shortest = rhythm.backoff.base.min(rhythm.interval);
-    let retry_in = obstacle
+    progress.blocked(blocker, now);
+    let shortest = policy.backoff.base.min(policy.interval);
+    let retry_in = blocker
         .retry_in
-        .unwrap_or_else(|| progress.unready_for(now).clamp(shortest, rhythm.interval));
+        .unwrap_or_else(|| progress.unready_for(now).clamp(shortest, policy.interval));
     Plan {
         actions: vec![Action::Report(progress)],
         requeue: Some(retry_in.max(Duration::from_millis(100))),
@@ -414,16 +418,16 @@ fn status(configuration: &NixosConfiguration) -> Option<&NixosConfigurationStatu
     configuration.status.as_ref()
 }
 
-fn is_of(attempt: &Attempt, wanted: &Wanted) -> bool {
-    attempt.input_hash.as_deref() == Some(wanted.input_hash.as_str())
+fn is_attempt_for(attempt: &Attempt, desired: &Desired) -> bool {
+    attempt.input_hash.as_deref() == Some(desired.input_hash.as_str())
 }
 
 /// Returns the interval shortened by up to 10%, so that objects that were created together are not
 /// always reconciled together.
-fn spread(rhythm: &Rhythm) -> Duration {
-    rhythm
+fn jittered_interval(policy: &RequeuePolicy) -> Duration {
+    policy
         .interval
-        .mul_f64(1.0 - rhythm.jitter.clamp(0.0, 1.0) / 10.0)
+        .mul_f64(1.0 - policy.jitter.clamp(0.0, 1.0) / 10.0)
 }
 
 impl Plan {

@@ -8,12 +8,12 @@ use nico_api::{MachineStatus, NixosConfigurationSpec};
 use nico_git::Credentials;
 use proptest::prelude::*;
 
+use super::super::desired::Request;
 use super::super::files::Files;
 use super::super::progress::{Applied, Failure};
-use super::super::wanted::Request;
 use super::*;
 
-const RHYTHM: Rhythm = Rhythm {
+const POLICY: RequeuePolicy = RequeuePolicy {
     interval: Duration::from_secs(120),
     backoff: Backoff::RECONCILE,
     jitter: 1.0,
@@ -39,16 +39,16 @@ fn observed() -> Observed {
     configuration.metadata.generation = Some(1);
     configuration.metadata.finalizers = Some(vec![CONFIGURATION_FINALIZER.to_owned()]);
     Observed {
-        wanted: Some(Ok(wanted(&configuration, Purpose::Install, 'a'))),
+        desired: Some(Ok(desired(&configuration, Purpose::Install, 'a'))),
         configuration,
         machine: Some(Machine::default()),
-        holder: Holder::Nobody,
-        left_machine: None,
+        holder: Holder::Unclaimed,
+        previous_machine: None,
     }
 }
 
-fn wanted(configuration: &NixosConfiguration, purpose: Purpose, commit: char) -> Wanted {
-    Wanted::new(
+fn desired(configuration: &NixosConfiguration, purpose: Purpose, commit: char) -> Desired {
+    Desired::new(
         configuration,
         Request::read(configuration, purpose).unwrap(),
         Credentials::Anonymous,
@@ -57,23 +57,23 @@ fn wanted(configuration: &NixosConfiguration, purpose: Purpose, commit: char) ->
     )
 }
 
-fn wanted_of(observed: &Observed) -> &Wanted {
-    observed.wanted.as_ref().unwrap().as_ref().unwrap()
+fn desired_of(observed: &Observed) -> &Desired {
+    observed.desired.as_ref().unwrap().as_ref().unwrap()
 }
 
 /// Returns the same configuration during an attempt that started at second 100.
-fn attempted(step: impl FnOnce(&mut Progress, &Wanted)) -> Observed {
+fn attempted(step: impl FnOnce(&mut Progress, &Desired)) -> Observed {
     let mut observed = observed();
-    observed.holder = Holder::Me;
+    observed.holder = Holder::This;
     let mut progress = progress(&observed.configuration, Purpose::Install);
-    progress.start(wanted_of(&observed), at(100), 0, at(100));
-    step(&mut progress, wanted_of(&observed));
+    progress.start(desired_of(&observed), at(100), 0, at(100));
+    step(&mut progress, desired_of(&observed));
     observed.configuration.status = Some(progress.status().clone());
     observed
 }
 
 fn applied() -> Observed {
-    attempted(|progress, wanted| {
+    attempted(|progress, desired| {
         progress.enter(Step::Activate, at(101));
         let system = "/nix/store/aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-system";
         let applied = Applied {
@@ -84,7 +84,7 @@ fn applied() -> Observed {
             failed_units: Vec::new(),
             remark: None,
         };
-        progress.succeed(wanted, &applied, at(110));
+        progress.succeed(desired, &applied, at(110));
     })
 }
 
@@ -106,23 +106,23 @@ fn failed(step: Step, category: Category) -> Observed {
 
 fn deleted(mut observed: Observed) -> Observed {
     observed.configuration.metadata.deletion_timestamp = Some(Time(at(200)));
-    let wanted = wanted(&observed.configuration, Purpose::Remove, 'a');
-    observed.wanted = Some(Ok(wanted));
+    let desired = desired(&observed.configuration, Purpose::Remove, 'a');
+    observed.desired = Some(Ok(desired));
     observed
 }
 
 /// Returns the short names of the planned actions.
 fn actions(observed: &Observed, now: i64) -> Vec<&'static str> {
-    names(&plan(observed, &RHYTHM, at(now)))
+    names(&plan(observed, &POLICY, at(now)))
 }
 
 fn names(plan: &Plan) -> Vec<&'static str> {
     plan.actions
         .iter()
         .map(|action| match action {
-            Action::AddFinalizer => "finalize",
-            Action::RemoveFinalizer => "let go",
-            Action::ReportAbandonedHost => "tell of the host",
+            Action::AddFinalizer => "add finalizer",
+            Action::RemoveFinalizer => "remove finalizer",
+            Action::ReportAbandonedHost => "report abandoned host",
             Action::Report(_) => "report",
             Action::Claim(_) => "claim",
             Action::Apply(_) => "apply",
@@ -139,7 +139,7 @@ fn names(plan: &Plan) -> Vec<&'static str> {
 
 /// Returns the reason and message of the `Ready` condition that the plan writes.
 fn reported(observed: &Observed, now: i64) -> (String, String) {
-    let plan = plan(observed, &RHYTHM, at(now));
+    let plan = plan(observed, &POLICY, at(now));
     let Some(Action::Report(progress)) = plan.actions.last() else {
         panic!("{:?} reports nothing", names(&plan));
     };
@@ -151,11 +151,11 @@ fn reported(observed: &Observed, now: i64) -> (String, String) {
 fn a_new_configuration_gets_its_finalizer_and_its_machine_before_the_host_is_touched() {
     let mut new = observed();
     new.configuration.metadata.finalizers = None;
-    assert_eq!(actions(&new, 0), ["finalize", "claim", "apply"]);
+    assert_eq!(actions(&new, 0), ["add finalizer", "claim", "apply"]);
 }
 
 #[test]
-fn a_machine_of_another_configuration_is_left_alone() {
+fn a_machine_claimed_by_another_configuration_is_not_changed() {
     let mut second = observed();
     second.holder = Holder::Other("first".to_owned());
     assert_eq!(actions(&second, 0), ["report"]);
@@ -174,7 +174,7 @@ fn a_missing_machine_is_reported_by_name() {
 }
 
 #[test]
-fn a_machine_in_maintenance_is_not_changed_and_stays_ready_as_it_is() {
+fn a_machine_in_maintenance_is_not_changed_and_stays_ready() {
     let in_maintenance = |mut observed: Observed| {
         observed.machine.as_mut().unwrap().spec.maintenance = true;
         observed
@@ -193,7 +193,7 @@ fn a_machine_in_maintenance_is_not_changed_and_stays_ready_as_it_is() {
 #[test]
 fn a_blocker_is_reported_and_nothing_is_applied() {
     let mut observed = observed();
-    observed.wanted = Some(Err(Obstacle {
+    observed.desired = Some(Err(Blocker {
         step: Some(Step::Files),
         reason: ConfigurationReason::SecretNotFound,
         message: "Secret default/join does not exist".to_owned(),
@@ -208,21 +208,21 @@ fn a_blocker_is_reported_and_nothing_is_applied() {
 fn the_requeue_delay_of_a_blocker_grows_up_to_the_interval() {
     let mut observed = observed();
     observed.machine = None;
-    let first = plan(&observed, &RHYTHM, at(0));
-    assert_eq!(first.requeue, Some(RHYTHM.backoff.base));
+    let first = plan(&observed, &POLICY, at(0));
+    assert_eq!(first.requeue, Some(POLICY.backoff.base));
     let Some(Action::Report(progress)) = first.actions.last() else {
         panic!("{:?}", names(&first));
     };
     observed.configuration.status = Some(progress.status().clone());
-    let requeue = |now| plan(&observed, &RHYTHM, at(now)).requeue;
+    let requeue = |now| plan(&observed, &POLICY, at(now)).requeue;
     assert_eq!(requeue(30), Some(Duration::from_secs(30)));
-    assert_eq!(requeue(10_000), Some(RHYTHM.interval));
+    assert_eq!(requeue(10_000), Some(POLICY.interval));
 }
 
 #[test]
 fn a_git_server_that_is_down_does_not_make_a_running_host_unready() {
     let mut observed = applied();
-    observed.wanted = Some(Err(Obstacle {
+    observed.desired = Some(Err(Blocker {
         step: Some(Step::Source),
         reason: ConfigurationReason::GitUnreachable,
         message: "no route".to_owned(),
@@ -230,30 +230,30 @@ fn a_git_server_that_is_down_does_not_make_a_running_host_unready() {
         retry_in: Some(Duration::from_secs(7)),
     }));
     assert_eq!(reported(&observed, 200).0, "Applied");
-    let requeue = plan(&observed, &RHYTHM, at(200)).requeue;
+    let requeue = plan(&observed, &POLICY, at(200)).requeue;
     assert_eq!(requeue, Some(Duration::from_secs(7)));
 }
 
 #[test]
 fn an_up_to_date_host_is_only_requeued() {
     let observed = applied();
-    let plan = plan(&observed, &RHYTHM, at(200));
+    let plan = plan(&observed, &POLICY, at(200));
     assert_eq!(names(&plan), ["report"]);
     let Action::Report(progress) = &plan.actions[0] else {
         panic!("no report");
     };
     let status = observed.configuration.status.as_ref();
     assert_eq!(Some(progress.status()), status, "nothing is written");
-    assert!(plan.requeue.unwrap() <= RHYTHM.interval);
+    assert!(plan.requeue.unwrap() <= POLICY.interval);
 }
 
 #[test]
 fn a_new_commit_and_a_lost_claim_are_applied() {
     let mut pushed = applied();
-    pushed.wanted = Some(Ok(wanted(&pushed.configuration, Purpose::Install, 'b')));
+    pushed.desired = Some(Ok(desired(&pushed.configuration, Purpose::Install, 'b')));
     assert_eq!(actions(&pushed, 200), ["apply"]);
     let mut unclaimed = applied();
-    unclaimed.holder = Holder::Nobody;
+    unclaimed.holder = Holder::Unclaimed;
     assert_eq!(actions(&unclaimed, 200), ["claim", "apply"]);
 }
 
@@ -261,7 +261,7 @@ fn a_new_commit_and_a_lost_claim_are_applied() {
 fn an_attempt_interrupted_by_a_killed_operator_is_resumed() {
     for step in [Step::Source, Step::Build, Step::Activate, Step::Confirm] {
         let left = attempted(|progress, _| progress.enter(step, at(105)));
-        let plan = plan(&left, &RHYTHM, at(500));
+        let plan = plan(&left, &POLICY, at(500));
         let Some(Action::Apply(attempt)) = plan.actions.last() else {
             panic!("{step:?}: {:?}", names(&plan));
         };
@@ -273,10 +273,10 @@ fn an_attempt_interrupted_by_a_killed_operator_is_resumed() {
 #[test]
 fn a_transient_failure_is_retried_after_the_backoff() {
     let failed = failed(Step::Copy, Category::Transient);
-    let early = plan(&failed, &RHYTHM, at(112));
+    let early = plan(&failed, &POLICY, at(112));
     assert_eq!(names(&early), [""; 0]);
     assert_eq!(early.requeue, Some(Duration::from_secs(3)));
-    let due = plan(&failed, &RHYTHM, at(115));
+    let due = plan(&failed, &POLICY, at(115));
     let Some(Action::Apply(attempt)) = due.actions.last() else {
         panic!("{:?}", names(&due));
     };
@@ -289,17 +289,17 @@ fn transient_failures_are_retried_indefinitely_at_most_ten_minutes_apart() {
     let mut now = 110;
     let mut waits = Vec::new();
     for _ in 0..30 {
-        let early = plan(&observed, &RHYTHM, at(now));
+        let early = plan(&observed, &POLICY, at(now));
         assert_eq!(names(&early), [""; 0]);
         let wait = early.requeue.unwrap().as_secs();
         waits.push(wait);
         now += i64::try_from(wait).unwrap();
-        let due = plan(&observed, &RHYTHM, at(now));
+        let due = plan(&observed, &POLICY, at(now));
         let Some(Action::Apply(next)) = due.actions.last() else {
             panic!("{:?}", names(&due));
         };
         let mut progress = next.progress.clone();
-        progress.start(&next.wanted, next.started_at, next.failures, at(now));
+        progress.start(&next.desired, next.started_at, next.failures, at(now));
         progress.enter(Step::Copy, at(now));
         progress.fail(&failure(Category::Transient), at(now));
         observed.configuration.status = Some(progress.status().clone());
@@ -313,19 +313,19 @@ type Change = fn(&mut NixosConfiguration);
 #[test]
 fn a_new_spec_commit_or_annotation_resets_the_backoff() {
     let spec: Change = |it| it.spec.flake = "#other".to_owned();
-    let wish: Change = |it| {
+    let annotation: Change = |it| {
         let now = (RECONCILE_AT.to_owned(), "now".to_owned());
         it.metadata.annotations = Some([now].into());
     };
-    let changes: [(Change, char); 3] = [(spec, 'a'), (wish, 'a'), (|_| {}, 'b')];
+    let changes: [(Change, char); 3] = [(spec, 'a'), (annotation, 'a'), (|_| {}, 'b')];
     for category in [Category::Transient, Category::InvalidInput] {
         for (change, commit) in changes {
             let mut observed = failed(Step::Build, category);
             assert_eq!(actions(&observed, 111), [""; 0]);
             change(&mut observed.configuration);
-            let wanted = wanted(&observed.configuration, Purpose::Install, commit);
-            observed.wanted = Some(Ok(wanted));
-            let plan = plan(&observed, &RHYTHM, at(111));
+            let desired = desired(&observed.configuration, Purpose::Install, commit);
+            observed.desired = Some(Ok(desired));
+            let plan = plan(&observed, &POLICY, at(111));
             let Some(Action::Apply(attempt)) = plan.actions.last() else {
                 panic!("{:?}", names(&plan));
             };
@@ -340,13 +340,13 @@ fn a_rollback_has_a_longer_backoff_than_a_failure() {
         progress.enter(Step::Confirm, at(105));
         let failure = Failure {
             reason: ConfigurationReason::RolledBack,
-            message: "nobody confirmed it".to_owned(),
+            message: "the activation was not confirmed".to_owned(),
             category: Category::Transient,
             is_rolled_back: true,
         };
         progress.fail(&failure, at(110));
     });
-    let wait = plan(&rolled_back, &RHYTHM, at(110)).requeue.unwrap();
+    let wait = plan(&rolled_back, &POLICY, at(110)).requeue.unwrap();
     assert!(wait > Duration::from_secs(60), "{wait:?}");
     assert_eq!(actions(&rolled_back, 110 + 81), ["apply"]);
 }
@@ -364,7 +364,7 @@ fn drift_is_reported_and_then_corrected() {
     let (reason, message) = reported(&drifted, 151);
     assert_eq!(reason, "Drifted");
     assert!(message.contains("/nix/store/other"), "{message}");
-    let plan = plan(&drifted, &RHYTHM, at(151));
+    let plan = plan(&drifted, &POLICY, at(151));
     let Some(Action::Report(progress)) = plan.actions.last() else {
         panic!("{:?}", names(&plan));
     };
@@ -378,7 +378,7 @@ fn drift_is_reported_and_then_corrected() {
 fn invalid_input_is_not_retried_until_it_changes() {
     let mut failed = failed(Step::Evaluate, Category::InvalidInput);
     assert_eq!(actions(&failed, 1_000_000), [""; 0]);
-    failed.wanted = Some(Ok(wanted(&failed.configuration, Purpose::Install, 'b')));
+    failed.desired = Some(Ok(desired(&failed.configuration, Purpose::Install, 'b')));
     assert_eq!(actions(&failed, 111), ["apply"]);
 }
 
@@ -405,7 +405,7 @@ fn a_machine_that_becomes_reachable_is_retried_immediately() {
 
 #[test]
 fn a_removal_applies_its_flake_releases_the_machine_and_removes_the_finalizer() {
-    let expected = ["apply", "release", "let go"];
+    let expected = ["apply", "release", "remove finalizer"];
     assert_eq!(actions(&deleted(applied()), 200), expected);
 }
 
@@ -413,7 +413,7 @@ fn a_removal_applies_its_flake_releases_the_machine_and_removes_the_finalizer() 
 fn a_removal_that_was_applied_is_not_applied_again() {
     let mut removed = deleted(applied());
     let mut progress = progress(&removed.configuration, Purpose::Remove);
-    progress.start(wanted_of(&removed), at(210), 0, at(210));
+    progress.start(desired_of(&removed), at(210), 0, at(210));
     let applied = Applied {
         system: "/nix/store/aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-minimal"
             .parse()
@@ -424,24 +424,27 @@ fn a_removal_that_was_applied_is_not_applied_again() {
         failed_units: Vec::new(),
         remark: None,
     };
-    progress.succeed(wanted_of(&removed), &applied, at(220));
+    progress.succeed(desired_of(&removed), &applied, at(220));
     removed.configuration.status = Some(progress.status().clone());
-    assert_eq!(actions(&removed, 230), ["release", "let go"]);
+    assert_eq!(actions(&removed, 230), ["release", "remove finalizer"]);
 }
 
 #[test]
 fn a_host_that_was_never_touched_needs_no_removal() {
     let claimed = deleted(failed(Step::Evaluate, Category::InvalidInput));
-    assert_eq!(actions(&claimed, 200), ["release", "let go"]);
+    assert_eq!(actions(&claimed, 200), ["release", "remove finalizer"]);
     let touched = deleted(failed(Step::Activate, Category::Transient));
-    assert_eq!(actions(&touched, 200), ["apply", "release", "let go"]);
+    assert_eq!(
+        actions(&touched, 200),
+        ["apply", "release", "remove finalizer"]
+    );
 }
 
 #[test]
 fn without_a_removal_flake_the_machine_is_only_released() {
     let mut plain = deleted(applied());
-    plain.wanted = None;
-    assert_eq!(actions(&plain, 200), ["release", "let go"]);
+    plain.desired = None;
+    assert_eq!(actions(&plain, 200), ["release", "remove finalizer"]);
 }
 
 #[test]
@@ -451,10 +454,10 @@ fn without_a_removal_flake_host_files_are_still_removed() {
         progress.enter(Step::Copy, at(105));
     });
     delivered = deleted(delivered);
-    let with_flake = ["apply", "release", "let go"];
+    let with_flake = ["apply", "release", "remove finalizer"];
     assert_eq!(actions(&delivered, 200), with_flake);
-    delivered.wanted = None;
-    let without = ["remove files", "release", "let go"];
+    delivered.desired = None;
+    let without = ["remove files", "release", "remove finalizer"];
     assert_eq!(actions(&delivered, 200), without);
 }
 
@@ -466,9 +469,9 @@ fn a_forced_removal_releases_the_machine_and_marks_it_for_cleanup() {
         observed
     };
     let forced = force(deleted(applied()));
-    assert_eq!(actions(&forced, 200), ["release dirty", "let go"]);
+    assert_eq!(actions(&forced, 200), ["release dirty", "remove finalizer"]);
     let untouched = force(deleted(failed(Step::Build, Category::Transient)));
-    assert_eq!(actions(&untouched, 200), ["release", "let go"]);
+    assert_eq!(actions(&untouched, 200), ["release", "remove finalizer"]);
 }
 
 /// Adds the labels of a cluster member with the given role.
@@ -487,8 +490,8 @@ fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
         &leaving.configuration,
         &machine
     ));
-    leaving.wanted = None;
-    let first = plan(&leaving, &RHYTHM, at(200));
+    leaving.desired = None;
+    let first = plan(&leaving, &POLICY, at(200));
     assert_eq!(names(&first), ["stop kubernetes"]);
     assert_eq!(first.requeue, Some(Duration::ZERO));
 
@@ -500,36 +503,42 @@ fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
         &leaving.configuration,
         &machine
     ));
-    let expected = ["stop kubernetes", "apply", "leave", "let go"];
+    let expected = ["stop kubernetes", "apply", "leave", "remove finalizer"];
     assert_eq!(actions(&leaving, 200), expected);
 }
 
 #[test]
 fn kubernetes_is_not_stopped_on_a_worker_in_maintenance_or_on_an_untouched_host() {
     let worker = of_cluster("worker", deleted(applied()));
-    assert_eq!(actions(&worker, 200), ["apply", "leave", "let go"]);
+    assert_eq!(
+        actions(&worker, 200),
+        ["apply", "leave", "remove finalizer"]
+    );
     let mut maintained = of_cluster("control-plane", deleted(applied()));
     maintained.machine.as_mut().unwrap().spec.maintenance = true;
     assert_eq!(actions(&maintained, 200), ["report"]);
     let untouched = deleted(failed(Step::Build, Category::Transient));
     let untouched = of_cluster("control-plane", untouched);
-    assert_eq!(actions(&untouched, 200), ["release", "let go"]);
+    assert_eq!(actions(&untouched, 200), ["release", "remove finalizer"]);
 }
 
 #[test]
 fn a_deleted_or_foreign_machine_does_not_block_a_removal() {
     let mut gone = deleted(applied());
     gone.machine = None;
-    assert_eq!(actions(&gone, 200), ["tell of the host", "let go"]);
+    assert_eq!(
+        actions(&gone, 200),
+        ["report abandoned host", "remove finalizer"]
+    );
     let mut other = deleted(applied());
     other.holder = Holder::Other("second".to_owned());
-    assert_eq!(actions(&other, 200), ["let go"]);
+    assert_eq!(actions(&other, 200), ["remove finalizer"]);
 }
 
 #[test]
 fn a_blocked_removal_explains_how_to_force_it() {
     let mut stuck = deleted(applied());
-    stuck.wanted = Some(Err(Obstacle {
+    stuck.desired = Some(Err(Blocker {
         step: Some(Step::Source),
         reason: ConfigurationReason::RepositoryNotFound,
         message: "there is no repository".to_owned(),
@@ -544,9 +553,9 @@ fn a_blocked_removal_explains_how_to_force_it() {
 fn a_moved_configuration_releases_its_previous_machine() {
     let mut moved = applied();
     moved.configuration.spec.machine_ref.name = "n".to_owned();
-    moved.wanted = Some(Ok(wanted(&moved.configuration, Purpose::Install, 'a')));
-    moved.holder = Holder::Nobody;
-    moved.left_machine = Some(Machine::default());
+    moved.desired = Some(Ok(desired(&moved.configuration, Purpose::Install, 'a')));
+    moved.holder = Holder::Unclaimed;
+    moved.previous_machine = Some(Machine::default());
     assert_eq!(actions(&moved, 200), ["release dirty", "claim", "apply"]);
 }
 
@@ -556,7 +565,7 @@ proptest! {
     fn no_apply_without_a_claim(
         is_deleted in any::<bool>(),
         holder in prop_oneof![
-            Just(Holder::Nobody), Just(Holder::Me), Just(Holder::Other("x".to_owned()))
+            Just(Holder::Unclaimed), Just(Holder::This), Just(Holder::Other("x".to_owned()))
         ],
         step in prop_oneof![Just(Step::Source), Just(Step::Build), Just(Step::Activate)],
         now in 0_i64..2_000,
@@ -568,7 +577,7 @@ proptest! {
         }
         let names = actions(&observed, now);
         if names.contains(&"apply") {
-            prop_assert!(holder == Holder::Me || names.contains(&"claim"));
+            prop_assert!(holder == Holder::This || names.contains(&"claim"));
             prop_assert!(!matches!(holder, Holder::Other(_)));
         }
     }

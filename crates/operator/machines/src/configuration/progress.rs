@@ -16,8 +16,8 @@ use nico_api::nixos_configuration::{Attempt, Outcome, StagedSystem, Step};
 use nico_api::reason::ConfigurationReason;
 use nico_runtime::category::Category;
 
-use super::wanted::{Obstacle, Purpose, Wanted};
-use steps::{STEPS, condition_of, doing, success_of};
+use super::desired::{Blocker, Desired, Purpose};
+use steps::{STEPS, condition_of, progress_message, success_reason};
 
 /// A configuration's status while it is being updated.
 #[derive(Clone, Debug, PartialEq)]
@@ -85,19 +85,19 @@ impl Progress {
     /// Records that an attempt starts, or resumes after an operator restart.
     pub(super) fn start(
         &mut self,
-        wanted: &Wanted,
+        desired: &Desired,
         started_at: Timestamp,
         failures: u32,
         now: Timestamp,
     ) {
         let previous = self.status.last_attempt.take();
-        let same = previous.filter(|it| it.input_hash.as_ref() == Some(&wanted.input_hash));
+        let same = previous.filter(|it| it.input_hash.as_ref() == Some(&desired.input_hash));
         self.status.last_attempt = Some(Attempt {
-            commit: Some(wanted.commit.to_string()),
+            commit: Some(desired.commit.to_string()),
             started_at: Some(Time(started_at)),
             failures: Some(i64::from(failures)),
             rollbacks: same.and_then(|it| it.rollbacks),
-            input_hash: Some(wanted.input_hash.clone()),
+            input_hash: Some(desired.input_hash.clone()),
             ..Attempt::default()
         });
         for kind in [SOURCE_READY, EVALUATED, BUILT, COPIED] {
@@ -124,9 +124,9 @@ impl Progress {
         }
         let kind = condition_of(step);
         for done in STEPS.into_iter().take_while(|before| *before != kind) {
-            self.set(done, Truth::True, success_of(done), "", now);
+            self.set(done, Truth::True, success_reason(done), "", now);
         }
-        let message = doing(step);
+        let message = progress_message(step);
         self.set(
             kind,
             Truth::Unknown,
@@ -216,7 +216,7 @@ impl Progress {
     }
 
     /// Records the start of a full installation. From this point on, the disk may have been erased.
-    pub(super) fn install_begins(&mut self, now: Timestamp, machine: &str) {
+    pub(super) fn install_started(&mut self, now: Timestamp, machine: &str) {
         self.status.full_install_started_time = Some(Time(now));
         self.status.full_disk_install_completed = Some(false);
         let message = format!("installing NixOS on the machine: {machine}");
@@ -231,7 +231,7 @@ impl Progress {
     }
 
     /// Records that the desired system was confirmed over a new connection.
-    pub(super) fn succeed(&mut self, wanted: &Wanted, applied: &Applied, now: Timestamp) {
+    pub(super) fn succeed(&mut self, desired: &Desired, applied: &Applied, now: Timestamp) {
         if let Some(attempt) = &mut self.status.last_attempt {
             attempt.step = Some(Step::Record);
             attempt.finished_at = Some(Time(now));
@@ -249,22 +249,22 @@ impl Progress {
         self.status.failed_units.clone_from(&applied.failed_units);
         self.status.remark.clone_from(&applied.remark);
         self.status.last_applied_time = Some(Time(now));
-        self.status.applied_commit = Some(wanted.commit.to_string());
-        self.status.configuration_hash = Some(wanted.configuration_hash.clone());
-        self.status.additional_files_hash = Some(wanted.files_hash.clone());
-        self.status.host_files = wanted.files.host_paths();
+        self.status.applied_commit = Some(desired.commit.to_string());
+        self.status.configuration_hash = Some(desired.configuration_hash.clone());
+        self.status.additional_files_hash = Some(desired.files_hash.clone());
+        self.status.host_files = desired.files.host_paths();
         match self.purpose {
             Purpose::Install => self.ready(now),
             Purpose::Remove => {
                 for kind in STEPS {
-                    self.set(kind, Truth::True, success_of(kind), "", now);
+                    self.set(kind, Truth::True, success_reason(kind), "", now);
                 }
             }
         }
     }
 
     /// Records the system that the host was found running, without an apply time.
-    pub(super) fn found(&mut self, system: Option<StorePath>) {
+    pub(super) fn record_running_system(&mut self, system: Option<StorePath>) {
         self.status.system_path = system.map(|system| system.to_string());
     }
 
@@ -278,14 +278,14 @@ impl Progress {
             attempt.failures = Some(0);
         }
         for kind in [SOURCE_READY, EVALUATED, BUILT, COPIED] {
-            self.set(kind, Truth::True, success_of(kind), "", now);
+            self.set(kind, Truth::True, success_reason(kind), "", now);
         }
         self.status.staged = Some(staged);
-        self.waiting(now);
+        self.awaiting_activation(now);
     }
 
     /// Sets the conditions for a system that is staged and waiting for activation.
-    pub(super) fn waiting(&mut self, now: Timestamp) {
+    pub(super) fn awaiting_activation(&mut self, now: Timestamp) {
         let reason = ConfigurationReason::Staged;
         self.set(STALLED, Truth::False, reason, "", now);
         let staged = self.status.staged.as_ref();
@@ -301,7 +301,7 @@ impl Progress {
     /// Sets the conditions for a host that is up to date.
     pub(super) fn ready(&mut self, now: Timestamp) {
         for kind in STEPS {
-            self.set(kind, Truth::True, success_of(kind), "", now);
+            self.set(kind, Truth::True, success_reason(kind), "", now);
         }
         let system = self.status.system_path.clone().unwrap_or_default();
         let mut message = match &self.status.running_system_path {
@@ -345,17 +345,17 @@ impl Progress {
     }
 
     /// Records a blocker that prevents an attempt. The fields that describe the host are kept.
-    pub(super) fn blocked(&mut self, obstacle: &Obstacle, now: Timestamp) {
-        let message = self.with_advice(&obstacle.message);
-        if let Some(step) = obstacle.step {
+    pub(super) fn blocked(&mut self, blocker: &Blocker, now: Timestamp) {
+        let message = self.with_advice(&blocker.message);
+        if let Some(step) = blocker.step {
             let kind = condition_of(step);
-            self.set(kind, Truth::False, obstacle.reason, &message, now);
+            self.set(kind, Truth::False, blocker.reason, &message, now);
         }
         // A transient error, such as a Git server outage, does not make an up-to-date host unready.
-        if obstacle.category != Category::Transient || !self.was_ready_for_this_spec() {
-            self.set(READY, Truth::False, obstacle.reason, &message, now);
+        if blocker.category != Category::Transient || !self.was_ready_for_this_spec() {
+            self.set(READY, Truth::False, blocker.reason, &message, now);
         }
-        self.set_stalled(obstacle.category, now);
+        self.set_stalled(blocker.category, now);
     }
 
     /// Returns the time for which the configuration has not been Ready, or zero if it is Ready.

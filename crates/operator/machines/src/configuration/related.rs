@@ -8,7 +8,7 @@ use nico_api::NixosConfiguration;
 use nico_api::names::FlakeAttribute;
 use nico_api::nixos_configuration::{AdditionalFile, Delivery, ValueType};
 
-use super::wanted::{Purpose, Request, Wanted};
+use super::desired::{Desired, Purpose, Request};
 
 /// Returns the outputs that other configurations will request from the tree that `configuration` is
 /// about to evaluate. These configurations have the same source and flake files, and have not yet
@@ -17,11 +17,11 @@ use super::wanted::{Purpose, Request, Wanted};
 /// The result is only a prediction: a push or a change to a spec or Secret can invalidate it.
 pub(super) fn outputs<'a>(
     configuration: &NixosConfiguration,
-    wanted: &Wanted,
+    desired: &Desired,
     all: impl IntoIterator<Item = &'a NixosConfiguration>,
 ) -> BTreeSet<FlakeAttribute> {
     let files = tree_files(configuration);
-    if wanted.request.purpose == Purpose::Remove || files.clone().any(is_of_the_machine) {
+    if desired.request.purpose == Purpose::Remove || files.clone().any(is_machine_specific) {
         return BTreeSet::new();
     }
     // Secrets with the same name in different namespaces can have different contents.
@@ -32,15 +32,15 @@ pub(super) fn outputs<'a>(
     all.into_iter()
         .filter(|other| other.uid() != configuration.uid())
         .filter(|other| other.metadata.deletion_timestamp.is_none())
-        .filter(|other| !is_through_with(other, wanted.commit.as_str()))
+        .filter(|other| !has_finished(other, desired.commit.as_str()))
         .filter(|other| is_shared(other) && files.clone().eq(tree_files(other)))
         .filter_map(|other| Request::read(other, Purpose::Install).ok())
         .filter(|request| {
-            let same = &wanted.request;
+            let same = &desired.request;
             request.repository == same.repository
                 && request.directory == same.directory
                 && (request.reference == same.reference
-                    || request.reference == wanted.commit.as_str())
+                    || request.reference == desired.commit.as_str())
         })
         .map(|request| request.attribute)
         .collect()
@@ -53,12 +53,12 @@ fn tree_files(configuration: &NixosConfiguration) -> impl Iterator<Item = &Addit
 }
 
 /// Returns whether a file's content differs for each machine.
-fn is_of_the_machine(file: &AdditionalFile) -> bool {
+fn is_machine_specific(file: &AdditionalFile) -> bool {
     file.value_type == ValueType::NixosFacter
 }
 
 /// Returns whether a configuration has already applied a commit or finished an attempt for it.
-fn is_through_with(configuration: &NixosConfiguration, commit: &str) -> bool {
+fn has_finished(configuration: &NixosConfiguration, commit: &str) -> bool {
     configuration.status.as_ref().is_some_and(|status| {
         let last = status.last_attempt.as_ref();
         let has_ended = last
@@ -117,19 +117,19 @@ mod tests {
     }
 
     /// Returns whether the output of `other` is evaluated together with that of `mine`.
-    fn goes_along(mine: &NixosConfiguration, other: &NixosConfiguration) -> bool {
+    fn is_batched(mine: &NixosConfiguration, other: &NixosConfiguration) -> bool {
         let request = Request::read(mine, Purpose::Install).unwrap();
         let commit = COMMIT.parse().unwrap();
         let files = Files::default();
-        let wanted = Wanted::new(mine, request, Credentials::Anonymous, commit, files);
-        let found = outputs(mine, &wanted, [mine, other]);
+        let desired = Desired::new(mine, request, Credentials::Anonymous, commit, files);
+        let found = outputs(mine, &desired, [mine, other]);
         let names: Vec<&str> = found.iter().map(FlakeAttribute::as_str).collect();
         assert!(names.is_empty() || names == ["other"], "{names:?}");
         !names.is_empty()
     }
 
-    fn goes_along_if(change: impl FnOnce(&mut NixosConfiguration)) -> bool {
-        goes_along(
+    fn is_batched_if(change: impl FnOnce(&mut NixosConfiguration)) -> bool {
+        is_batched(
             &configuration("mine", |_| {}),
             &configuration("other", change),
         )
@@ -137,18 +137,18 @@ mod tests {
 
     #[test]
     fn outputs_of_the_same_source_are_evaluated_together() {
-        assert!(goes_along_if(|_| {}));
-        assert!(goes_along_if(|it| it.spec.reference = COMMIT.to_owned()));
-        assert!(!goes_along_if(|it| it.spec.reference = "other".to_owned()));
+        assert!(is_batched_if(|_| {}));
+        assert!(is_batched_if(|it| it.spec.reference = COMMIT.to_owned()));
+        assert!(!is_batched_if(|it| it.spec.reference = "other".to_owned()));
         let elsewhere = Some("https://git.example/b.git".to_owned());
-        assert!(!goes_along_if(|it| it.spec.git_repo = elsewhere));
+        assert!(!is_batched_if(|it| it.spec.git_repo = elsewhere));
         let directory = Some("hosts".to_owned());
-        assert!(!goes_along_if(|it| it.spec.configuration_subdir = directory));
+        assert!(!is_batched_if(|it| it.spec.configuration_subdir = directory));
     }
 
     #[test]
     fn configurations_that_finished_the_commit_are_excluded() {
-        let with = |status: NixosConfigurationStatus| goes_along_if(|it| it.status = Some(status));
+        let with = |status: NixosConfigurationStatus| is_batched_if(|it| it.status = Some(status));
         let ended = |outcome, commit: &str| NixosConfigurationStatus {
             last_attempt: Some(Attempt {
                 commit: Some(commit.to_owned()),
@@ -175,21 +175,21 @@ mod tests {
             configuration("mine", with(vec![file("a", |_| {})])),
             configuration("other", with(vec![file("a", |_| {})])),
         );
-        assert!(goes_along(&mine, &other));
-        assert!(!goes_along(&mine, &configuration("other", |_| {})));
+        assert!(is_batched(&mine, &other));
+        assert!(!is_batched(&mine, &configuration("other", |_| {})));
         // Host files are not part of the tree.
         let for_host = file("b", |file| file.deliver = Delivery::Host);
         let other = configuration("other", with(vec![for_host, file("a", |_| {})]));
-        assert!(goes_along(&mine, &other));
+        assert!(is_batched(&mine, &other));
 
         let report = || vec![file("a", |file| file.value_type = ValueType::NixosFacter)];
         let mine = configuration("mine", with(report()));
-        assert!(!goes_along(&mine, &configuration("other", with(report()))));
+        assert!(!is_batched(&mine, &configuration("other", with(report()))));
 
         let mine = configuration("mine", with(vec![from_secret("a")]));
         let mut other = configuration("other", with(vec![from_secret("a")]));
-        assert!(goes_along(&mine, &other));
+        assert!(is_batched(&mine, &other));
         other.metadata.namespace = Some("elsewhere".to_owned());
-        assert!(!goes_along(&mine, &other));
+        assert!(!is_batched(&mine, &other));
     }
 }

@@ -72,7 +72,7 @@ impl Default for Settings {
 }
 
 /// Upper limit for the evaluation timeout, regardless of the apply timeout.
-const LONGEST_EVALUATION: Duration = Duration::from_secs(1200);
+const MAX_EVALUATION_TIMEOUT: Duration = Duration::from_secs(1200);
 
 impl Settings {
     pub(super) fn git(&self) -> git::Settings {
@@ -81,8 +81,8 @@ impl Settings {
             allow_file_urls: self.allow_file_urls,
             interval: self.reconcile_interval,
             backoff: self.backoff,
-            lookup_deadline: Duration::from_secs(60).min(self.apply_timeout),
-            fetch_deadline: Duration::from_secs(900).min(self.apply_timeout),
+            lookup_timeout: Duration::from_secs(60).min(self.apply_timeout),
+            fetch_timeout: Duration::from_secs(900).min(self.apply_timeout),
             keep_unused: self.keep_unused_mirrors,
         }
     }
@@ -94,11 +94,11 @@ impl Settings {
             builds: self.builds,
             copies: self.copies,
             evaluate_memory: self.evaluation_memory,
-            evaluate_deadline: LONGEST_EVALUATION.min(self.apply_timeout),
-            build_deadline: self.apply_timeout,
-            copy_deadline: self.apply_timeout,
+            evaluate_timeout: MAX_EVALUATION_TIMEOUT.min(self.apply_timeout),
+            build_timeout: self.apply_timeout,
+            copy_timeout: self.apply_timeout,
             installer: self.installer.clone(),
-            install_deadline: self.apply_timeout,
+            install_timeout: self.apply_timeout,
             substitute_on_destination: self.substitute_on_destination,
         }
     }

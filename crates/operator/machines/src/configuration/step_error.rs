@@ -11,8 +11,8 @@ use nico_runtime::causes::chain;
 use nico_ssh::ConnectError;
 
 use super::delivery::DeliveryError;
-use super::install::{Refusal, way_out};
-use super::trouble;
+use super::host_errors;
+use super::install::{Refusal, recovery_hint};
 use super::workspace::WorkspaceError;
 use crate::git::MirrorError;
 use crate::nix::NixError;
@@ -35,12 +35,18 @@ pub(super) enum StepError {
     Refused(#[from] Refusal),
     #[error("cannot inspect the machine before the full installation: {0}")]
     Preflight(String),
-    #[error("{cause}; {}", way_out(.began))]
-    NotInstalled { cause: Box<StepError>, began: Time },
-    #[error("a full installation started at {} and did not complete: {seen}", .began.0)]
-    Unfinished { began: Time, seen: Box<StepError> },
+    #[error("{cause}; {}", recovery_hint(.started_at))]
+    NotInstalled {
+        cause: Box<StepError>,
+        started_at: Time,
+    },
+    #[error("a full installation started at {} and did not complete: {cause}", .started_at.0)]
+    Unfinished {
+        started_at: Time,
+        cause: Box<StepError>,
+    },
     #[error("the machine is reachable, but has not booted from the newly installed disk")]
-    NoMark,
+    NoMarker,
     #[error(transparent)]
     Delivery(#[from] DeliveryError),
     #[error("the host does not run {system}: {state}")]
@@ -55,7 +61,7 @@ pub(super) enum StepError {
     )]
     NeedsReboot(Box<Record>),
     #[error("the host is still unreachable {} s after its reboot", .0.as_secs())]
-    NotBack(Duration),
+    RebootTimedOut(Duration),
     #[error(
         "the host was rebooted but still does not run {system} and its kernel; check the boot \
          loader, or set spec.activation.reboot to Never"
@@ -77,30 +83,29 @@ impl StepError {
             Self::Workspace(WorkspaceError::Occupied { .. }) => ConfigurationReason::InvalidSpec,
             Self::Workspace(_) => ConfigurationReason::InternalError,
             Self::Nix(error @ NixError::Copy { .. }) => {
-                trouble::of_the_host(&chain(error)).unwrap_or(error.reason())
+                host_errors::classify(&chain(error)).unwrap_or(error.reason())
             }
             Self::Nix(error) => error.reason(),
             Self::Connect(_) if step >= Step::Activate => ConfigurationReason::NotConfirmed,
             Self::Connect(_) => ConfigurationReason::MachineNotReachable,
-            Self::Host(error) => trouble::of_the_host(&chain(error)).unwrap_or(match step {
+            Self::Host(error) => host_errors::classify(&chain(error)).unwrap_or(match step {
                 Step::Copy => ConfigurationReason::CopyFailed,
                 Step::Confirm => ConfigurationReason::NotConfirmed,
                 _ => ConfigurationReason::ActivationFailed,
             }),
-            Self::Delivery(error) => trouble::of_the_host(&chain(error)).unwrap_or(match step {
+            Self::Delivery(error) => host_errors::classify(&chain(error)).unwrap_or(match step {
                 Step::Copy => ConfigurationReason::CopyFailed,
                 _ => ConfigurationReason::ActivationFailed,
             }),
             Self::Refused(_) | Self::Preflight(_) => ConfigurationReason::InstallRefused,
             Self::NotInstalled { cause, .. } => cause.reason(step),
             Self::Unfinished { .. } => ConfigurationReason::InstallInterrupted,
-            Self::NotRunning { .. } | Self::NotBack(_) | Self::NoMark => {
+            Self::NotRunning { .. } | Self::RebootTimedOut(_) | Self::NoMarker => {
                 ConfigurationReason::NotConfirmed
             }
             Self::RolledBack(_) => ConfigurationReason::RolledBack,
-            Self::NotActivated(record) => {
-                trouble::of_the_host(&record.said).unwrap_or(ConfigurationReason::ActivationFailed)
-            }
+            Self::NotActivated(record) => host_errors::classify(&record.output)
+                .unwrap_or(ConfigurationReason::ActivationFailed),
             Self::NeedsReboot(_) => ConfigurationReason::ActivationFailed,
             Self::RebootIneffective { .. } => ConfigurationReason::RebootIneffective,
             Self::Interrupted(_) | Self::Api(_) => ConfigurationReason::InProgress,
@@ -132,10 +137,10 @@ impl Categorized for StepError {
             | Self::Preflight(_)
             | Self::Connect(_)
             | Self::NotRunning { .. }
-            | Self::NoMark
+            | Self::NoMarker
             | Self::RolledBack(_)
             | Self::NotActivated(_)
-            | Self::NotBack(_)
+            | Self::RebootTimedOut(_)
             | Self::Interrupted(_)
             | Self::Api(_) => Category::Transient,
         }

@@ -12,7 +12,7 @@ use thiserror::Error;
 
 use lists::Lists;
 
-/// The script, for `sh -s`.
+/// The script that gathers facts, to be run with `sh -s`.
 pub(crate) const SCRIPT: &str = include_str!("facts.sh");
 
 /// Maximum length of a string value, in characters.
@@ -44,7 +44,7 @@ const PLACEHOLDERS: &[&str] = &[
 enum Kind {
     Text,
     Number,
-    Truth,
+    Boolean,
 }
 
 /// Every single-valued fact, by its dotted name in `status.hardwareFacts`.
@@ -74,9 +74,9 @@ const FACTS: &[(&str, Kind)] = &[
     ("nixos.generation", Kind::Number),
     ("nixos.bootedSystem", Kind::Text),
     ("nixos.currentSystem", Kind::Text),
-    ("security.apparmor", Kind::Truth),
+    ("security.apparmor", Kind::Boolean),
     ("security.selinux", Kind::Text),
-    ("security.secureBoot", Kind::Truth),
+    ("security.secureBoot", Kind::Boolean),
     ("security.tpm", Kind::Text),
 ];
 
@@ -88,7 +88,7 @@ pub(crate) enum FactsError {
         "the output of the fact-gathering script is truncated; a command may have hung, or the \
          disk may be full"
     )]
-    CutOff,
+    Truncated,
 }
 
 /// Parses the output of [`SCRIPT`] into the value of `status.hardwareFacts`.
@@ -106,7 +106,7 @@ pub(crate) fn parse(output: &[u8]) -> Result<Map<String, Value>, FactsError> {
         }
     }
     if !complete {
-        return Err(FactsError::CutOff);
+        return Err(FactsError::Truncated);
     }
     lists.insert_into(&mut facts);
     Ok(facts)
@@ -121,7 +121,7 @@ fn insert_fact(facts: &mut Map<String, Value>, name: &str, value: &str) {
         Kind::Number => number(value)
             .filter(|number| *number > 0 || name == "uptime.days")
             .map(Value::from),
-        Kind::Truth => value.trim().parse::<bool>().ok().map(Value::from),
+        Kind::Boolean => value.trim().parse::<bool>().ok().map(Value::from),
     };
     if let Some(value) = value {
         insert(facts, name, value);
@@ -228,8 +228,11 @@ mod tests {
 
     #[test]
     fn truncated_output_is_rejected() {
-        assert_eq!(parse(b""), Err(FactsError::CutOff));
-        assert_eq!(parse(b"fact\tos.id\tdebian\nen"), Err(FactsError::CutOff));
+        assert_eq!(parse(b""), Err(FactsError::Truncated));
+        assert_eq!(
+            parse(b"fact\tos.id\tdebian\nen"),
+            Err(FactsError::Truncated)
+        );
     }
 
     #[test]
@@ -266,7 +269,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_output_makes_the_parser_panic(output in any::<Vec<u8>>()) {
+        fn the_parser_never_panics(output in any::<Vec<u8>>()) {
             let _ = parse(&output);
         }
 

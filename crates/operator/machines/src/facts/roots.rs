@@ -31,7 +31,7 @@ impl Root {
     /// Creates a root with the given busybox applets in `directory`. Returns `None` and reports the
     /// test as skipped without busybox, dash or permission to chroot.
     fn new(shell: Shell, directory: &str, applets: &[&str]) -> Option<Self> {
-        let find = |name: &str| crate::program::find(Path::new(name));
+        let find = |name: &str| nico_process::find(Path::new(name));
         let is_root = rustix::process::geteuid().is_root();
         let (Some(busybox), Some(dash), true) = (find("busybox"), find("dash"), is_root) else {
             nico_sandbox::tools::skip(
@@ -114,11 +114,11 @@ impl Root {
             .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
         let output = feed_script_to(&mut unshare);
         fs::remove_file(self.path("dev/null")).unwrap();
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{stderr}");
         let left: Vec<String> = difference(&before, &self.listing());
         assert_eq!(left, Vec::<String>::new(), "something was left behind");
-        parse(&output.stdout).unwrap_or_else(|error| panic!("{error}: {said}"))
+        parse(&output.stdout).unwrap_or_else(|error| panic!("{error}: {stderr}"))
     }
 }
 
@@ -159,7 +159,7 @@ fn at<'a>(facts: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
 }
 
 /// Asserts that no value is a placeholder and that no number is encoded as a string.
-fn assert_is_honest(facts: &Map<String, Value>) {
+fn assert_no_placeholders(facts: &Map<String, Value>) {
     let text = serde_json::to_string(facts).unwrap().to_lowercase();
     for word in ["\"unknown\"", "\"n/a\"", "\"none\"", "\"\"", "null"] {
         let is_virtualization = word == "\"none\"" && text.contains("\"type\":\"none\"");
@@ -184,7 +184,7 @@ fn alpine_with_busybox_reports_all_available_facts() {
     root.write("etc/resolv.conf", "search lan\nnameserver 192.0.2.53\n");
     root.write("etc/timezone", "Europe/Berlin\n");
     let facts = root.facts();
-    assert_is_honest(&facts);
+    assert_no_placeholders(&facts);
     assert_eq!(at(&facts, "os.id").unwrap(), "alpine");
     assert_eq!(at(&facts, "os.version").unwrap(), "3.20.3");
     assert_eq!(at(&facts, "system.timezone").unwrap(), "Europe/Berlin");
@@ -210,7 +210,7 @@ fn a_container_with_almost_no_tools_still_reports_facts() {
         return;
     };
     let facts = root.facts();
-    assert_is_honest(&facts);
+    assert_no_placeholders(&facts);
     assert_eq!(at(&facts, "os.id"), None);
     assert_eq!(at(&facts, "memory.mb"), None);
 }
@@ -244,7 +244,7 @@ fn nixos_is_detected_although_its_binaries_are_not_in_bin() {
     root.write("etc/zoneinfo/Europe/Berlin", "TZif2");
     root.link("etc/localtime", "/etc/zoneinfo/Europe/Berlin");
     let facts = root.facts();
-    assert_is_honest(&facts);
+    assert_no_placeholders(&facts);
     assert_eq!(at(&facts, "os.id").unwrap(), "nixos");
     assert_eq!(at(&facts, "os.variantId").unwrap(), "installer");
     assert_eq!(
@@ -277,7 +277,7 @@ fn a_value_cannot_inject_other_facts() {
 fn the_facts_of_the_test_machine_match_proc() {
     let output = feed_script_to(Command::new("sh").arg("-s"));
     let facts = parse(&output.stdout).unwrap();
-    assert_is_honest(&facts);
+    assert_no_placeholders(&facts);
     let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
     assert_eq!(at(&facts, "kernel.version").unwrap(), kernel.trim());
     let meminfo = fs::read_to_string("/proc/meminfo").unwrap();

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use nico_api::names::InvalidName;
 use nico_api::reason::ConfigurationReason;
 use nico_git::{GitError, LargeFileError};
+use nico_process::ProgramError;
 use nico_runtime::category::{Categorized, Category};
-
-use crate::program::ProgramError;
 
 /// An error while resolving, fetching or exporting a commit.
 #[derive(Debug, thiserror::Error)]
@@ -97,7 +96,7 @@ pub enum MirrorError {
     },
     /// The operator is shutting down.
     #[error("the operator is shutting down")]
-    Ended,
+    ShuttingDown,
     /// `git` failed on the local mirror.
     #[error("cannot {task} the mirror of {url}: {source}")]
     Mirror {
@@ -121,7 +120,7 @@ pub enum MirrorError {
 impl MirrorError {
     /// Returns whether a corrupt mirror, rather than the server, could be the cause. For a corrupt
     /// mirror `git` prints various errors, some of which look like a missing repository.
-    pub(super) fn may_be_damage(&self) -> bool {
+    pub(super) fn may_be_corruption(&self) -> bool {
         matches!(
             self,
             Self::Mirror {
@@ -141,7 +140,7 @@ impl MirrorError {
             | Self::LargeFileServer { .. } => ConfigurationReason::RepositoryNotFound,
             Self::Submodule { source, .. } => source.reason(),
             Self::LargeFileExtension { .. } => ConfigurationReason::NotSupported,
-            Self::Mirror { .. } | Self::Storage { .. } | Self::Ended => {
+            Self::Mirror { .. } | Self::Storage { .. } | Self::ShuttingDown => {
                 ConfigurationReason::GitFailed
             }
             Self::LargeFiles { source, .. } => match source {
@@ -192,15 +191,15 @@ impl Categorized for MirrorError {
             | Self::LargeFileExtension { .. }
             | Self::LargeFileServer { .. } => Category::InvalidInput,
             Self::Submodule { source, .. } => source.category(),
-            Self::Mirror { .. } | Self::Storage { .. } | Self::Ended => Category::Transient,
-            Self::LargeFiles { source, .. } => waiting(source.category()),
-            Self::Remote(error) => waiting(error.category()),
+            Self::Mirror { .. } | Self::Storage { .. } | Self::ShuttingDown => Category::Transient,
+            Self::LargeFiles { source, .. } => retryable(source.category()),
+            Self::Remote(error) => retryable(error.category()),
         }
     }
 }
 
 /// Makes a rejection by the server retryable, because the server's state can change.
-fn waiting(category: Category) -> Category {
+fn retryable(category: Category) -> Category {
     match category {
         Category::InvalidInput => Category::Waiting,
         category => category,

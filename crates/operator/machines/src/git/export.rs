@@ -51,7 +51,7 @@ impl Mirror {
     /// # Errors
     /// [`MirrorError`].
     pub async fn export(&self, commit: &CommitId) -> Result<Arc<Export>, MirrorError> {
-        self.note_use(commit);
+        self.record_use(commit);
         if let Some(export) = self.exported(commit) {
             return Ok(export);
         }
@@ -59,8 +59,8 @@ impl Mirror {
             let _storage = self.storage.lock().await;
             self.fetch(commit).await?;
             match self.submodules(commit).await {
-                Err(error) if error.may_be_damage() => {
-                    self.make_anew(commit, &error).await?;
+                Err(error) if error.may_be_corruption() => {
+                    self.recreate(commit, &error).await?;
                     self.submodules(commit).await?
                 }
                 submodules => submodules?,
@@ -78,8 +78,8 @@ impl Mirror {
             return Ok(export);
         }
         let export = match self.write_tree(commit, &parts).await {
-            Err(error) if error.may_be_damage() => {
-                self.make_anew(commit, &error).await?;
+            Err(error) if error.may_be_corruption() => {
+                self.recreate(commit, &error).await?;
                 self.write_tree(commit, &parts).await?
             }
             written => written?,
@@ -117,7 +117,7 @@ impl Mirror {
         };
         let settings = String::from_utf8_lossy(&settings);
         submodules::read(&entries, &settings).map_err(|path| MirrorError::SubmoduleNotNamed {
-            url: self.shown_url(),
+            url: self.display_url(),
             commit: commit.to_string(),
             path,
         })
@@ -125,19 +125,19 @@ impl Mirror {
 
     async fn export_submodule(&self, submodule: &Submodule) -> Result<Arc<Export>, MirrorError> {
         let failed = |source: MirrorError| MirrorError::Submodule {
-            url: self.shown_url(),
+            url: self.display_url(),
             path: submodule.path.clone(),
             source: Box::new(source),
         };
         let url = submodules::absolute(&self.url, &submodule.url);
         let url: GitUrl = url.parse().map_err(|error| MirrorError::SubmoduleUrl {
-            url: self.shown_url(),
+            url: self.display_url(),
             path: submodule.path.clone(),
             source: error,
         })?;
         let credentials = submodules::credentials(&self.url, &url, &self.credentials);
         // The set of mirrors is dropped only at shutdown.
-        let siblings = self.siblings.upgrade().ok_or(MirrorError::Ended)?;
+        let siblings = self.siblings.upgrade().ok_or(MirrorError::ShuttingDown)?;
         let mirror = siblings.get(&url, &credentials).map_err(failed)?;
         mirror.export(&submodule.commit).await.map_err(failed)
     }
@@ -192,7 +192,7 @@ impl Mirror {
             let copied = tokio::task::spawn_blocking(move || tree::copy(&from, &to)).await;
             match copied {
                 Ok(copied) => copied.map_err(|error| storage(&error.path)(error.source))?,
-                Err(_) => return Err(MirrorError::Ended),
+                Err(_) => return Err(MirrorError::ShuttingDown),
             }
         }
         let time = self.commit_time(commit).await?;

@@ -17,7 +17,7 @@ use super::mirror::{Mirror, storage};
 use super::submodules;
 
 /// Pointer files are smaller than this many bytes.
-const LARGEST_POINTER: u64 = 1024;
+const MAX_POINTER_BYTES: u64 = 1024;
 
 /// The first lines that `git lfs` accepts in a pointer. The second one predates its first release.
 const VERSIONS: [&str; 2] = [
@@ -101,7 +101,7 @@ fn find(tree: &Path, directory: &Path, found: &mut Vec<LargeFile>) -> io::Result
         let kind = entry.file_type()?;
         if kind.is_dir() {
             find(tree, &path, found)?;
-        } else if kind.is_file() && (1..LARGEST_POINTER).contains(&entry.metadata()?.len()) {
+        } else if kind.is_file() && (1..MAX_POINTER_BYTES).contains(&entry.metadata()?.len()) {
             let mut text = Vec::new();
             File::open(entry.path())?.read_to_end(&mut text)?;
             found.extend(Pointer::read(&text).map(|pointer| LargeFile { path, pointer }));
@@ -181,7 +181,7 @@ impl Mirror {
         };
         let found = tokio::task::spawn_blocking(search).await;
         let mut files = found
-            .map_err(|_| MirrorError::Ended)?
+            .map_err(|_| MirrorError::ShuttingDown)?
             .map_err(storage(tree))?;
         if files.is_empty() {
             return Ok(());
@@ -199,7 +199,7 @@ impl Mirror {
         let extended: Vec<LargeFile> = extended.cloned().collect();
         if !extended.is_empty() {
             return Err(MirrorError::LargeFileExtension {
-                url: self.shown_url(),
+                url: self.display_url(),
                 files: names(&extended),
             });
         }
@@ -209,16 +209,16 @@ impl Mirror {
             let missing = files.iter().filter(|file| !file.pointer.is_stored_in(&lfs));
             missing.cloned().collect()
         };
-        let wanted = missing(&files);
-        if !wanted.is_empty() {
+        let needed = missing(&files);
+        if !needed.is_empty() {
             let server = self.large_file_server(commit, tree).await?;
             let fetched = self.fetch_objects(commit, server.as_ref()).await;
             // The fetch also covers pointers that are kept as text, so its error matters only if
             // needed content is missing.
-            let missing = missing(&wanted);
+            let missing = missing(&needed);
             if !missing.is_empty() {
                 return Err(MirrorError::LargeFiles {
-                    url: self.shown_url(),
+                    url: self.display_url(),
                     files: names(&missing),
                     source: fetched.err().unwrap_or(LargeFileError::ContentMissing),
                 });
@@ -227,7 +227,7 @@ impl Mirror {
         let root = tree.to_owned();
         tokio::task::spawn_blocking(move || replace(&root, &files, &lfs))
             .await
-            .unwrap_or(Err(MirrorError::Ended))
+            .unwrap_or(Err(MirrorError::ShuttingDown))
     }
 
     /// Returns the LFS storage directory of this mirror.
@@ -257,7 +257,7 @@ impl Mirror {
         let server: GitUrl = named
             .parse()
             .map_err(|source| MirrorError::LargeFileServer {
-                url: self.shown_url(),
+                url: self.display_url(),
                 source,
             })?;
         if server.is_file() && !self.settings.allow_file_urls {
@@ -275,11 +275,11 @@ impl Mirror {
         commit: &CommitId,
         server: Option<&GitUrl>,
     ) -> Result<(), LargeFileError> {
-        let asked = server.unwrap_or(&self.url);
-        let credentials = submodules::credentials(&self.url, asked, &self.credentials);
-        let git = Git::new(asked, &credentials).await?;
-        let (mirror, deadline) = (self.path(), self.settings.fetch_deadline);
-        git.fetch_large_files(&mirror, commit, &self.url, server, deadline)
+        let endpoint = server.unwrap_or(&self.url);
+        let credentials = submodules::credentials(&self.url, endpoint, &self.credentials);
+        let git = Git::new(endpoint, &credentials).await?;
+        let (mirror, timeout) = (self.path(), self.settings.fetch_timeout);
+        git.fetch_large_files(&mirror, commit, &self.url, server, timeout)
             .await
     }
 }

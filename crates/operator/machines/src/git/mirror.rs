@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use nico_api::names::{CommitId, GitUrl};
 use nico_git::{Credentials, Git, GitError};
+use nico_process::{ProgramError, Redactor};
 use tokio::process::Command;
 
 use super::error::MirrorError;
@@ -15,7 +16,6 @@ use super::export::Export;
 use super::large_files;
 use super::mirrors::{Set, Settings};
 use crate::metrics::configurations::ConfigurationMetrics;
-use crate::program::{self, ProgramError, Redactor};
 
 /// The maximum age of a cached lookup result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub struct Mirror {
 }
 
 struct Lookup {
-    asked: Instant,
+    requested_at: Instant,
     valid_for: Duration,
     failures: u32,
     outcome: Result<CommitId, LookupFailure>,
@@ -99,7 +99,7 @@ impl Mirror {
         freshness: Freshness,
     ) -> Result<CommitId, LookupFailure> {
         let commit = self.look_up(reference, freshness).await?;
-        self.note_use(&commit);
+        self.record_use(&commit);
         Ok(commit)
     }
 
@@ -111,7 +111,7 @@ impl Mirror {
         if let Ok(commit) = reference.parse() {
             return Ok(commit);
         }
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let slot = {
             let mut lookups = self.lookups.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(lookups.entry(reference.to_owned()).or_default())
@@ -119,32 +119,32 @@ impl Mirror {
         let mut slot = slot.lock().await;
         if let Some(lookup) = &*slot {
             let is_fresh = match freshness {
-                Freshness::Shared => lookup.asked.elapsed() < lookup.valid_for,
-                Freshness::Now => lookup.asked >= asked,
+                Freshness::Shared => lookup.requested_at.elapsed() < lookup.valid_for,
+                Freshness::Now => lookup.requested_at >= requested_at,
             };
             if is_fresh {
-                return lookup.answer();
+                return lookup.result();
             }
         }
         let earlier = slot.as_ref().map_or(0, |lookup| lookup.failures);
-        let lookup = match self.ask(reference).await {
+        let lookup = match self.resolve_remote(reference).await {
             Ok(commit) => Lookup {
-                asked: Instant::now(),
+                requested_at: Instant::now(),
                 valid_for: self.settings.interval,
                 failures: 0,
                 outcome: Ok(commit),
             },
             Err(error) => self.failed(error, earlier.saturating_add(1)),
         };
-        let answer = lookup.answer();
+        let resolved = lookup.result();
         *slot = Some(lookup);
-        answer
+        resolved
     }
 
     fn failed(&self, error: MirrorError, failures: u32) -> Lookup {
         let retry_in = self.settings.backoff.delay(failures, rand::random());
         Lookup {
-            asked: Instant::now(),
+            requested_at: Instant::now(),
             valid_for: retry_in,
             failures,
             outcome: Err(LookupFailure {
@@ -154,16 +154,16 @@ impl Mirror {
         }
     }
 
-    async fn ask(&self, reference: &str) -> Result<CommitId, MirrorError> {
+    async fn resolve_remote(&self, reference: &str) -> Result<CommitId, MirrorError> {
         let reference = Some(reference).filter(|name| *name != "HEAD");
-        let deadline = self.settings.lookup_deadline;
-        let answer = nico_git::resolve(&self.url, reference, &self.credentials, deadline).await;
-        self.metrics.looked_up(answer.is_ok());
-        Ok(answer?)
+        let timeout = self.settings.lookup_timeout;
+        let resolved = nico_git::resolve(&self.url, reference, &self.credentials, timeout).await;
+        self.metrics.looked_up(resolved.is_ok());
+        Ok(resolved?)
     }
 
     /// Records a use of a commit, which keeps it in the mirror.
-    pub(super) fn note_use(&self, commit: &CommitId) {
+    pub(super) fn record_use(&self, commit: &CommitId) {
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         used.insert(commit.clone(), Instant::now());
     }
@@ -206,7 +206,7 @@ impl Mirror {
             tokio::task::spawn_blocking(move || large_files::remove_unused(&directory, age)).await
         };
         removed
-            .map_err(|_| MirrorError::Ended)?
+            .map_err(|_| MirrorError::ShuttingDown)?
             .map_err(storage(&directory))
     }
 
@@ -231,7 +231,9 @@ impl Mirror {
         }
         let started = Instant::now();
         let fetched = match self.fetch_into(&self.path(), commit).await {
-            Err(error) if is_old && error.may_be_damage() => self.make_anew(commit, &error).await,
+            Err(error) if is_old && error.may_be_corruption() => {
+                self.recreate(commit, &error).await
+            }
             fetched => fetched,
         };
         self.metrics.fetched(fetched.is_ok(), started.elapsed());
@@ -239,12 +241,12 @@ impl Mirror {
     }
 
     /// Fetches a commit into a new mirror, which then replaces the existing one.
-    pub(super) async fn make_anew(
+    pub(super) async fn recreate(
         &self,
         commit: &CommitId,
         error: &MirrorError,
     ) -> Result<(), MirrorError> {
-        let url = self.shown_url();
+        let url = self.display_url();
         tracing::warn!(url, key = self.key, %error, "the Git mirror may be corrupt; recreating it");
         let (new, old) = (self.path_with("new"), self.path_with("old"));
         remove(&new).await?;
@@ -305,7 +307,7 @@ impl Mirror {
         arguments.extend(options);
         arguments.extend(["--", self.url.as_str()]);
         arguments.extend(refs);
-        git.run(&arguments, None, self.settings.fetch_deadline)
+        git.run(&arguments, None, self.settings.fetch_timeout)
             .await?;
         Ok(())
     }
@@ -314,7 +316,7 @@ impl Mirror {
     async fn has(&self, mirror: &Path, object: &str) -> Result<bool, MirrorError> {
         let mut command = self.git_in(mirror);
         command.args(["cat-file", "-e", object]);
-        match program::run(command, self.settings.fetch_deadline, &Redactor::default()).await {
+        match nico_process::run(command, self.settings.fetch_timeout, &Redactor::default()).await {
             Ok(_) => Ok(true),
             Err(ProgramError::Failed { .. }) => Ok(false),
             Err(source) => Err(self.failure("search", source)),
@@ -327,14 +329,14 @@ impl Mirror {
         task: &'static str,
         command: Command,
     ) -> Result<Vec<u8>, MirrorError> {
-        program::run(command, self.settings.fetch_deadline, &Redactor::default())
+        nico_process::run(command, self.settings.fetch_timeout, &Redactor::default())
             .await
             .map_err(|source| self.failure(task, source))
     }
 
     /// Creates a `git` command for local operations, without user configuration or hooks.
     fn git(&self) -> Command {
-        let mut command = program::command("git", &self.settings.directory);
+        let mut command = nico_process::command("git", &self.settings.directory);
         command
             .env("GIT_CONFIG_NOSYSTEM", "1")
             .env("GIT_CONFIG_GLOBAL", "/dev/null")
@@ -362,13 +364,13 @@ impl Mirror {
     fn failure(&self, task: &'static str, source: ProgramError) -> MirrorError {
         MirrorError::Mirror {
             task,
-            url: self.shown_url(),
+            url: self.display_url(),
             source,
         }
     }
 
     /// Returns the URL without any user name or password, for messages.
-    pub(super) fn shown_url(&self) -> String {
+    pub(super) fn display_url(&self) -> String {
         let url = self.url.as_str();
         let Some((scheme, rest)) = url.split_once("://") else {
             return url.to_owned();
@@ -382,8 +384,8 @@ impl Mirror {
 }
 
 impl Lookup {
-    fn answer(&self) -> Result<CommitId, LookupFailure> {
-        let passed = self.asked.elapsed();
+    fn result(&self) -> Result<CommitId, LookupFailure> {
+        let passed = self.requested_at.elapsed();
         self.outcome.clone().map_err(|failure| LookupFailure {
             retry_in: failure.retry_in.saturating_sub(passed),
             ..failure

@@ -26,9 +26,9 @@ pub struct Settings {
     /// Backoff for which a failed lookup is cached.
     pub backoff: Backoff,
     /// Timeout for one `git ls-remote`.
-    pub lookup_deadline: Duration,
+    pub lookup_timeout: Duration,
     /// Timeout for one fetch or checkout.
-    pub fetch_deadline: Duration,
+    pub fetch_timeout: Duration,
     /// Retention time of unused mirrors and commits.
     pub keep_unused: Duration,
 }

@@ -5,10 +5,10 @@
 
 use nico_api::names::CommitId;
 use nico_git::Git;
+use nico_process::ProgramError;
 
 use super::error::MirrorError;
 use super::mirror::{Mirror, marker};
-use crate::program::ProgramError;
 
 const TASK: &str = "count the commits of";
 
@@ -18,10 +18,10 @@ const ALL_HISTORY: &str = "--depth=2147483647";
 impl Mirror {
     /// Returns the number of commits up to and including `commit`, if its flake uses `revCount`.
     pub(super) async fn revisions(&self, commit: &CommitId) -> Result<Option<u64>, MirrorError> {
-        if !self.names_rev_count(commit).await? {
+        if !self.uses_rev_count(commit).await? {
             return Ok(None);
         }
-        if self.is_cut_off(commit).await? {
+        if self.is_shallow(commit).await? {
             let git = Git::new(&self.url, &self.credentials).await?;
             let one = format!("+{commit}:{}", marker(commit));
             self.fetch_refs(&git, &self.path(), &[ALL_HISTORY], &[&one])
@@ -31,7 +31,7 @@ impl Mirror {
         Ok(count.trim().parse().ok())
     }
 
-    async fn names_rev_count(&self, commit: &CommitId) -> Result<bool, MirrorError> {
+    async fn uses_rev_count(&self, commit: &CommitId) -> Result<bool, MirrorError> {
         let search = ["grep", "--quiet", "--fixed-strings", "revCount"];
         let found = self
             .read(&[&search[..], &[commit.as_str(), "--", "*.nix"]].concat())
@@ -48,7 +48,7 @@ impl Mirror {
     }
 
     /// Returns whether the commit's history is truncated because the mirror is shallow.
-    async fn is_cut_off(&self, commit: &CommitId) -> Result<bool, MirrorError> {
+    async fn is_shallow(&self, commit: &CommitId) -> Result<bool, MirrorError> {
         let ends = ["rev-list", "--max-parents=0", commit.as_str()];
         let ends = self.read(&ends).await?;
         // A complete mirror has no `shallow` file.
@@ -60,8 +60,8 @@ impl Mirror {
     async fn read(&self, arguments: &[&str]) -> Result<String, MirrorError> {
         let mut command = self.git_in(&self.path());
         command.args(arguments);
-        let answer = self.run(TASK, command).await?;
-        Ok(String::from_utf8_lossy(&answer).into_owned())
+        let output = self.run(TASK, command).await?;
+        Ok(String::from_utf8_lossy(&output).into_owned())
     }
 }
 

@@ -50,11 +50,11 @@ pub(super) fn read(entries: &str, settings: &str) -> Result<Vec<Submodule>, Stri
 }
 
 /// Resolves a submodule's URL relative to the URL of the parent repository.
-pub(super) fn absolute(around: &GitUrl, url: &str) -> String {
+pub(super) fn absolute(parent: &GitUrl, url: &str) -> String {
     if !(url.starts_with("./") || url.starts_with("../")) {
         return url.to_owned();
     }
-    let mut base = around.as_str().trim_end_matches('/');
+    let mut base = parent.as_str().trim_end_matches('/');
     let mut rest = url;
     let mut separator = '/';
     loop {
@@ -77,8 +77,8 @@ pub(super) fn absolute(around: &GitUrl, url: &str) -> String {
 
 /// Returns the credentials for a submodule. The parent repository's credentials are used only for
 /// the same scheme, host and port, so that they never reach another server.
-pub(crate) fn credentials(around: &GitUrl, url: &GitUrl, credentials: &Credentials) -> Credentials {
-    if server(around) == server(url) {
+pub(crate) fn credentials(parent: &GitUrl, url: &GitUrl, credentials: &Credentials) -> Credentials {
+    if server(parent) == server(url) {
         credentials.clone()
     } else {
         Credentials::Anonymous
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn relative_urls_are_resolved_against_the_parent_repository() {
-        for (around, relative, expected) in [
+        for (parent, relative, expected) in [
             (
                 "https://g.example/t/a.git",
                 "../b.git",
@@ -147,14 +147,14 @@ mod tests {
                 "https://h.example/b",
             ),
         ] {
-            assert_eq!(absolute(&url(around), relative), expected);
+            assert_eq!(absolute(&url(parent), relative), expected);
         }
     }
 
     #[test]
     fn credentials_are_sent_only_to_their_own_server() {
         let token = Credentials::Token("t".to_owned());
-        for (around, other, same) in [
+        for (parent, other, same) in [
             ("https://g.example/a", "https://g.example/b", true),
             ("https://me@g.example/a", "https://g.example/b", true),
             ("https://g.example/a", "https://g.example:8443/b", false),
@@ -163,8 +163,8 @@ mod tests {
             ("git@g.example:a", "ssh://git@g.example/b", true),
             ("git@g.example:a", "git@evil.example:b", false),
         ] {
-            let given = credentials(&url(around), &url(other), &token);
-            assert_eq!(given == token, same, "{around} {other}");
+            let given = credentials(&url(parent), &url(other), &token);
+            assert_eq!(given == token, same, "{parent} {other}");
         }
     }
 }

@@ -86,8 +86,8 @@ pub(crate) fn settings(directory: &Path) -> Settings {
         allow_file_urls: true,
         interval: Duration::from_secs(3600),
         backoff: Backoff::RECONCILE,
-        lookup_deadline: Duration::from_secs(60),
-        fetch_deadline: Duration::from_secs(60),
+        lookup_timeout: Duration::from_secs(60),
+        fetch_timeout: Duration::from_secs(60),
         keep_unused: Duration::from_secs(3600),
     }
 }

@@ -26,11 +26,11 @@ use nico_ssh::{Access, KNOWN_HOSTS_SECRET};
 use thiserror::Error;
 
 use super::execute::{ExecuteError, execute};
-use super::observe::{Place, ProbeError, Prober};
+use super::observe::{ProbeError, Prober, Slot};
 use super::plan::{self, Intervals};
+use super::probe_tasks::{ProbeTasks, State};
 use super::schedule::{self, Due, Schedule};
 use super::settings::Settings;
-use super::under_way::{State, UnderWay};
 use crate::metrics::Metrics;
 
 /// A watched Machine that may have failed to deserialize, so that an invalid object does not stop
@@ -86,7 +86,7 @@ struct Controller {
     prober: Prober,
     intervals: Intervals,
     schedule: Schedule,
-    under_way: Arc<UnderWay<ReconcileError>>,
+    probe_tasks: Arc<ProbeTasks<ReconcileError>>,
     metrics: Metrics,
     unreadable: Unreadable,
 }
@@ -100,7 +100,7 @@ pub(crate) async fn run(
 ) -> Result<(), Error> {
     let shutdown = context.shutdown.clone();
     let stop = shutdown.child_token();
-    let (under_way, ended) = UnderWay::new(stop.clone());
+    let (probe_tasks, completions) = ProbeTasks::new(stop.clone());
     let _stops_probes = stop.drop_guard();
     let (store, writer) = reflector::store::<Guarded>();
     metrics.machines.watch(store.clone());
@@ -112,7 +112,7 @@ pub(crate) async fn run(
             scan: settings.hardware_scan_interval,
         },
         schedule: Schedule::default(),
-        under_way: Arc::new(under_way),
+        probe_tasks: Arc::new(probe_tasks),
         unreadable: Unreadable::new(labels::MACHINE_CONTROLLER),
         context: context.clone(),
         metrics,
@@ -120,7 +120,7 @@ pub(crate) async fn run(
 
     let machines = watcher(Api::all(context.client.clone()), small_pages())
         .default_backoff()
-        .modify(slim)
+        .modify(strip_large_fields)
         .reflect(writer)
         .inspect_ok({
             let (controller, store) = (Arc::clone(&controller), store.clone());
@@ -129,7 +129,7 @@ pub(crate) async fn run(
         .touched_objects()
         .map_ok(|machine| ReconcileRequest::from(ObjectRef::from_obj(&machine)));
     let secrets = secret_changes(&context, Arc::clone(&controller), store.clone());
-    let others = stream::select(ended.map(ReconcileRequest::from), secrets);
+    let others = stream::select(completions.map(ReconcileRequest::from), secrets);
     let triggers =
         stream::select(machines, others.map(Ok)).take_until(shutdown.clone().cancelled_owned());
 
@@ -173,18 +173,18 @@ async fn reconcile(
     if machine.metadata.deletion_timestamp.is_some() {
         return Ok(Action::await_change());
     }
-    match controller.under_way.state(&guarded) {
+    match controller.probe_tasks.state(&guarded) {
         State::Idle => {}
-        State::Runs => return Ok(Action::await_change()),
+        State::Running => return Ok(Action::await_change()),
         State::Failed(error) => return Err(error),
     }
     let changed = match controller.schedule.due(machine) {
         Due::In(wait) => return Ok(Action::requeue(wait)),
         Due::Changed => true,
-        Due::Routine => false,
+        Due::Periodic => false,
     };
-    let probe = Arc::clone(&controller).probe_in_turn(Arc::clone(&guarded), changed);
-    controller.under_way.begin(&guarded, probe);
+    let probe = Arc::clone(&controller).probe_when_ready(Arc::clone(&guarded), changed);
+    controller.probe_tasks.start(&guarded, probe);
     Ok(Action::await_change())
 }
 
@@ -215,15 +215,15 @@ fn error_policy(guarded: &Guarded, error: &ReconcileError, controller: &Controll
 impl Controller {
     /// Waits for a probe slot and then probes. The probe's future is allocated only after the wait,
     /// because thousands of machines may be waiting.
-    async fn probe_in_turn(
+    async fn probe_when_ready(
         self: Arc<Self>,
         guarded: Arc<Guarded>,
         changed: bool,
     ) -> Result<(), ReconcileError> {
         let started = tokio::time::Instant::now();
-        let place = self.prober.place().await;
+        let slot = self.prober.slot().await;
         let outcome = match &guarded.0 {
-            Ok(machine) => Box::pin(self.probe(machine, changed, place)).await,
+            Ok(machine) => Box::pin(self.probe(machine, changed, slot)).await,
             Err(_) => Ok(()),
         };
         self.metrics.reconcile.observe(KIND, started.elapsed());
@@ -234,10 +234,10 @@ impl Controller {
         &self,
         machine: &Machine,
         changed: bool,
-        place: Place,
+        slot: Slot,
     ) -> Result<(), ReconcileError> {
-        let questions = plan::questions(machine, changed, Timestamp::now(), self.intervals);
-        let observed = self.prober.observe(machine, questions, place).await?;
+        let options = plan::options(machine, changed, Timestamp::now(), self.intervals);
+        let observed = self.prober.observe(machine, options, slot).await?;
         if let Err(failure) = &observed.contact {
             let namespace = machine.namespace().unwrap_or_default();
             let reconcile = &self.metrics.reconcile;
@@ -280,7 +280,7 @@ impl Controller {
             return;
         };
         self.unreadable.forget(&guarded.uid().unwrap_or_default());
-        self.under_way.forget(guarded);
+        self.probe_tasks.forget(guarded);
         if let Ok(machine) = &guarded.0 {
             self.schedule.forget(machine);
         }
@@ -362,7 +362,7 @@ fn refers_to(machine: &Machine, namespace: &str, secret: &str) -> bool {
 
 /// Strips large fields that the controller does not need, to keep the cache small. Only the NixOS
 /// facts are kept, and the `nixos-facter` report becomes an empty object that marks its presence.
-fn slim(guarded: &mut Guarded) {
+fn strip_large_fields(guarded: &mut Guarded) {
     guarded.meta_mut().managed_fields = None;
     let Some(status) = guarded
         .0

@@ -67,8 +67,8 @@ pub(super) async fn execute(
                 let status = json!({"nixFacterResult": report});
                 apply(context, FACTER_MANAGER, machine, status).await?;
             }
-            Action::NoteRemains(remains) => {
-                claim::note_remains(&context.client, machine, &remains, Timestamp::now())
+            Action::UpdateLeftovers(leftovers) => {
+                claim::update_leftovers(&context.client, machine, &leftovers, Timestamp::now())
                     .await
                     .map_err(ExecuteError::Status)?;
             }

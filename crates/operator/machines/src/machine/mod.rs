@@ -17,9 +17,9 @@ mod controller;
 mod execute;
 mod observe;
 mod plan;
+mod probe_tasks;
 mod schedule;
 mod settings;
-mod under_way;
 
 pub use crate::metrics::machines::MachineMetrics;
 pub use controller::Error;

@@ -25,11 +25,11 @@ use crate::metrics::machines::MachineMetrics;
 
 /// A probe that has not connected after this time releases its slot and keeps waiting, which is
 /// cheap. Unreachable machines therefore do not delay the others.
-const PLACE_KEPT_UNANSWERED: Duration = Duration::from_millis(500);
+const SLOT_LIMIT_CONNECTING: Duration = Duration::from_millis(500);
 
 /// A session that lasts longer than this releases its slot and continues, so hung machines do not
 /// delay the others. The limit is high enough that sessions slowed by a busy operator keep theirs.
-const PLACE_KEPT_IN_SESSION: Duration = Duration::from_secs(10);
+const SLOT_LIMIT_IN_SESSION: Duration = Duration::from_secs(10);
 
 /// Prints the store path of the running system on NixOS, and nothing elsewhere.
 const CURRENT_SYSTEM: &[u8] = b"[ ! -L /run/current-system ] || readlink -f /run/current-system\n";
@@ -65,7 +65,7 @@ pub(super) struct Contact {
     /// The facts, if they were gathered.
     pub(super) scan: Option<Scan>,
     /// The cluster leftovers on the machine, if they were checked successfully.
-    pub(super) remains: Option<Vec<String>>,
+    pub(super) leftovers: Option<Vec<String>>,
 }
 
 /// The result of gathering hardware and operating system facts.
@@ -87,30 +87,30 @@ pub(super) struct Failure {
 
 /// The optional parts of a probe.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Questions {
+pub(super) struct ProbeOptions {
     /// Gather all facts, even if the running system is unchanged.
     pub(super) facts: bool,
     /// Also run `nixos-facter`, which takes several seconds.
     pub(super) facter: bool,
     /// Check for leftovers of a cluster that the machine was removed from.
-    pub(super) remains: bool,
+    pub(super) leftovers: bool,
 }
 
 /// A permit to run one of the limited number of concurrent probes.
-pub(super) struct Place {
+pub(super) struct Slot {
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Place {
+impl Slot {
     /// Awaits `work`. If it takes longer than `limit`, the slot is released and `None` is returned
     /// in its place.
-    async fn kept_for<T>(
+    async fn hold_for<T>(
         self,
-        patience: Duration,
+        limit: Duration,
         work: impl Future<Output = T>,
     ) -> (T, Option<Self>) {
         let mut work = pin!(work);
-        match timeout(patience, &mut work).await {
+        match timeout(limit, &mut work).await {
             Ok(done) => (done, Some(self)),
             Err(_) => {
                 drop(self);
@@ -124,7 +124,7 @@ impl Place {
 pub(super) struct Prober {
     access: Access,
     deadlines: Deadlines,
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     metrics: MachineMetrics,
 }
 
@@ -136,15 +136,15 @@ impl Prober {
                 connect: settings.probe_connect_timeout,
                 total: settings.probe_timeout,
             },
-            places: Arc::new(Semaphore::new(settings.probe_concurrency)),
+            slots: Arc::new(Semaphore::new(settings.probe_concurrency)),
             metrics,
         }
     }
 
     /// Waits for a free slot.
-    pub(super) async fn place(&self) -> Place {
-        Place {
-            _permit: Arc::clone(&self.places).acquire_owned().await.ok(),
+    pub(super) async fn slot(&self) -> Slot {
+        Slot {
+            _permit: Arc::clone(&self.slots).acquire_owned().await.ok(),
         }
     }
 
@@ -156,11 +156,11 @@ impl Prober {
     pub(super) async fn observe(
         &self,
         machine: &Machine,
-        questions: Questions,
-        place: Place,
+        options: ProbeOptions,
+        slot: Slot,
     ) -> Result<Observed, ProbeError> {
         let started = Instant::now();
-        let contact = match self.contact(machine, questions, place).await {
+        let contact = match self.contact(machine, options, slot).await {
             Ok(contact) => Ok(contact),
             Err(error) => Err(Failure {
                 reason: match reason(&error) {
@@ -184,42 +184,42 @@ impl Prober {
     async fn contact(
         &self,
         machine: &Machine,
-        questions: Questions,
-        place: Place,
+        options: ProbeOptions,
+        slot: Slot,
     ) -> Result<Contact, ProbeError> {
         let target = self.access.target(machine).await;
         let target = target.map_err(ConnectError::from)?;
-        let dialled = dial(&target, &self.deadlines);
-        let (line, place) = place.kept_for(PLACE_KEPT_UNANSWERED, dialled).await;
+        let connecting = dial(&target, &self.deadlines);
+        let (line, slot) = slot.hold_for(SLOT_LIMIT_CONNECTING, connecting).await;
         let line = line?;
-        let place = match place {
-            Some(place) => place,
-            None => self.place().await,
+        let slot = match slot {
+            Some(slot) => slot,
+            None => self.slot().await,
         };
         // Boxed to keep this future small, because many probes may be waiting to connect.
-        let session = Box::pin(self.contact_by(line, &target, machine, questions));
-        place.kept_for(PLACE_KEPT_IN_SESSION, session).await.0
+        let session = Box::pin(self.contact_over(line, &target, machine, options));
+        slot.hold_for(SLOT_LIMIT_IN_SESSION, session).await.0
     }
 
     /// Runs the session. If the host key has changed and the new key may be trusted, runs it again.
-    async fn contact_by(
+    async fn contact_over(
         &self,
         line: Line,
         target: &Target,
         machine: &Machine,
-        questions: Questions,
+        options: ProbeOptions,
     ) -> Result<Contact, ProbeError> {
-        match self.ask(line, target, machine, questions).await {
+        match self.run_session(line, target, machine, options).await {
             Err(ProbeError::Connect(ConnectError::HostKeyChanged {
                 endpoint,
                 seen,
                 trusted,
             })) => {
-                let anew = self.access.trust_anew(machine, target, &seen).await;
-                match anew.map_err(ConnectError::from)? {
+                let retrusted = self.access.trust_anew(machine, target, &seen).await;
+                match retrusted.map_err(ConnectError::from)? {
                     Some(target) => {
                         let line = dial(&target, &self.deadlines).await?;
-                        self.ask(line, &target, machine, questions).await
+                        self.run_session(line, &target, machine, options).await
                     }
                     None => Err(ConnectError::HostKeyChanged {
                         endpoint,
@@ -234,16 +234,16 @@ impl Prober {
     }
 
     /// Logs in, runs the probe's commands and closes the session.
-    async fn ask(
+    async fn run_session(
         &self,
         line: Line,
         target: &Target,
         machine: &Machine,
-        questions: Questions,
+        options: ProbeOptions,
     ) -> Result<Contact, ProbeError> {
         let session = line.log_in(target).await?;
-        let deadline = self.deadlines.total;
-        let current = session.run("sh -s", CURRENT_SYSTEM, deadline).await?;
+        let timeout = self.deadlines.total;
+        let current = session.run("sh -s", CURRENT_SYSTEM, timeout).await?;
         if !current.success() {
             let stderr = String::from_utf8_lossy(&current.stderr).trim().to_owned();
             return Err(ProbeError::Shell {
@@ -252,13 +252,13 @@ impl Prober {
             });
         }
         let current = String::from_utf8_lossy(&current.stdout);
-        let scan = if questions.facts || system_changed(machine, current.trim()) {
-            Some(scan(&session, questions.facter, deadline).await?)
+        let scan = if options.facts || system_changed(machine, current.trim()) {
+            Some(scan(&session, options.facter, timeout).await?)
         } else {
             None
         };
-        let remains = if questions.remains {
-            departure::remains(&session).await.ok()
+        let leftovers = if options.leftovers {
+            departure::leftovers(&session).await.ok()
         } else {
             None
         };
@@ -274,7 +274,7 @@ impl Prober {
             jump_host_keys,
             trusted,
             scan,
-            remains,
+            leftovers,
         })
     }
 }
@@ -288,21 +288,21 @@ fn system_changed(machine: &Machine, current: &str) -> bool {
     known != current
 }
 
-async fn scan(session: &Session, facter: bool, deadline: Duration) -> Result<Scan, ProbeError> {
+async fn scan(session: &Session, facter: bool, timeout: Duration) -> Result<Scan, ProbeError> {
     let output = session
-        .run(SCRIPT_AS_ROOT, facts::SCRIPT.as_bytes(), deadline)
+        .run(SCRIPT_AS_ROOT, facts::SCRIPT.as_bytes(), timeout)
         .await?;
     let facts = facts::parse(&output.stdout).map_err(|error| {
-        let said = String::from_utf8_lossy(&output.stderr);
-        let said = said
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let stderr = stderr
             .trim()
             .lines()
             .next_back()
             .unwrap_or("nothing on stderr");
-        format!("{error} (exit code {}: {said})", output.status)
+        format!("{error} (exit code {}: {stderr})", output.status)
     });
     let facter = if facter {
-        run_facter(session, deadline).await
+        run_facter(session, timeout).await
     } else {
         None
     };
@@ -311,8 +311,8 @@ async fn scan(session: &Session, facter: bool, deadline: Duration) -> Result<Sca
 
 /// Runs `nixos-facter`. The report is optional, so a failure or timeout does not fail the
 /// inspection.
-async fn run_facter(session: &Session, deadline: Duration) -> Option<Map<String, Value>> {
-    match session.run(SCRIPT_AS_ROOT, FACTER, deadline).await {
+async fn run_facter(session: &Session, timeout: Duration) -> Option<Map<String, Value>> {
+    match session.run(SCRIPT_AS_ROOT, FACTER, timeout).await {
         Ok(output) if output.success() && output.stdout.len() <= MAX_FACTER_BYTES => {
             serde_json::from_slice(&output.stdout).ok()
         }
@@ -412,13 +412,13 @@ fn describe(machine: &Machine, error: &ProbeError) -> String {
     let mut message = chain(error);
     if let ProbeError::Connect(ConnectError::HostKeyChanged { seen, .. }) = error {
         message.push_str("; ");
-        message.push_str(&way_back(machine, seen));
+        message.push_str(&host_key_hint(machine, seen));
     }
     message
 }
 
 /// Explains how to accept a changed host key.
-fn way_back(machine: &Machine, seen: &PublicKey) -> String {
+fn host_key_hint(machine: &Machine, seen: &PublicKey) -> String {
     if machine.spec.ssh_host_keys.is_empty() {
         format!(
             "if the machine was reinstalled, verify the fingerprint with `ssh-keygen -lf \

@@ -13,7 +13,7 @@ use nico_runtime::events::{Event, EventKind};
 use nico_ssh::PublicKey;
 use serde_json::{Map, Value};
 
-use super::observe::{Failure, Observed, Questions, Scan};
+use super::observe::{Failure, Observed, ProbeOptions, Scan};
 use crate::claim;
 
 /// The conditions that this controller writes; others belong to other controllers.
@@ -21,7 +21,7 @@ const OWNED_CONDITIONS: [&str; 3] = [REACHABLE, HARDWARE_INSPECTED, READY];
 
 /// Grace period, in probe intervals since the last success, during which a machine stays
 /// discoverable despite failed probes.
-const INTERVALS_OF_GRACE: u32 = 2;
+const GRACE_INTERVALS: u32 = 2;
 
 /// The intervals that planning depends on.
 #[derive(Clone, Copy, Debug)]
@@ -53,29 +53,29 @@ pub(super) enum Action {
     /// Write the `nixos-facter` report, which is too large to include in every status write.
     ApplyFacterReport(Map<String, Value>),
     /// Update the `ClusterRemains` condition with the leftovers that were found.
-    NoteRemains(Vec<String>),
+    UpdateLeftovers(Vec<String>),
     /// Publish an Event.
     Publish(Event),
 }
 
 /// Selects the optional parts of a probe. Facts are gathered if they are stale or missing, if the
 /// last inspection failed, or if the user changed the Machine or requested a reconcile.
-pub(super) fn questions(
+pub(super) fn options(
     machine: &Machine,
     changed: bool,
     now: Timestamp,
     intervals: Intervals,
-) -> Questions {
+) -> ProbeOptions {
     let status = machine.status.as_ref();
     let scanned = status.and_then(|status| status.last_hardware_scan_time.as_ref());
     let fresh = scanned.is_some_and(|time| age(time.0, now) < intervals.scan);
     let inspected =
         status.is_some_and(|status| condition::is_true(&status.conditions, HARDWARE_INSPECTED));
     let reported = status.is_some_and(|status| status.nix_facter_result.is_some());
-    Questions {
+    ProbeOptions {
         facts: changed || !fresh || !inspected,
         facter: changed || !reported,
-        remains: claim::has_remains(machine),
+        leftovers: claim::has_leftovers(machine),
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) fn plan(
             if let Some(Ok(facts)) = contact.scan.as_ref().map(|scan| &scan.facts) {
                 actions.push(Action::ApplyFacts(facts.clone(), now));
             }
-            draft.answered(contact.scan.as_ref());
+            draft.succeeded(contact.scan.as_ref());
             seen_time = Some(now);
         }
         Err(failure) => draft.failed(failure, seen, intervals),
@@ -142,8 +142,8 @@ pub(super) fn plan(
     let contact = observed.contact.as_ref().ok();
     let facter = contact.and_then(|contact| contact.scan.as_ref()?.facter.clone());
     actions.extend(facter.map(Action::ApplyFacterReport));
-    let remains = contact.and_then(|contact| contact.remains.clone());
-    actions.extend(remains.map(Action::NoteRemains));
+    let leftovers = contact.and_then(|contact| contact.leftovers.clone());
+    actions.extend(leftovers.map(Action::UpdateLeftovers));
     Plan { actions }
 }
 
@@ -171,7 +171,7 @@ struct Draft<'a> {
 }
 
 impl Draft<'_> {
-    fn answered(&mut self, scan: Option<&Scan>) {
+    fn succeeded(&mut self, scan: Option<&Scan>) {
         self.status.discoverable = Some(true);
         self.set(
             REACHABLE,
@@ -201,10 +201,11 @@ impl Draft<'_> {
     }
 
     fn failed(&mut self, failure: &Failure, seen: Option<Timestamp>, intervals: Intervals) {
-        let grace = intervals.discovery * INTERVALS_OF_GRACE;
-        let lately = seen.is_some_and(|seen| age(seen, self.now) < grace);
-        let was_there = self.status.discoverable == Some(true);
-        self.status.discoverable = Some(was_there && lately && may_pass(failure.reason));
+        let grace = intervals.discovery * GRACE_INTERVALS;
+        let in_grace_period = seen.is_some_and(|seen| age(seen, self.now) < grace);
+        let was_discoverable = self.status.discoverable == Some(true);
+        self.status.discoverable =
+            Some(was_discoverable && in_grace_period && is_transient(failure.reason));
         self.set(REACHABLE, Truth::False, failure.reason, &failure.message);
         if condition::find(&self.status.conditions, HARDWARE_INSPECTED).is_none() {
             let message = "the machine has not been reached yet";
@@ -230,7 +231,7 @@ impl Draft<'_> {
                 .map(|reachable| reachable.message.clone())
                 .unwrap_or_default();
             (Truth::False, MachineReason::NotReachable, message)
-        } else if claim::has_remains(self.machine) {
+        } else if claim::has_leftovers(self.machine) {
             let cleanup = condition::find(elsewhere, NEEDS_CLEANUP);
             let message = cleanup.map(|it| it.message.clone()).unwrap_or_default();
             (Truth::False, MachineReason::ClusterRemains, message)
@@ -275,7 +276,7 @@ impl Draft<'_> {
 
 /// Returns whether a failure may be transient. A changed host key, rejected credentials and an
 /// invalid spec are not, so they get no grace period.
-fn may_pass(reason: MachineReason) -> bool {
+fn is_transient(reason: MachineReason) -> bool {
     matches!(
         reason,
         MachineReason::DnsFailure

@@ -53,7 +53,7 @@ pub(super) enum Due {
     /// Immediately, because the machine is new or an input changed.
     Changed,
     /// Immediately, because the interval has elapsed.
-    Routine,
+    Periodic,
     /// After this delay.
     In(Duration),
 }
@@ -71,7 +71,7 @@ impl Schedule {
             }
         };
         match recorded.next.saturating_duration_since(Instant::now()) {
-            Duration::ZERO => Due::Routine,
+            Duration::ZERO => Due::Periodic,
             wait => Due::In(wait),
         }
     }
@@ -189,7 +189,7 @@ mod tests {
         schedule.probed(&machine, None, INTERVAL);
         assert!(matches!(schedule.due(&machine), Due::In(wait) if wait <= INTERVAL));
         schedule.probed(&machine, None, Duration::ZERO);
-        assert_eq!(schedule.due(&machine), Due::Routine);
+        assert_eq!(schedule.due(&machine), Due::Periodic);
     }
 
     #[test]

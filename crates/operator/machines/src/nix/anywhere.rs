@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use nico_api::names::FlakeAttribute;
+use nico_process::Redactor;
 use nico_ssh::{Agent, Bridge, Proof, PublicKey, Target, quote};
 
 use super::destination::{ALIAS, Authentication, JUMP_ALIAS, SshConfig, known_hosts_line, write};
@@ -24,13 +25,12 @@ use super::inputs::InputAccess;
 use super::local::{Nix, pass_environment};
 use super::sources::Tree;
 use crate::metrics::configurations::BuildType;
-use crate::program::{self, Redactor};
 
 /// The default SSH port, which the installer image always uses.
-const USUAL_PORT: u16 = 22;
+const DEFAULT_PORT: u16 = 22;
 
 /// Output that indicates a login failure that retries will not fix.
-const REFUSALS: [&str; 3] = [
+const LOGIN_FAILURES: [&str; 3] = [
     "Host key verification failed",
     "Permission denied",
     // Printed if `sshpass` is missing, which is needed only for password logins.
@@ -39,10 +39,10 @@ const REFUSALS: [&str; 3] = [
 
 /// Number of login failures in one phase after which the installer is killed. A few are normal
 /// while a machine boots.
-const TOO_MANY_REFUSALS: usize = 5;
+const MAX_LOGIN_FAILURES: usize = 5;
 
 /// Path of the marker file that identifies an installation, relative to the root of the new disk.
-pub const MARK: &str = "var/lib/nio/installation";
+pub const MARKER_PATH: &str = "var/lib/nio/installation";
 
 /// The machine to install.
 pub struct Host<'a> {
@@ -54,8 +54,8 @@ pub struct Host<'a> {
     pub proof: Proof,
     /// A private directory, which the caller removes.
     pub directory: &'a Path,
-    /// The content of [`MARK`], by which this installation is recognized after the reboot.
-    pub mark: &'a str,
+    /// The content of [`MARKER_PATH`], by which this installation is recognized after the reboot.
+    pub marker: &'a str,
 }
 
 impl Nix {
@@ -65,7 +65,7 @@ impl Nix {
     /// [`NixError::InstallerMissing`].
     pub fn installer(&self) -> Result<PathBuf, NixError> {
         let name = &self.settings.installer;
-        program::find(name).ok_or_else(|| NixError::InstallerMissing {
+        nico_process::find(name).ok_or_else(|| NixError::InstallerMissing {
             program: name.display().to_string(),
         })
     }
@@ -79,19 +79,19 @@ impl Nix {
     /// # Errors
     /// Returns [`NixError::Install`] if the disk may already be erased. Any other error means that
     /// the installation did not start.
-    pub async fn install_from_scratch(
+    pub async fn full_install(
         &self,
         tree: &Tree<'_>,
         attribute: &FlakeAttribute,
         host: &Host<'_>,
         redactor: &Redactor,
-        say: impl Fn(&str),
+        on_line: impl Fn(&str),
     ) -> Result<(), NixError> {
         let target = host.target;
         // Keep temporary files in the workspace, so that they are removed even if the installer is
         // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
-        let mut command = program::command(self.installer()?, &home);
+        let mut command = nico_process::command(self.installer()?, &home);
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
@@ -126,10 +126,10 @@ impl Nix {
         command.env("PATH", path);
         let flake = tree.flake_url().await?;
         let access = InputAccess::of(tree.provenance).await?;
-        let redactor = &access.give(&mut command, redactor);
+        let redactor = &access.apply_to(&mut command, redactor);
         command.args(["--flake", &format!("{flake}#{attribute}")]);
         command.args(["--target-host", &format!("{}@{ALIAS}", target.user)]);
-        if target.port != USUAL_PORT {
+        if target.port != DEFAULT_PORT {
             command.args(["--ssh-port", &target.port.to_string()]);
         }
         command.arg("--copy-host-keys");
@@ -138,18 +138,18 @@ impl Nix {
             command.arg("--no-substitute-on-destination");
         }
         let started = Instant::now();
-        let mut refusals = 0;
-        let hear = |line: &str| {
-            say(line);
-            refusals = refusals_after(line, refusals);
-            if refusals < TOO_MANY_REFUSALS {
+        let mut login_failures = 0;
+        let on_output = |line: &str| {
+            on_line(line);
+            login_failures = login_failures_after(line, login_failures);
+            if login_failures < MAX_LOGIN_FAILURES {
                 ControlFlow::Continue(())
             } else {
                 ControlFlow::Break(())
             }
         };
-        let deadline = self.settings.install_deadline;
-        let installed = program::follow(command, deadline, redactor, hear).await;
+        let timeout = self.settings.install_timeout;
+        let installed = nico_process::follow(command, timeout, redactor, on_output).await;
         self.metrics
             .built(BuildType::Install, installed.is_ok(), started.elapsed());
         installed.map_err(|source| NixError::Install {
@@ -166,11 +166,11 @@ pub fn phase(line: &str) -> Option<&str> {
 }
 
 /// Returns the number of login failures in the current phase, including `line`.
-fn refusals_after(line: &str, before: usize) -> usize {
+fn login_failures_after(line: &str, before: usize) -> usize {
     if phase(line).is_some() {
         0
     } else {
-        before + usize::from(REFUSALS.iter().any(|refusal| line.contains(refusal)))
+        before + usize::from(LOGIN_FAILURES.iter().any(|refusal| line.contains(refusal)))
     }
 }
 
@@ -191,23 +191,23 @@ async fn private_directories(host: &Host<'_>) -> Result<(PathBuf, PathBuf), NixE
 /// Creates the `--extra-files` tree with the marker. It is copied to the new disk with its modes.
 async fn extra_files(host: &Host<'_>) -> Result<PathBuf, NixError> {
     let tree = host.directory.join("installer_files");
-    let mark = tree.join(MARK);
-    let directories: Vec<&Path> = mark
+    let marker = tree.join(MARKER_PATH);
+    let directories: Vec<&Path> = marker
         .ancestors()
         .skip(1)
         .take_while(|directory| directory.starts_with(&tree))
         .collect();
     for directory in directories.into_iter().rev() {
-        let made = async {
+        let created = async {
             tokio::fs::create_dir_all(directory).await?;
             tokio::fs::set_permissions(directory, Permissions::from_mode(0o755)).await
         };
-        made.await.map_err(|source| NixError::Storage {
+        created.await.map_err(|source| NixError::Storage {
             path: directory.display().to_string(),
             source,
         })?;
     }
-    write(&mark, host.mark).await?;
+    write(&marker, host.marker).await?;
     Ok(tree)
 }
 
@@ -227,7 +227,7 @@ async fn checking_path(
     let text = SshConfig {
         address: &host.target.address,
         // A custom port is passed as an argument, because the installer image uses the default one.
-        port: USUAL_PORT,
+        port: DEFAULT_PORT,
         user: &host.target.user,
         authentication,
         known_hosts: &known_hosts,
@@ -235,13 +235,13 @@ async fn checking_path(
     };
     write(&configuration, &text.to_string()).await?;
 
-    let real = program::find(Path::new("ssh")).ok_or_else(|| NixError::InstallerMissing {
+    let real = nico_process::find(Path::new("ssh")).ok_or_else(|| NixError::InstallerMissing {
         program: "ssh".to_owned(),
     })?;
-    let programs = host.directory.join("bin");
-    let ssh = programs.join("ssh");
+    let bin_directory = host.directory.join("bin");
+    let ssh = bin_directory.join("ssh");
     let prepared = async {
-        tokio::fs::create_dir_all(&programs).await?;
+        tokio::fs::create_dir_all(&bin_directory).await?;
         tokio::fs::write(&ssh, checking_ssh(&real, &configuration, &known_hosts)).await?;
         tokio::fs::set_permissions(&ssh, Permissions::from_mode(0o700)).await
     };
@@ -249,7 +249,7 @@ async fn checking_path(
         path: ssh.display().to_string(),
         source,
     })?;
-    let mut path = programs.into_os_string();
+    let mut path = bin_directory.into_os_string();
     if let Some(rest) = std::env::var_os("PATH") {
         path.push(":");
         path.push(rest);
@@ -273,9 +273,10 @@ fn checking_ssh(real: &Path, configuration: &Path, known_hosts: &Path) -> String
 mod tests {
     use super::*;
 
-    fn refusals(said: &[&str]) -> usize {
-        said.iter()
-            .fold(0, |before, line| refusals_after(line, before))
+    fn login_failures(lines: &[&str]) -> usize {
+        lines
+            .iter()
+            .fold(0, |before, line| login_failures_after(line, before))
     }
 
     #[test]
@@ -287,12 +288,12 @@ mod tests {
             "ERROR: Host key verification failed.",
             "nixos-anywhere: line 323: sshpass: command not found",
         ];
-        assert_eq!(refusals(&upload), 3);
+        assert_eq!(login_failures(&upload), 3);
         let kexec = [
             "### Switching system into kexec ###",
             "ssh: connect to host 10.77.1.13 port 22: Connection refused",
             "root@10.77.1.13: Permission denied (publickey).",
         ];
-        assert_eq!(refusals(&[&upload[..], &kexec[..]].concat()), 1);
+        assert_eq!(login_failures(&[&upload[..], &kexec[..]].concat()), 1);
     }
 }

@@ -15,7 +15,7 @@ const BYTES: usize = 16 * 1024;
 
 /// Patterns of the follow-up errors that Nix prints for each derivation that depends on a failed
 /// one.
-const CONSEQUENCES: [&str; 3] = [
+const FOLLOW_UP_ERRORS: [&str; 3] = [
     "dependencies of derivation",
     " dependency failed",
     " dependencies failed",
@@ -33,7 +33,7 @@ pub(super) struct BuildLog {
 
 #[derive(Default)]
 struct Count {
-    begun: usize,
+    started: usize,
     announced: usize,
 }
 
@@ -66,15 +66,17 @@ impl BuildLog {
         if is_indented && self.is_skipping {
             return;
         }
-        let is_consequence = CONSEQUENCES.iter().any(|words| line.contains(words))
+        let is_follow_up = FOLLOW_UP_ERRORS
+            .iter()
+            .any(|pattern| line.contains(pattern))
             && ["error:", "Reason:"]
                 .iter()
                 .any(|start| line.trim_start().starts_with(start));
         let message = match self.messages.pop_back_if(|_| is_indented) {
-            Some(begun) => format!("{begun}\n{line}"),
+            Some(started) => format!("{started}\n{line}"),
             None => line,
         };
-        self.is_skipping = is_consequence && !self.messages.is_empty();
+        self.is_skipping = is_follow_up && !self.messages.is_empty();
         if !self.is_skipping {
             self.messages.push_back(abridge(message, BYTES));
         }
@@ -86,19 +88,19 @@ impl BuildLog {
 
 impl Count {
     fn next(&mut self, verb: &str, name: &str) -> String {
-        self.begun += 1;
+        self.started += 1;
         format!(
             "{verb} {name}, {} of {}",
-            self.begun,
-            self.announced.max(self.begun)
+            self.started,
+            self.announced.max(self.started)
         )
     }
 }
 
 /// Parses the count in "these 3 paths will be fetched" or "this path will be fetched".
 fn announced(line: &str, noun: &str, verb: &str) -> Option<usize> {
-    let words: Vec<&str> = line.split_once(verb)?.0.split_whitespace().collect();
-    match words[..] {
+    let pattern: Vec<&str> = line.split_once(verb)?.0.split_whitespace().collect();
+    match pattern[..] {
         ["this", one] if one == noun => Some(1),
         ["these", number, many] if many.starts_with(noun) => number.parse().ok(),
         _ => None,

@@ -3,13 +3,13 @@
 use std::time::Instant;
 
 use nico_api::names::StorePath;
+use nico_process::Redactor;
 use nico_ssh::{Session, quote};
 
 use super::destination::{ALIAS, Destination};
 use super::error::NixError;
-use super::local::{Nix, Tell, turn};
+use super::local::{Nix, ProgressSender, acquire};
 use crate::metrics::configurations::BuildType;
-use crate::program::{self, Redactor};
 
 impl Destination {
     /// Returns the store URL. Users other than root write to the store through `sudo`.
@@ -33,12 +33,12 @@ impl Nix {
         destination: &Destination,
         session: &Session,
         redactor: &Redactor,
-        tell: &Tell,
+        progress_sender: &ProgressSender,
     ) -> Result<(), NixError> {
-        let _turn = turn(&self.copies).await;
+        let _permit = acquire(&self.copies).await;
         tokio::select! {
             copied = self.copy_as(path, &[], destination, redactor) => copied,
-            never = self.measure_copy(path, session, tell) => match never {},
+            never = self.measure_copy(path, session, progress_sender) => match never {},
         }
     }
 
@@ -52,7 +52,7 @@ impl Nix {
         destination: &Destination,
         redactor: &Redactor,
     ) -> Result<(), NixError> {
-        let _turn = turn(&self.copies).await;
+        let _permit = acquire(&self.copies).await;
         let options = ["--derivation"];
         self.copy_as(derivation, &options, destination, redactor)
             .await
@@ -77,12 +77,12 @@ impl Nix {
             &destination.store_url(),
             path.as_str(),
         ]);
-        let copied = program::run(command, self.settings.copy_deadline, redactor).await;
+        let copied = nico_process::run(command, self.settings.copy_timeout, redactor).await;
         self.metrics
             .built(BuildType::Copy, copied.is_ok(), started.elapsed());
         copied.map(|_| ()).map_err(|source| NixError::Copy {
             path: path.to_string(),
-            host: destination.shown.clone(),
+            host: destination.display_name.clone(),
             source,
         })
     }

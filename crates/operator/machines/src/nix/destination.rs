@@ -20,12 +20,12 @@ pub(super) const JUMP_ALIAS: &str = "nio-jump";
 pub struct Destination {
     pub(super) configuration: PathBuf,
     pub(super) user: String,
-    pub(super) shown: String,
-    _way: Way,
+    pub(super) display_name: String,
+    _transport: Transport,
 }
 
 /// The agent or bridge, which must stay alive while the destination is in use.
-enum Way {
+enum Transport {
     Agent(Agent),
     Bridge(Bridge),
 }
@@ -42,19 +42,19 @@ impl Destination {
         directory: &Path,
     ) -> Result<Self, NixError> {
         let host_key = session.host_key();
-        let way = match session.proof() {
+        let transport = match session.proof() {
             Proof::Key if target.jump.is_none() => {
                 let agent = Agent::start(&target.credentials).await;
-                Way::Agent(agent.map_err(NixError::Agent)?)
+                Transport::Agent(agent.map_err(NixError::Agent)?)
             }
             Proof::Key | Proof::Password => {
                 let bridge = Bridge::open(target, host_key, &Deadlines::default()).await;
-                Way::Bridge(bridge.map_err(NixError::Bridge)?)
+                Transport::Bridge(bridge.map_err(NixError::Bridge)?)
             }
         };
-        let (address, port, host_key, agent) = match &way {
-            Way::Agent(agent) => (target.address.clone(), target.port, host_key, agent),
-            Way::Bridge(bridge) => {
+        let (address, port, host_key, agent) = match &transport {
+            Transport::Agent(agent) => (target.address.clone(), target.port, host_key, agent),
+            Transport::Bridge(bridge) => {
                 let address = bridge.address();
                 let host_key = bridge.host_key();
                 (
@@ -80,8 +80,8 @@ impl Destination {
         Ok(Self {
             configuration,
             user: target.user.clone(),
-            shown: format!("{}@{}", target.user, target.address),
-            _way: way,
+            display_name: format!("{}@{}", target.user, target.address),
+            _transport: transport,
         })
     }
 }

@@ -1,12 +1,12 @@
 //! Errors of Nix, by cause.
 
 use nico_api::reason::ConfigurationReason;
+use nico_process::ProgramError;
 use nico_runtime::category::{Categorized, Category};
 
-use super::inputs::{advice, is_refused};
+use super::inputs::{advice, is_access_denied};
 use super::setup;
-use super::version::complaint;
-use crate::program::ProgramError;
+use super::version::version_hint;
 
 /// An error from a Nix operation.
 #[derive(Debug, thiserror::Error)]
@@ -14,7 +14,7 @@ pub enum NixError {
     /// The flake output failed to evaluate.
     #[error(
         "cannot evaluate the flake output {output}{}{}: {source}",
-        complaint(source.tail()),
+        version_hint(source.tail()),
         advice(source.tail())
     )]
     Evaluate {
@@ -27,13 +27,13 @@ pub enum NixError {
     #[error(
         "evaluating the flake output {output} exceeded the memory limit of {} (NIO_EVAL_MEMORY \
          of the operator); reduce the flake's memory usage or raise the limit: {source}",
-        memory(*ceiling)
+        memory(*limit)
     )]
     EvaluationMemory {
         /// The output.
         output: String,
         /// The memory limit, in bytes.
-        ceiling: u64,
+        limit: u64,
         /// The underlying error.
         source: ProgramError,
     },
@@ -42,13 +42,13 @@ pub enum NixError {
         "the evaluation of the flake output {output} was killed, probably because the operator \
          ran out of memory; give the operator more memory than the limit of {} for each \
          evaluation (NIO_EVAL_MEMORY), or lower that limit: {source}",
-        memory(*ceiling)
+        memory(*limit)
     )]
     EvaluationKilled {
         /// The output.
         output: String,
         /// The memory limit, in bytes.
-        ceiling: u64,
+        limit: u64,
         /// The underlying error.
         source: ProgramError,
     },
@@ -81,7 +81,7 @@ pub enum NixError {
         source: ProgramError,
     },
     /// The closure could not be copied.
-    #[error("cannot copy {path} to {host}{}: {source}", chatter(source.tail()))]
+    #[error("cannot copy {path} to {host}{}: {source}", login_shell_hint(source.tail()))]
     Copy {
         /// The store path.
         path: String,
@@ -91,12 +91,12 @@ pub enum NixError {
         source: ProgramError,
     },
     /// Nix printed unexpected output.
-    #[error("nix {task} printed {answer:?}, which is not {expected}")]
-    UnexpectedAnswer {
+    #[error("nix {task} printed {stdout:?}, which is not {expected}")]
+    UnexpectedOutput {
         /// The Nix operation.
         task: &'static str,
         /// The output, truncated.
-        answer: String,
+        stdout: String,
         /// A description of the expected output.
         expected: &'static str,
     },
@@ -146,7 +146,7 @@ impl NixError {
             | Self::Build { source, .. }
             | Self::Copy { source, .. }
             | Self::Install { source, .. } => Some(source),
-            Self::UnexpectedAnswer { .. }
+            Self::UnexpectedOutput { .. }
             | Self::RemoteBuild { .. }
             | Self::Session { .. }
             | Self::Storage { .. }
@@ -157,7 +157,7 @@ impl NixError {
         }
     }
 
-    /// Whether a build failed because the operator has no builder for the platform of the system.
+    /// Returns whether a build failed because the operator has no builder for its platform.
     pub fn needs_other_platform(&self) -> bool {
         matches!(self, Self::Build { source, .. } if setup::needs_other_platform(source.tail()))
     }
@@ -178,7 +178,7 @@ impl NixError {
             Self::Copy { .. } | Self::Agent(_) | Self::Bridge(_) => ConfigurationReason::CopyFailed,
             Self::Install { .. } => ConfigurationReason::InstallFailed,
             Self::InstallerMissing { .. } => ConfigurationReason::InstallerMissing,
-            Self::UnexpectedAnswer { .. } | Self::Storage { .. } => {
+            Self::UnexpectedOutput { .. } | Self::Storage { .. } => {
                 ConfigurationReason::InternalError
             }
         }
@@ -193,7 +193,7 @@ impl Categorized for NixError {
             Self::Evaluate { source, .. } | Self::Build { source, .. } => match source {
                 killed if killed.was_killed() => Category::Transient,
                 // Access can be granted without any change to the object or the repository.
-                ProgramError::Failed { tail, .. } if is_refused(tail) => Category::Waiting,
+                ProgramError::Failed { tail, .. } if is_access_denied(tail) => Category::Waiting,
                 ProgramError::Failed { tail, .. } if !is_outage(tail) => Category::InvalidInput,
                 _ => Category::Transient,
             },
@@ -206,7 +206,7 @@ impl Categorized for NixError {
             Self::Agent(error) => error.category(),
             Self::Bridge(error) => error.category(),
             Self::InstallerMissing { .. } => Category::Waiting,
-            Self::UnexpectedAnswer { .. } => Category::Bug,
+            Self::UnexpectedOutput { .. } => Category::Bug,
             Self::EvaluationKilled { .. }
             | Self::Session { .. }
             | Self::Copy { .. }
@@ -218,7 +218,7 @@ impl Categorized for NixError {
 /// Returns a hint if the login shell printed output where Nix expected `nix-store --serve`. Nix
 /// reports that as "protocol mismatch" with the start of the output
 /// (`LegacySSHStore::openConnection`).
-fn chatter(tail: &str) -> &'static str {
+fn login_shell_hint(tail: &str) -> &'static str {
     match tail.contains("protocol mismatch") {
         true => {
             ", because the host's login shell prints extra output; make its startup files print \
@@ -267,7 +267,7 @@ fn is_outage(tail: &str) -> bool {
         "failed to obtain derivation of",
     ];
     let tail = tail.to_lowercase();
-    OUTAGES.iter().any(|words| tail.contains(words))
+    OUTAGES.iter().any(|pattern| tail.contains(pattern))
 }
 
 #[cfg(test)]
@@ -359,16 +359,16 @@ mod tests {
 
     #[test]
     fn the_nixpkgs_version_error_includes_a_hint() {
-        let said = evaluation("You are evaluating with Nix 2.8.0, please upgrade:").to_string();
+        let message = evaluation("You are evaluating with Nix 2.8.0, please upgrade:").to_string();
         assert!(
-            said.contains("put a newer nix in the operator's PATH"),
-            "{said}"
+            message.contains("put a newer nix in the operator's PATH"),
+            "{message}"
         );
-        assert!(said.contains("please upgrade"), "{said}");
-        let said = evaluation("error: undefined variable 'pkgs'").to_string();
+        assert!(message.contains("please upgrade"), "{message}");
+        let message = evaluation("error: undefined variable 'pkgs'").to_string();
         assert!(
-            said.starts_with("cannot evaluate the flake output web: nix "),
-            "{said}"
+            message.starts_with("cannot evaluate the flake output web: nix failed"),
+            "{message}"
         );
     }
 
@@ -383,15 +383,16 @@ mod tests {
                 tail: tail.to_owned(),
             },
         };
-        let said = failed("error: protocol mismatch from 'nio-target', got 'Welcome'").to_string();
+        let message =
+            failed("error: protocol mismatch from 'nio-target', got 'Welcome'").to_string();
         assert!(
-            said.contains("because the host's login shell prints"),
-            "{said}"
+            message.contains("because the host's login shell prints"),
+            "{message}"
         );
-        let said = failed("error: no route to host").to_string();
+        let message = failed("error: no route to host").to_string();
         assert!(
-            said.starts_with("cannot copy /nix/store/a to web: nix"),
-            "{said}"
+            message.starts_with("cannot copy /nix/store/a to web: nix"),
+            "{message}"
         );
     }
 

@@ -12,26 +12,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use nico_api::names::{FlakeAttribute, StorePath};
+use nico_process::{ProgramError, Redactor};
 
 use super::error::NixError;
 use super::inputs::InputAccess;
-use super::local::{Nix, store_path, turn, unexpected};
+use super::local::{Nix, acquire, store_path, unexpected};
 use super::sources::{Tree, nix_string};
 use crate::metrics::configurations::BuildType;
-use crate::program::{self, ProgramError, Redactor};
 
 /// Time for which results are cached. Unlocked flake inputs can change in this time, but Nix's own
 /// cache has the same lifetime.
-const REMEMBERED: Duration = Duration::from_secs(3600);
+const CACHE_TTL: Duration = Duration::from_secs(3600);
 
 /// Maximum number of outputs that are evaluated in one process.
-const LARGEST_GROUP: usize = 64;
+const MAX_BATCH_SIZE: usize = 64;
 
 /// The queued evaluations and cached results of all trees.
 pub(super) struct Evaluations {
     trees: Mutex<HashMap<String, Arc<Outputs>>>,
     /// The current batch size limit. It shrinks when a process runs out of memory.
-    group: AtomicUsize,
+    batch: AtomicUsize,
 }
 
 /// The evaluation state of one tree.
@@ -47,12 +47,12 @@ struct State {
     /// Outputs that are expected to be requested soon.
     expected: BTreeSet<String>,
     /// Whether expected outputs are added to batches.
-    expects: bool,
+    batches_expected: bool,
     known: HashMap<String, StorePath>,
     /// The names of all outputs, once they have been listed.
     names: Option<BTreeSet<String>>,
     /// Whether outputs of this tree may be batched.
-    together: bool,
+    may_batch: bool,
     used: Instant,
 }
 
@@ -60,7 +60,7 @@ impl Default for Evaluations {
     fn default() -> Self {
         Self {
             trees: Mutex::default(),
-            group: AtomicUsize::new(LARGEST_GROUP),
+            batch: AtomicUsize::new(MAX_BATCH_SIZE),
         }
     }
 }
@@ -69,7 +69,7 @@ impl Evaluations {
     fn outputs(&self, tree: &str) -> Arc<Outputs> {
         let mut trees = self.trees.lock().unwrap_or_else(PoisonError::into_inner);
         trees.retain(|_, outputs| {
-            Arc::strong_count(outputs) > 1 || outputs.state().used.elapsed() < REMEMBERED
+            Arc::strong_count(outputs) > 1 || outputs.state().used.elapsed() < CACHE_TTL
         });
         let outputs = trees.entry(tree.to_owned()).or_insert_with(|| {
             Arc::new(Outputs {
@@ -77,10 +77,10 @@ impl Evaluations {
                 state: Mutex::new(State {
                     waiting: BTreeSet::new(),
                     expected: BTreeSet::new(),
-                    expects: true,
+                    batches_expected: true,
                     known: HashMap::new(),
                     names: None,
-                    together: true,
+                    may_batch: true,
                     used: Instant::now(),
                 }),
             })
@@ -104,36 +104,36 @@ impl Outputs {
 
     /// Selects the next batch: `attribute`, then waiting outputs, then expected outputs, up to
     /// `largest` in total.
-    fn next_group(&self, attribute: &str, largest: usize) -> Vec<String> {
+    fn next_batch(&self, attribute: &str, largest: usize) -> Vec<String> {
         let state = self.state();
-        let mut group = vec![attribute.to_owned()];
-        if state.together {
+        let mut batch = vec![attribute.to_owned()];
+        if state.may_batch {
             let expected = state.expected.difference(&state.waiting);
             let others = state.waiting.iter().chain(expected);
             let others = others.filter(|other| *other != attribute);
-            group.extend(others.take(largest.saturating_sub(1)).cloned());
+            batch.extend(others.take(largest.saturating_sub(1)).cloned());
         }
-        group
+        batch
     }
 
     /// Narrows the batches after a failure. The expected outputs are dropped first, since the error
     /// may be in one of them. After another failure, each output is evaluated alone.
-    fn separate(&self) {
+    fn split_batch(&self) {
         let mut state = self.state();
         if state.expected.is_empty() {
-            state.together = false;
+            state.may_batch = false;
         }
         state.expected.clear();
-        state.expects = false;
+        state.batches_expected = false;
     }
 
     /// Removes an output from the queue.
-    fn give_up(&self, attribute: &str) {
+    fn dequeue(&self, attribute: &str) {
         self.state().waiting.remove(attribute);
     }
 
     /// Queues `attribute` and records `others` as expected.
-    fn ask(&self, attribute: &str, others: &BTreeSet<FlakeAttribute>) {
+    fn enqueue(&self, attribute: &str, others: &BTreeSet<FlakeAttribute>) {
         let mut state = self.state();
         state.waiting.insert(attribute.to_owned());
         let others = others.iter().map(FlakeAttribute::as_str);
@@ -141,7 +141,7 @@ impl Outputs {
             .filter(|other| !state.known.contains_key(*other))
             .map(str::to_owned)
             .collect();
-        if state.expects {
+        if state.batches_expected {
             state.expected.extend(unknown);
         }
     }
@@ -163,42 +163,42 @@ impl Nix {
     ) -> Result<StorePath, NixError> {
         let outputs = self.evaluations.outputs(&tree.provenance.digest);
         let name = attribute.as_str();
-        outputs.ask(name, others);
-        let _alone = outputs.evaluating.lock().await;
+        outputs.enqueue(name, others);
+        let _lock = outputs.evaluating.lock().await;
         let known = outputs.state().known.get(name).cloned();
         if let Some(known) = known {
             return Ok(known);
         }
         let flake = tree.flake_url().await?;
         let access = InputAccess::of(tree.provenance).await?;
-        let _turn = turn(&self.evaluating).await;
+        let _permit = acquire(&self.evaluating).await;
         loop {
-            let largest = self.evaluations.group.load(Ordering::Relaxed);
-            let group = outputs.next_group(name, largest);
-            if let [only] = group.as_slice() {
+            let largest = self.evaluations.batch.load(Ordering::Relaxed);
+            let batch = outputs.next_batch(name, largest);
+            if let [only] = batch.as_slice() {
                 let evaluated = self.evaluate_one(&flake, only, &access, redactor).await;
-                outputs.give_up(only);
+                outputs.dequeue(only);
                 let derivation = evaluated?;
-                remember(&outputs, [(only.clone(), derivation.clone())]);
+                cache_results(&outputs, [(only.clone(), derivation.clone())]);
                 return Ok(derivation);
             }
-            match self.evaluate_group(&flake, &group, &access, redactor).await {
+            match self.evaluate_batch(&flake, &batch, &access, redactor).await {
                 Ok(derivations) => {
-                    remember(&outputs, derivations);
+                    cache_results(&outputs, derivations);
                     let known = outputs.state().known.get(name).cloned();
                     if let Some(derivation) = known {
                         return Ok(derivation);
                     }
-                    outputs.separate();
+                    outputs.split_batch();
                 }
                 Err(NixError::EvaluationMemory { .. } | NixError::EvaluationKilled { .. }) => {
-                    let smaller = (group.len() / 2).max(1);
+                    let smaller = (batch.len() / 2).max(1);
                     tracing::info!(outputs = smaller, "evaluating fewer outputs in one process");
-                    self.evaluations.group.fetch_min(smaller, Ordering::Relaxed);
+                    self.evaluations.batch.fetch_min(smaller, Ordering::Relaxed);
                 }
                 // One output has an error. Split the batch, so that only that output fails.
-                Err(NixError::Evaluate { .. } | NixError::UnexpectedAnswer { .. }) => {
-                    outputs.separate();
+                Err(NixError::Evaluate { .. } | NixError::UnexpectedOutput { .. }) => {
+                    outputs.split_batch();
                 }
                 Err(error) => return Err(error),
             }
@@ -231,18 +231,18 @@ impl Nix {
         redactor: &Redactor,
     ) -> Result<BTreeSet<String>, NixError> {
         let outputs = self.evaluations.outputs(&tree.provenance.digest);
-        let _alone = outputs.evaluating.lock().await;
+        let _lock = outputs.evaluating.lock().await;
         let known = outputs.state().names.clone();
         if let Some(known) = known {
             return Ok(known);
         }
         let output = format!("{}#nixosConfigurations", tree.flake_url().await?);
         let access = InputAccess::of(tree.provenance).await?;
-        let _turn = turn(&self.evaluating).await;
+        let _permit = acquire(&self.evaluating).await;
         let arguments = ["--json", "--apply", "builtins.attrNames", "--", &output];
-        let answer = self.evaluate_to(&arguments, "*", &access, redactor).await?;
-        let names: BTreeSet<String> = serde_json::from_slice(&answer)
-            .map_err(|_| unexpected("eval", &answer, "a list of names"))?;
+        let stdout = self.evaluate_to(&arguments, "*", &access, redactor).await?;
+        let names: BTreeSet<String> = serde_json::from_slice(&stdout)
+            .map_err(|_| unexpected("eval", &stdout, "a list of names"))?;
         outputs.state().names = Some(names.clone());
         Ok(names)
     }
@@ -258,42 +258,42 @@ impl Nix {
             "{flake}#nixosConfigurations.\"{attribute}\".config.system.build.toplevel.drvPath"
         );
         let arguments = ["--raw", "--", &output];
-        let answer = self
+        let stdout = self
             .evaluate_to(&arguments, attribute, access, redactor)
             .await?;
-        store_path("eval", &answer)
+        store_path("eval", &stdout)
     }
 
-    async fn evaluate_group(
+    async fn evaluate_batch(
         &self,
         flake: &str,
         attributes: &[String],
         access: &InputAccess,
         redactor: &Redactor,
     ) -> Result<HashMap<String, StorePath>, NixError> {
-        let wanted: String = attributes
+        let bindings: String = attributes
             .iter()
             .map(|name| {
                 let name = nix_string(name);
                 format!("{name} = all.{name}.config.system.build.toplevel.drvPath; ")
             })
             .collect();
-        let function = format!("all: {{ {wanted}}}");
+        let function = format!("all: {{ {bindings}}}");
         let output = format!("{flake}#nixosConfigurations");
         let shown = attributes.join(", ");
         let arguments = ["--json", "--apply", &function, "--", &output];
-        let answer = self
+        let stdout = self
             .evaluate_to(&arguments, &shown, access, redactor)
             .await?;
         let unexpected = || {
             unexpected(
                 "an object with a derivation for each output",
-                &answer,
+                &stdout,
                 "an object with a derivation for each",
             )
         };
         let paths: HashMap<String, String> =
-            serde_json::from_slice(&answer).map_err(|_| unexpected())?;
+            serde_json::from_slice(&stdout).map_err(|_| unexpected())?;
         paths
             .into_iter()
             .map(|(name, path)| Ok((name, path.parse().map_err(|_| unexpected())?)))
@@ -310,28 +310,28 @@ impl Nix {
         let started = Instant::now();
         let mut command = self.nix(&["eval", "--no-write-lock-file"]);
         command.args(arguments);
-        let redactor = access.give(&mut command, redactor);
+        let redactor = access.apply_to(&mut command, redactor);
         let memory = self.settings.evaluate_memory;
-        let deadline = self.settings.evaluate_deadline;
-        let answer = program::run_within(command, deadline, Some(memory), &redactor).await;
+        let timeout = self.settings.evaluate_timeout;
+        let stdout = nico_process::run_within(command, timeout, Some(memory), &redactor).await;
         self.metrics
-            .built(BuildType::Evaluate, answer.is_ok(), started.elapsed());
+            .built(BuildType::Evaluate, stdout.is_ok(), started.elapsed());
         let output = format!("nixosConfigurations.{shown}");
-        answer.map_err(|source| evaluation_error(output, memory, source))
+        stdout.map_err(|source| evaluation_error(output, memory, source))
     }
 }
 
-fn evaluation_error(output: String, ceiling: u64, source: ProgramError) -> NixError {
+fn evaluation_error(output: String, limit: u64, source: ProgramError) -> NixError {
     if source.says_out_of_memory() {
         NixError::EvaluationMemory {
             output,
-            ceiling,
+            limit,
             source,
         }
     } else if source.was_killed() {
         NixError::EvaluationKilled {
             output,
-            ceiling,
+            limit,
             source,
         }
     } else {
@@ -339,7 +339,7 @@ fn evaluation_error(output: String, ceiling: u64, source: ProgramError) -> NixEr
     }
 }
 
-fn remember(outputs: &Outputs, derivations: impl IntoIterator<Item = (String, StorePath)>) {
+fn cache_results(outputs: &Outputs, derivations: impl IntoIterator<Item = (String, StorePath)>) {
     let mut state = outputs.state();
     for (name, derivation) in derivations {
         state.waiting.remove(&name);
@@ -358,15 +358,15 @@ mod tests {
         let evaluations = Evaluations::default();
         let outputs = evaluations.outputs("tree");
         for name in ["a", "b", "c", "d"] {
-            outputs.ask(name, &BTreeSet::new());
+            outputs.enqueue(name, &BTreeSet::new());
         }
-        assert_eq!(outputs.next_group("c", 3), ["c", "a", "b"]);
-        assert_eq!(outputs.next_group("a", 9), ["a", "b", "c", "d"]);
-        remember(
+        assert_eq!(outputs.next_batch("c", 3), ["c", "a", "b"]);
+        assert_eq!(outputs.next_batch("a", 9), ["a", "b", "c", "d"]);
+        cache_results(
             &outputs,
             ["a", "b", "c"].map(|name| (name.to_owned(), derivation())),
         );
-        assert_eq!(outputs.next_group("d", 9), ["d"], "none is evaluated twice");
+        assert_eq!(outputs.next_batch("d", 9), ["d"], "none is evaluated twice");
         let other = evaluations.outputs("another tree");
         assert!(other.state().waiting.is_empty(), "trees are never mixed");
     }
@@ -378,17 +378,17 @@ mod tests {
         let others = ["a", "b", "d", "e"]
             .map(|name| name.parse().unwrap())
             .into();
-        remember(&outputs, [("a".to_owned(), derivation())]);
-        outputs.ask("c", &others);
-        outputs.ask("e", &BTreeSet::new());
-        assert_eq!(outputs.next_group("c", 3), ["c", "e", "b"]);
-        assert_eq!(outputs.next_group("c", 9), ["c", "e", "b", "d"]);
+        cache_results(&outputs, [("a".to_owned(), derivation())]);
+        outputs.enqueue("c", &others);
+        outputs.enqueue("e", &BTreeSet::new());
+        assert_eq!(outputs.next_batch("c", 3), ["c", "e", "b"]);
+        assert_eq!(outputs.next_batch("c", 9), ["c", "e", "b", "d"]);
         // After a failure, the expected outputs are dropped first.
-        outputs.separate();
-        outputs.ask("c", &others);
-        assert_eq!(outputs.next_group("c", 9), ["c", "e"]);
-        outputs.separate();
-        assert_eq!(outputs.next_group("c", 9), ["c"]);
+        outputs.split_batch();
+        outputs.enqueue("c", &others);
+        assert_eq!(outputs.next_batch("c", 9), ["c", "e"]);
+        outputs.split_batch();
+        assert_eq!(outputs.next_batch("c", 9), ["c"]);
     }
 
     fn derivation() -> StorePath {

@@ -13,10 +13,9 @@ use std::time::Duration;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 use nico_distribution::Distribution;
+use nico_process::{Redactor, printable_line, tail};
 use nico_runtime::category::{Categorized, Category};
 use nico_ssh::{RunError, Session, quote};
-
-use crate::program::{Redactor, printable_line, tail};
 
 pub use state::{Cause, HostState, Record, RecordState};
 
@@ -29,11 +28,11 @@ const GUARD: &str = concat!(
 );
 
 /// Timeout for inspecting a host and for other short commands.
-const SHORT_DEADLINE: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time that the guard gets in addition to the activation steps. It may wait for the boot to
 /// finish, for units that are still starting, and for the removal of its etcd member.
-const ALLOWANCE: Duration = Duration::from_secs(660);
+const GUARD_ALLOWANCE: Duration = Duration::from_secs(660);
 
 /// Exit code of the script when the guard of another attempt is running.
 const STATUS_BUSY: u32 = 75;
@@ -56,10 +55,10 @@ pub enum HostError {
         source: RunError,
     },
     /// The SSH user cannot use `sudo`.
-    #[error("the SSH user cannot become root on the host: {said}")]
+    #[error("the SSH user cannot become root on the host: {stderr}")]
     NotRoot {
         /// The error output of `sudo`.
-        said: String,
+        stderr: String,
     },
     /// The script exited with an unexpected code.
     #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
@@ -124,7 +123,7 @@ pub struct Activation<'a> {
     /// rollback.
     pub confirm_timeout: Option<Duration>,
     /// Timeout for each step on the host.
-    pub deadline: Duration,
+    pub timeout: Duration,
     /// The file set to activate with the system, relative to `/var/lib/nio`. `/var/lib/nio/files`
     /// points to it unless the activation is rolled back. `None` keeps the current set.
     pub files: Option<&'a str>,
@@ -137,11 +136,11 @@ pub struct Activation<'a> {
 pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
     let redactor = Redactor::default();
     let arguments = ["inspect"];
-    ask(
+    run_and_parse(
         session,
         "inspect the running system",
         &arguments,
-        SHORT_DEADLINE,
+        COMMAND_TIMEOUT,
         &redactor,
     )
     .await
@@ -174,12 +173,12 @@ pub async fn activate(
         action,
         rollback,
         &seconds.to_string(),
-        &activation.deadline.as_secs().to_string(),
+        &activation.timeout.as_secs().to_string(),
         activation.files.unwrap_or_default(),
     ];
-    let deadline = activation.deadline * 2 + ALLOWANCE;
+    let timeout = activation.timeout * 2 + GUARD_ALLOWANCE;
     let task = "activate the system";
-    ask(session, task, &arguments, deadline, redactor).await
+    run_and_parse(session, task, &arguments, timeout, redactor).await
 }
 
 /// Confirms an attempt's activation and waits until the host has kept it or rolled back. `session`
@@ -191,24 +190,24 @@ pub async fn activate(
 pub async fn confirm(
     session: &Session,
     attempt: &str,
-    deadline: Duration,
+    timeout: Duration,
     redactor: &Redactor,
 ) -> Result<HostState, HostError> {
-    let arguments = ["confirm", attempt, &deadline.as_secs().to_string()];
-    let deadline = deadline * 3 + ALLOWANCE;
+    let arguments = ["confirm", attempt, &timeout.as_secs().to_string()];
+    let timeout = timeout * 3 + GUARD_ALLOWANCE;
     let task = "confirm the activation";
-    ask(session, task, &arguments, deadline, redactor).await
+    run_and_parse(session, task, &arguments, timeout, redactor).await
 }
 
 /// Removes the record of a finished attempt after its result was reported.
 ///
 /// # Errors
 /// [`HostError`].
-pub async fn forget(session: &Session, attempt: &str) -> Result<(), HostError> {
+pub async fn delete_record(session: &Session, attempt: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["forget", attempt];
     let task = "remove the record of the attempt";
-    run(session, task, &arguments, SHORT_DEADLINE, &redactor).await?;
+    run(session, task, &arguments, COMMAND_TIMEOUT, &redactor).await?;
     Ok(())
 }
 
@@ -219,26 +218,26 @@ pub async fn forget(session: &Session, attempt: &str) -> Result<(), HostError> {
 pub async fn reboot(session: &Session, boot: &str) -> Result<(), HostError> {
     let redactor = Redactor::default();
     let arguments = ["reboot", boot];
-    match run(session, "reboot", &arguments, SHORT_DEADLINE, &redactor).await {
+    match run(session, "reboot", &arguments, COMMAND_TIMEOUT, &redactor).await {
         // The reboot may close the connection before the command returns.
         Err(error) if error.is_lost_connection() => Ok(()),
         result => result.map(|_| ()),
     }
 }
 
-async fn ask(
+async fn run_and_parse(
     session: &Session,
     task: &'static str,
     arguments: &[&str],
-    deadline: Duration,
+    timeout: Duration,
     redactor: &Redactor,
 ) -> Result<HostState, HostError> {
-    let answer = run(session, task, arguments, deadline, redactor).await?;
-    let mut state = state::read(&answer);
+    let stdout = run(session, task, arguments, timeout, redactor).await?;
+    let mut state = state::read(&stdout);
     if let Some(record) = &mut state.record {
-        let lines = record.said.lines();
+        let lines = record.output.lines();
         let lines = lines.map(|line| printable_line(&redactor.redact_log_line(line)));
-        record.said = lines.collect::<Vec<_>>().join("\n");
+        record.output = lines.collect::<Vec<_>>().join("\n");
     }
     Ok(state)
 }
@@ -248,7 +247,7 @@ async fn run(
     session: &Session,
     task: &'static str,
     arguments: &[&str],
-    deadline: Duration,
+    timeout: Duration,
     redactor: &Redactor,
 ) -> Result<String, HostError> {
     let arguments: Vec<String> = arguments.iter().map(|argument| quote(argument)).collect();
@@ -256,7 +255,7 @@ async fn run(
         .run_as_root(
             &format!("sh -s -- {}", arguments.join(" ")),
             script().as_bytes(),
-            deadline,
+            timeout,
         )
         .await
         .map_err(|source| HostError::Session { task, source })?;
@@ -266,7 +265,7 @@ async fn run(
         STATUS_BUSY => Err(HostError::Busy),
         STATUS_REFUSED => Err(HostError::Refused { tail }),
         STATUS_NOT_STARTED => Err(HostError::NotStarted),
-        _ if tail.contains("sudo:") => Err(HostError::NotRoot { said: tail }),
+        _ if tail.contains("sudo:") => Err(HostError::NotRoot { stderr: tail }),
         status => Err(HostError::Script { task, status, tail }),
     }
 }

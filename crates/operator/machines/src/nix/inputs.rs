@@ -7,14 +7,14 @@
 use std::ffi::OsString;
 
 use nico_git::{Credentials, GitError, Memory, ServerAccess};
+use nico_process::Redactor;
 use tokio::process::Command;
 
 use super::error::NixError;
 use super::sources::Provenance;
-use crate::program::Redactor;
 
 /// Errors from `git`, `ssh` and Nix's HTTP client that indicate missing access to a repository.
-const REFUSALS: &[&str] = &[
+const ACCESS_ERRORS: &[&str] = &[
     "could not read Username for",
     "could not read Password for",
     "Authentication failed for",
@@ -65,7 +65,7 @@ impl InputAccess {
 
     /// Passes the credentials to a command, and returns a redactor that also removes them from
     /// output.
-    pub(super) fn give(&self, command: &mut Command, redactor: &Redactor) -> Redactor {
+    pub(super) fn apply_to(&self, command: &mut Command, redactor: &Redactor) -> Redactor {
         let variables = self.server.environment();
         command.envs(variables.iter().map(|(name, value)| (name, value)));
         if let Some(settings) = &self.settings {
@@ -100,13 +100,13 @@ fn access_token(repository: &str, secret: &str) -> Option<String> {
 }
 
 /// Returns whether the error output shows that Nix was denied access to an input.
-pub(super) fn is_refused(tail: &str) -> bool {
-    REFUSALS.iter().any(|words| tail.contains(words))
+pub(super) fn is_access_denied(tail: &str) -> bool {
+    ACCESS_ERRORS.iter().any(|pattern| tail.contains(pattern))
 }
 
 /// Returns a hint if Nix was denied access to an input. It is inserted before Nix's error output.
 pub(super) fn advice(tail: &str) -> &'static str {
-    if is_refused(tail) {
+    if is_access_denied(tail) {
         ", because one of its inputs is private or does not exist; credentialsRef is used only \
          for inputs on the same server as the repository, so move the input there or give the \
          operator its own access (docs/guide/private-repositories.md)"

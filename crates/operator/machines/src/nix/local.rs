@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nico_api::names::StorePath;
+use nico_process::{ProgramError, Redactor};
 use tokio::process::Command;
 use tokio::sync::{Semaphore, watch};
 
@@ -14,10 +15,9 @@ use super::error::NixError;
 use super::evaluate::Evaluations;
 use super::kubernetes;
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
-use crate::program::{self, ProgramError, Redactor};
 
 /// Publishes the progress message of a long-running step.
-pub type Tell = watch::Sender<Option<String>>;
+pub type ProgressSender = watch::Sender<Option<String>>;
 
 /// Settings for running Nix.
 #[derive(Clone, Debug)]
@@ -33,15 +33,15 @@ pub struct Settings {
     /// Memory limit of one evaluation, in bytes.
     pub evaluate_memory: u64,
     /// Timeout for an evaluation, excluding its time in the queue.
-    pub evaluate_deadline: Duration,
+    pub evaluate_timeout: Duration,
     /// Timeout for a build.
-    pub build_deadline: Duration,
+    pub build_timeout: Duration,
     /// Timeout for a copy.
-    pub copy_deadline: Duration,
+    pub copy_timeout: Duration,
     /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
     /// Timeout for a full installation.
-    pub install_deadline: Duration,
+    pub install_timeout: Duration,
     /// Whether hosts download store paths from their own substituters when possible.
     pub substitute_on_destination: bool,
 }
@@ -84,26 +84,27 @@ impl Nix {
         derivation: &StorePath,
         root: &Path,
         redactor: &Redactor,
-        tell: &Tell,
+        progress_sender: &ProgressSender,
     ) -> Result<StorePath, NixError> {
-        let _turn = turn(&self.builds).await;
+        let _permit = acquire(&self.builds).await;
         let started = Instant::now();
         let mut command = self.program("nix-store");
         command
             .args(["--realise", derivation.as_str(), "--indirect", "--add-root"])
             .arg(root);
         let mut log = BuildLog::default();
-        let hear = |line: &str| {
+        let on_output = |line: &str| {
             tracing::debug!(line, "nix-store output");
             if let Some(progress) = log.read(line) {
-                tell.send_replace(Some(progress));
+                progress_sender.send_replace(Some(progress));
             }
             ControlFlow::Continue(())
         };
-        let answer = program::follow(command, self.settings.build_deadline, redactor, hear).await;
+        let stdout =
+            nico_process::follow(command, self.settings.build_timeout, redactor, on_output).await;
         self.metrics
-            .built(BuildType::Build, answer.is_ok(), started.elapsed());
-        answer.map_err(|mut source| {
+            .built(BuildType::Build, stdout.is_ok(), started.elapsed());
+        stdout.map_err(|mut source| {
             if let ProgramError::Failed { tail, .. } = &mut source {
                 *tail = log.error();
             }
@@ -131,8 +132,8 @@ impl Nix {
     ) -> Option<String> {
         let mut command = self.program("nix-store");
         command.args(["--query", "--requisites", system.as_str()]);
-        let answer = program::run(command, self.settings.evaluate_deadline, redactor).await;
-        kubernetes::version_in(&String::from_utf8_lossy(&answer.ok()?))
+        let stdout = nico_process::run(command, self.settings.evaluate_timeout, redactor).await;
+        kubernetes::version_in(&String::from_utf8_lossy(&stdout.ok()?))
     }
 
     pub(super) fn nix(&self, arguments: &[&str]) -> Command {
@@ -144,7 +145,7 @@ impl Nix {
     }
 
     pub(super) fn program(&self, name: &str) -> Command {
-        let mut command = program::command(name, &self.settings.home);
+        let mut command = nico_process::command(name, &self.settings.home);
         pass_environment(&mut command);
         command
     }
@@ -161,21 +162,21 @@ pub(super) fn pass_environment(command: &mut Command) {
 }
 
 /// Waits for a permit. The semaphores are never closed, so the result is always `Some`.
-pub(super) async fn turn(semaphore: &Semaphore) -> Option<tokio::sync::SemaphorePermit<'_>> {
+pub(super) async fn acquire(semaphore: &Semaphore) -> Option<tokio::sync::SemaphorePermit<'_>> {
     semaphore.acquire().await.ok()
 }
 
-pub(super) fn store_path(task: &'static str, answer: &[u8]) -> Result<StorePath, NixError> {
-    std::str::from_utf8(answer)
+pub(super) fn store_path(task: &'static str, stdout: &[u8]) -> Result<StorePath, NixError> {
+    std::str::from_utf8(stdout)
         .ok()
         .and_then(|text| text.trim().parse().ok())
-        .ok_or_else(|| unexpected(task, answer, "a path in /nix/store"))
+        .ok_or_else(|| unexpected(task, stdout, "a path in /nix/store"))
 }
 
-pub(super) fn unexpected(task: &'static str, answer: &[u8], expected: &'static str) -> NixError {
-    NixError::UnexpectedAnswer {
+pub(super) fn unexpected(task: &'static str, stdout: &[u8], expected: &'static str) -> NixError {
+    NixError::UnexpectedOutput {
         task,
-        answer: String::from_utf8_lossy(answer).chars().take(200).collect(),
+        stdout: String::from_utf8_lossy(stdout).chars().take(200).collect(),
         expected,
     }
 }

@@ -27,7 +27,7 @@ pub(crate) mod tests;
 
 pub use destination::Destination;
 pub use error::NixError;
-pub use local::{Nix, Settings, Tell};
+pub use local::{Nix, ProgressSender, Settings};
 pub use setup::check_tools;
 pub use sources::{Provenance, Tree, set_time};
-pub use version::look_at_version;
+pub use version::check_version;

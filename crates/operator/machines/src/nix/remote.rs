@@ -3,14 +3,14 @@
 use std::time::Instant;
 
 use nico_api::names::StorePath;
+use nico_process::Redactor;
 use nico_ssh::{Session, quote};
 
 use super::build_log::BuildLog;
 use super::destination::Destination;
 use super::error::NixError;
-use super::local::{Nix, Tell, store_path};
+use super::local::{Nix, ProgressSender, store_path};
 use crate::metrics::configurations::BuildType;
-use crate::program::Redactor;
 
 const REALISE: &str = include_str!("realise.sh");
 
@@ -32,15 +32,15 @@ impl Nix {
         destination: &Destination,
         session: &Session,
         redactor: &Redactor,
-        tell: &Tell,
+        progress_sender: &ProgressSender,
     ) -> Result<StorePath, NixError> {
         self.copy_derivation(derivation, destination, redactor)
             .await?;
         let started = Instant::now();
         let command = format!("sh -s -- {} {ROOT}", quote(derivation.as_str()));
-        let deadline = self.settings.build_deadline;
+        let timeout = self.settings.build_timeout;
         let (mut log, mut line) = (BuildLog::default(), Vec::new());
-        let hear = |data: &[u8]| {
+        let on_output = |data: &[u8]| {
             for piece in data.split_inclusive(|byte| *byte == b'\n') {
                 if line.len() < LINE_BYTES {
                     line.extend_from_slice(piece);
@@ -48,20 +48,20 @@ impl Nix {
                 if piece.ends_with(b"\n") {
                     let text = redactor.redact(String::from_utf8_lossy(&line).trim_end());
                     if let Some(progress) = log.read(&text) {
-                        tell.send_replace(Some(progress));
+                        progress_sender.send_replace(Some(progress));
                     }
                     line.clear();
                 }
             }
         };
-        let answer = session
-            .follow_as_root(&command, REALISE.as_bytes(), deadline, hear)
+        let result = session
+            .follow_as_root(&command, REALISE.as_bytes(), timeout, on_output)
             .await;
-        let built = answer.as_ref().is_ok_and(|output| output.status == 0);
+        let built = result.as_ref().is_ok_and(|output| output.status == 0);
         self.metrics
             .built(BuildType::Build, built, started.elapsed());
-        let host = &destination.shown;
-        let output = answer.map_err(|source| NixError::Session {
+        let host = &destination.display_name;
+        let output = result.map_err(|source| NixError::Session {
             host: host.clone(),
             source,
         })?;

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use nico_process::Redactor;
+
 use super::version;
-use crate::program::{self, Redactor};
 
 /// Timeout for each check command.
-const DEADLINE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const BUILD_USERS: &str = "create them (on Debian: apt install nix-setup-systemd), or add `build-users-group =` to \
  /etc/nix/nix.conf";
@@ -32,7 +33,7 @@ struct Tools {
 /// Checks the tools that the operator runs, and returns one message for each problem or limitation.
 /// `home` is their home directory, and `architectures` lists the machines' `uname -m` values.
 pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<String> {
-    let is_missing = |name: &&str| program::find(Path::new(name)).is_none();
+    let is_missing = |name: &&str| nico_process::find(Path::new(name)).is_none();
     let mut tools = Tools {
         missing: ["nix", "git", "ssh"]
             .into_iter()
@@ -41,17 +42,17 @@ pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<S
         is_root: rustix::process::geteuid().is_root(),
         ..Tools::default()
     };
-    if let Ok(version) = ask(home, "nix", &["--version"]).await {
+    if let Ok(version) = run_tool(home, "nix", &["--version"]).await {
         tools.version = version;
         let config = [
             "--extra-experimental-features",
             "nix-command",
             "show-config",
         ];
-        tools.config = ask(home, "nix", &config).await.unwrap_or_default();
+        tools.config = run_tool(home, "nix", &config).await.unwrap_or_default();
         let group = tools.setting("build-users-group");
         if tools.is_root && !group.is_empty() && !is_missing(&"getent") {
-            let entry = ask(home, "getent", &["group", group]).await;
+            let entry = run_tool(home, "getent", &["group", group]).await;
             tools.lacks_build_users = !entry.is_ok_and(|entry| !entry.trim().ends_with(':'));
         }
         if !tools.is_root {
@@ -61,18 +62,18 @@ pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<S
                 "--expr",
                 r#"builtins.toFile "nico" """#,
             ];
-            tools.store_error = ask(home, "nix-instantiate", &write).await.err();
+            tools.store_error = run_tool(home, "nix-instantiate", &write).await.err();
         }
     }
     tools.findings(architectures)
 }
 
 /// Runs a command and returns its output, or the last line of its error.
-async fn ask(home: &Path, name: &str, arguments: &[&str]) -> Result<String, String> {
-    let mut command = program::command(name, home);
+async fn run_tool(home: &Path, name: &str, arguments: &[&str]) -> Result<String, String> {
+    let mut command = nico_process::command(name, home);
     super::local::pass_environment(&mut command);
     command.args(arguments);
-    match program::run(command, DEADLINE, &Redactor::default()).await {
+    match nico_process::run(command, TIMEOUT, &Redactor::default()).await {
         Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
         Err(error) => Err(error
             .to_string()

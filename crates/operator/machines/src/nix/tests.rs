@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 
 use nico_api::names::FlakeAttribute;
 use nico_git::Credentials;
+use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
 use super::*;
 use crate::metrics::configurations::ConfigurationMetrics;
-use crate::program::Redactor;
 
 /// Returns whether `nix` is missing or unusable, and if so reports the test as skipped.
 pub(crate) fn nix_is_missing() -> bool {
@@ -66,11 +66,11 @@ pub(crate) fn nix_in(directory: &Path, registry: &mut Registry) -> Nix {
         builds: 1,
         copies: 1,
         evaluate_memory: 400 << 20,
-        evaluate_deadline: Duration::from_secs(120),
-        build_deadline: Duration::from_secs(120),
-        copy_deadline: Duration::from_secs(120),
+        evaluate_timeout: Duration::from_secs(120),
+        build_timeout: Duration::from_secs(120),
+        copy_timeout: Duration::from_secs(120),
         installer: PathBuf::from("nixos-anywhere"),
-        install_deadline: Duration::from_secs(120),
+        install_timeout: Duration::from_secs(120),
         substitute_on_destination: false,
     };
     Nix::new(settings, ConfigurationMetrics::register(registry))
@@ -89,9 +89,9 @@ impl Fixture {
 
     /// Returns the number of evaluation processes so far.
     fn evaluations(&self) -> u64 {
-        let mut page = String::new();
-        prometheus_client::encoding::text::encode(&mut page, &self.registry).unwrap();
-        page.lines()
+        let mut text = String::new();
+        prometheus_client::encoding::text::encode(&mut text, &self.registry).unwrap();
+        text.lines()
             .filter(|line| line.starts_with("nio_nixos_builds_total{build_type=\"evaluate\""))
             .filter_map(|line| line.rsplit_once(' ')?.1.parse::<u64>().ok())
             .sum()
@@ -175,7 +175,12 @@ async fn an_output_is_evaluated_and_built_and_kept_while_its_root_exists() {
     let redactor = Redactor::default();
     let system = fixture
         .nix
-        .build(&derivation, &root, &redactor, &super::Tell::default())
+        .build(
+            &derivation,
+            &root,
+            &redactor,
+            &super::ProgressSender::default(),
+        )
         .await
         .unwrap();
     assert_eq!(fixture.read(&system), "system\n");
@@ -218,7 +223,12 @@ async fn a_failed_build_reports_its_log() {
     let redactor = Redactor::default();
     let error = fixture
         .nix
-        .build(&derivation, &root, &redactor, &super::Tell::default())
+        .build(
+            &derivation,
+            &root,
+            &redactor,
+            &super::ProgressSender::default(),
+        )
         .await
         .unwrap_err();
     assert_eq!(error.category(), Category::InvalidInput);
@@ -297,8 +307,8 @@ async fn exceeding_the_memory_limit_has_its_own_error() {
         "{error}"
     );
     assert_eq!(error.category(), Category::InvalidInput);
-    let said = error.to_string();
-    assert!(said.contains("400 MiB (NIO_EVAL_MEMORY"), "{said}");
+    let message = error.to_string();
+    assert!(message.contains("400 MiB (NIO_EVAL_MEMORY"), "{message}");
 }
 
 #[tokio::test]
@@ -317,7 +327,7 @@ async fn a_killed_evaluation_is_transient_and_mentions_the_memory_limit() {
         "{error}"
     );
     assert_eq!(error.category(), Category::Transient);
-    let said = error.to_string();
-    assert!(said.contains("400 MiB"), "{said}");
-    assert!(said.contains("NIO_EVAL_MEMORY"), "{said}");
+    let message = error.to_string();
+    assert!(message.contains("400 MiB"), "{message}");
+    assert!(message.contains("NIO_EVAL_MEMORY"), "{message}");
 }

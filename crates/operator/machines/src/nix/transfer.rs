@@ -8,12 +8,12 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use nico_api::names::StorePath;
+use nico_process::Redactor;
 use nico_ssh::{Session, quote};
 use nico_terminal::text::size;
 use tokio::time::{Instant, sleep};
 
-use super::local::{Nix, Tell};
-use crate::program::{self, Redactor};
+use super::local::{Nix, ProgressSender};
 
 const MISSING: &str = include_str!("missing.sh");
 
@@ -21,7 +21,7 @@ const MISSING: &str = include_str!("missing.sh");
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Timeout for one measurement.
-const DEADLINE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The NAR size of each path of a closure, in bytes.
 type Sizes = HashMap<String, u64>;
@@ -33,7 +33,7 @@ impl Nix {
         &self,
         path: &StorePath,
         session: &Session,
-        tell: &Tell,
+        progress_sender: &ProgressSender,
     ) -> Infallible {
         let mut transfer = Transfer::default();
         let mut measured = Instant::now();
@@ -44,12 +44,16 @@ impl Nix {
         let paths: String = sizes.keys().map(|path| format!("{path}\n")).collect();
         let command = format!("sh -c {}", quote(MISSING));
         loop {
-            let answer = session
-                .run_as_root(&command, paths.as_bytes(), DEADLINE)
+            let result = session
+                .run_as_root(&command, paths.as_bytes(), TIMEOUT)
                 .await;
-            if let Some(answer) = answer.ok().filter(nico_ssh::Output::success) {
-                let missing = String::from_utf8_lossy(&answer.stdout);
-                tell.send_replace(transfer.advance(&sizes, &missing, measured.elapsed()));
+            if let Some(result) = result.ok().filter(nico_ssh::Output::success) {
+                let missing = String::from_utf8_lossy(&result.stdout);
+                progress_sender.send_replace(transfer.advance(
+                    &sizes,
+                    &missing,
+                    measured.elapsed(),
+                ));
                 measured = Instant::now();
             }
             sleep(INTERVAL).await;
@@ -66,11 +70,11 @@ impl Nix {
     }
 
     /// Runs `nix-store --query` for `paths`, which has one path per line.
-    async fn query(&self, question: &str, paths: &str) -> Option<String> {
+    async fn query(&self, option: &str, paths: &str) -> Option<String> {
         let mut command = self.program("nix-store");
-        command.args(["--query", question]).args(paths.lines());
-        let answer = program::run(command, DEADLINE, &Redactor::default()).await;
-        String::from_utf8(answer.ok()?).ok()
+        command.args(["--query", option]).args(paths.lines());
+        let result = nico_process::run(command, TIMEOUT, &Redactor::default()).await;
+        String::from_utf8(result.ok()?).ok()
     }
 }
 

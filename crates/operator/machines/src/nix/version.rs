@@ -3,28 +3,28 @@
 use std::path::Path;
 use std::time::Duration;
 
-use crate::program::{self, Redactor};
+use nico_process::Redactor;
 
 /// The minimum Nix version (major, minor) that nixpkgs requires since NixOS 25.05.
-const LEAST: (u32, u32) = (2, 18);
+const MINIMUM_VERSION: (u32, u32) = (2, 18);
 
 /// Timeout for `nix --version`.
-const DEADLINE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Phrases from the error that nixpkgs prints for an older Nix. The text is long and may be
 /// truncated to its end, so phrases from several parts are matched.
-const COMPLAINTS: [&str; 3] = [
+const VERSION_ERRORS: [&str; 3] = [
     "This version of Nixpkgs requires",
     "You are evaluating with Nix",
     "can be used to upgrade your system",
 ];
 
 /// Logs a warning if the `nix` in `PATH` is missing or too old to evaluate current flakes.
-pub async fn look_at_version() {
-    let mut command = program::command("nix", Path::new("/nonexistent"));
+pub async fn check_version() {
+    let mut command = nico_process::command("nix", Path::new("/nonexistent"));
     command.arg("--version");
-    let warning = match program::run(command, DEADLINE, &Redactor::default()).await {
-        Ok(answer) => warning(&String::from_utf8_lossy(&answer)),
+    let warning = match nico_process::run(command, TIMEOUT, &Redactor::default()).await {
+        Ok(stdout) => warning(&String::from_utf8_lossy(&stdout)),
         Err(error) => Some(format!("cannot evaluate flakes: {error}")),
     };
     if let Some(warning) = warning {
@@ -33,14 +33,14 @@ pub async fn look_at_version() {
 }
 
 /// Returns a warning if the output of `nix --version` shows a version that is too old.
-pub(super) fn warning(answer: &str) -> Option<String> {
-    let version = answer.split_whitespace().next_back()?;
+pub(super) fn warning(stdout: &str) -> Option<String> {
+    let version = stdout.split_whitespace().next_back()?;
     let mut numbers = version
         .split(|letter: char| !letter.is_ascii_digit())
         .map_while(|number| number.parse().ok());
     let found: (u32, u32) = (numbers.next()?, numbers.next()?);
-    let (major, minor) = LEAST;
-    (found < LEAST).then(|| {
+    let (major, minor) = MINIMUM_VERSION;
+    (found < MINIMUM_VERSION).then(|| {
         format!(
             "nix {version} is installed, but nixpkgs requires {major}.{minor} or newer since \
              NixOS 25.05: flakes that use those releases fail with EvaluationFailed until a \
@@ -50,11 +50,11 @@ pub(super) fn warning(answer: &str) -> Option<String> {
 }
 
 /// Returns a hint if nixpkgs rejected the Nix version. It is inserted before Nix's error output.
-pub(super) fn complaint(tail: &str) -> String {
-    if !COMPLAINTS.iter().any(|words| tail.contains(words)) {
+pub(super) fn version_hint(tail: &str) -> String {
+    if !VERSION_ERRORS.iter().any(|pattern| tail.contains(pattern)) {
         return String::new();
     }
-    let (major, minor) = LEAST;
+    let (major, minor) = MINIMUM_VERSION;
     format!(
         ", because its nixpkgs requires Nix {major}.{minor} or newer; put a newer nix in the \
          operator's PATH"
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn an_old_nix_causes_a_warning() {
-        for (answer, is_old) in [
+        for (stdout, is_old) in [
             ("nix (Nix) 2.8.0\n", true),
             ("nix (Nix) 2.17.1", true),
             ("nix (Nix) 2.18.9", false),
@@ -78,12 +78,12 @@ mod tests {
             ("", false),
             ("something else", false),
         ] {
-            assert_eq!(warning(answer).is_some(), is_old, "{answer}");
+            assert_eq!(warning(stdout).is_some(), is_old, "{stdout}");
         }
-        let said = warning("nix (Nix) 2.8.0\n").unwrap();
+        let message = warning("nix (Nix) 2.8.0\n").unwrap();
         assert!(
-            said.starts_with("nix 2.8.0 is installed, but nixpkgs requires 2.18"),
-            "{said}"
+            message.starts_with("nix 2.8.0 is installed, but nixpkgs requires 2.18"),
+            "{message}"
         );
     }
 
@@ -95,8 +95,8 @@ mod tests {
         let end =
             "- If you are running NixOS, `nixos-rebuild' can be used to upgrade your system.\n'";
         for tail in [beginning, end] {
-            assert!(complaint(tail).contains("2.18"), "{tail}");
+            assert!(version_hint(tail).contains("2.18"), "{tail}");
         }
-        assert_eq!(complaint("error: undefined variable 'pkgs'"), "");
+        assert_eq!(version_hint("error: undefined variable 'pkgs'"), "");
     }
 }

@@ -9,6 +9,7 @@ use nico_api::labels::{OPERATION_CONTROLLER, ORIGINAL_UID};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{MachineOperation, MachineOperationStatus};
 use nico_distribution::script;
+use nico_process::{Redactor, tail};
 use nico_runtime::causes::chain;
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
@@ -17,18 +18,17 @@ use serde_json::json;
 
 use super::plan::{Command, CommandError, INTERVAL, Step, status_after};
 use crate::nix::host;
-use crate::program::{Redactor, tail};
 
 /// Timeout for a restart. On a control plane node, the unit is active only once its API is ready.
-const RESTART_DEADLINE: Duration = Duration::from_secs(600);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Timeout for removing an etcd member.
-const REMOVE_DEADLINE: Duration = Duration::from_secs(120);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The file on a host that contains the UID of the last operation that restarted Kubernetes.
 const RESTART_MARKER: &str = "/run/nio-restarted";
 
-/// Performs a step, and returns the delay before the next one. `session` is the connection over
+/// Executes a step and returns the delay before the next one. `session` is the connection over
 /// which the host was inspected.
 ///
 /// # Errors
@@ -125,32 +125,32 @@ async fn run(
     operation: &MachineOperation,
     command: &Command,
 ) -> Result<(), CommandError> {
-    let (task, script, deadline) = match command {
+    let (task, script, timeout) = match command {
         Command::Reboot { boot_id } => {
             let rebooted = host::reboot(session, boot_id).await;
             return rebooted.map_err(|error| CommandError::Failed(error.to_string()));
         }
         Command::RestartKubernetes => {
             let script = restart_once(&operation.uid().unwrap_or_default());
-            ("restart Kubernetes", script, RESTART_DEADLINE)
+            ("restart Kubernetes", script, RESTART_TIMEOUT)
         }
         Command::RemoveEtcdMember(member) => {
             let script = script::remove_etcd_member(*member);
-            ("remove the etcd member", script, REMOVE_DEADLINE)
+            ("remove the etcd member", script, REMOVE_TIMEOUT)
         }
     };
     // The script ignores its argument, which only identifies it in errors and in the process list.
     let shell = format!("sh -s -- {:?}", operation.spec.type_);
-    let output = session.run_as_root(&shell, script.as_bytes(), deadline);
+    let output = session.run_as_root(&shell, script.as_bytes(), timeout);
     let output = output
         .await
         .map_err(|error| CommandError::Interrupted(format!("Cannot {task}: {}", chain(&error))))?;
     if output.success() {
         return Ok(());
     }
-    let said = tail(&output.stderr, &Redactor::default());
+    let stderr = tail(&output.stderr, &Redactor::default());
     let status = output.status;
-    let message = format!("Cannot {task} (exit code {status}): {said}");
+    let message = format!("Cannot {task} (exit code {status}): {stderr}");
     Err(CommandError::Failed(message))
 }
 

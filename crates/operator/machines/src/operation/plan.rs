@@ -59,7 +59,7 @@ pub(super) struct Host {
     pub(super) is_activating: bool,
 }
 
-/// The result of planning from the objects alone.
+/// The result of planning before the host is contacted.
 #[derive(Debug)]
 pub(super) enum Plan<'a> {
     /// The step follows from the objects alone.

@@ -7,7 +7,7 @@ use nico_api::nixos_configuration::conditions::{EVALUATED, STALLED};
 use serde_json::json;
 
 use crate::support::lab::Lab;
-use crate::support::{eventually, gone, message};
+use crate::support::{eventually, message, wait_until_deleted};
 
 const TOKEN: &str = "k3s-token-0123456789";
 
@@ -28,7 +28,7 @@ async fn a_configuration_is_applied_updated_and_removed() {
     let operator = cluster.operator();
     cluster.secret("join", "token", TOKEN).await;
     cluster.configuration("web", "m", token()).await;
-    let ready = cluster.reason("web", "Applied").await;
+    let ready = cluster.wait_for_reason("web", "Applied").await;
     let status = ready.status.unwrap();
     assert_eq!(
         lab.on_host("readlink -f /run/current-system"),
@@ -46,7 +46,7 @@ async fn a_configuration_is_applied_updated_and_removed() {
     let _operator = cluster.operator();
     cluster.repository.write("hosts/content", "two ");
     let second = cluster.repository.commit();
-    cluster.commit("web", &second).await;
+    cluster.wait_for_commit("web", &second).await;
     let both = [format!("one {TOKEN}"), format!("two {TOKEN}")];
     assert_eq!(lab.activations(), both);
 
@@ -62,7 +62,7 @@ async fn a_configuration_is_applied_updated_and_removed() {
     assert_eq!(cluster.attempts(), 0, "an attempt left its directory");
 
     cluster.delete("web").await;
-    gone(&cluster.configurations(), "web").await;
+    wait_until_deleted(&cluster.configurations(), "web").await;
     assert_eq!(lab.activations().last().unwrap(), "minimal");
     let machine = cluster.machines().get("m").await.unwrap();
     let on_machine = machine.status.unwrap();
@@ -106,16 +106,16 @@ async fn an_attempt_killed_in_any_step_is_completed_by_the_next_process() {
         .await;
         operator.kill().await;
         let operator = cluster.operator();
-        cluster.commit("web", &commit).await;
+        cluster.wait_for_commit("web", &commit).await;
         operator.kill().await;
-        let wanted = number.to_string();
+        let expected = number.to_string();
         let activations = lab.activations();
-        let times = activations.iter().filter(|line| **line == wanted).count();
+        let times = activations.iter().filter(|line| **line == expected).count();
         assert_eq!(times, 1, "killed in {step:?}: {activations:?}");
     }
     let _operator = cluster.operator();
     cluster.delete("web").await;
-    gone(&cluster.configurations(), "web").await;
+    wait_until_deleted(&cluster.configurations(), "web").await;
     assert_eq!(cluster.attempts(), 0, "an attempt left its directory");
 }
 
@@ -134,7 +134,7 @@ async fn an_activation_that_outlives_its_operator_is_waited_for_and_not_started_
     // The second process waits for the activation that the first one started.
     lab.until("grep -qa 'confir[m]' /proc/[0-9]*/cmdline 2>/dev/null");
     lab.on_host("rm /var/hold");
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.activations(), ["one"]);
     operator.shut_down().await;
 }
@@ -162,16 +162,16 @@ async fn an_evaluation_error_is_reported_and_retried_after_a_fix() {
     );
     cluster.repository.commit();
     cluster.configuration("web", "m", token()).await;
-    let failed = cluster.reason("web", "EvaluationFailed").await;
-    let said = message(&failed, EVALUATED);
-    assert!(said.contains("the token is [redacted]"), "{said}");
+    let failed = cluster.wait_for_reason("web", "EvaluationFailed").await;
+    let text = message(&failed, EVALUATED);
+    assert!(text.contains("the token is [redacted]"), "{text}");
     let status = failed.status.unwrap();
     assert!(condition::is_true(&status.conditions, STALLED));
     assert!(!serde_json::to_string(&status).unwrap().contains(TOKEN));
 
     cluster.repository.write("hosts/flake.nix", &good);
     let corrected = cluster.repository.commit();
-    cluster.commit("web", &corrected).await;
+    cluster.wait_for_commit("web", &corrected).await;
     assert_eq!(lab.activations().len(), 1);
 }
 
@@ -182,19 +182,22 @@ async fn removal_from_a_powered_off_host_waits_until_it_is_forced() {
     };
     let _operator = lab.cluster.operator();
     lab.cluster.configuration("web", "m", json!({})).await;
-    lab.cluster.reason("web", "Applied").await;
+    lab.cluster.wait_for_reason("web", "Applied").await;
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_off());
     lab.cluster.delete("web").await;
-    let stuck = lab.cluster.reason("web", "MachineNotReachable").await;
-    let said = message(&stuck, "Ready");
+    let stuck = lab
+        .cluster
+        .wait_for_reason("web", "MachineNotReachable")
+        .await;
+    let text = message(&stuck, "Ready");
     assert!(
-        said.contains("nio.homystack.com/force-remove=true"),
-        "{said}"
+        text.contains("nio.homystack.com/force-remove=true"),
+        "{text}"
     );
 
     let annotation = "nio.homystack.com/force-remove";
     lab.cluster.annotate("web", annotation, "true").await;
-    gone(&lab.cluster.configurations(), "web").await;
+    wait_until_deleted(&lab.cluster.configurations(), "web").await;
     let machine = lab.cluster.machines().get("m").await.unwrap();
     let conditions = &machine.status.as_ref().unwrap().conditions;
     assert!(
@@ -206,7 +209,7 @@ async fn removal_from_a_powered_off_host_waits_until_it_is_forced() {
     // Applying another configuration clears `NeedsCleanup`.
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_on()).unwrap();
     lab.cluster.configuration("next", "m", json!({})).await;
-    lab.cluster.reason("next", "Applied").await;
+    lab.cluster.wait_for_reason("next", "Applied").await;
     let machine = lab.cluster.machines().get("m").await.unwrap();
     let conditions = &machine.status.as_ref().unwrap().conditions;
     assert_eq!(condition::find(conditions, "NeedsCleanup"), None);

@@ -17,7 +17,11 @@ async fn a_host_builds_its_own_system_and_reports_build_errors() {
         settings.configurations.build_on = BuildOn::Target;
     });
     cluster.configuration("web", "m", json!({})).await;
-    let status = cluster.reason("web", "Applied").await.status.unwrap();
+    let status = cluster
+        .wait_for_reason("web", "Applied")
+        .await
+        .status
+        .unwrap();
     let system = status.system_path.unwrap();
     assert_eq!(lab.on_host("readlink -f /run/current-system"), system);
     assert_eq!(lab.activations(), ["one"]);
@@ -29,8 +33,8 @@ async fn a_host_builds_its_own_system_and_reports_build_errors() {
     let broken = flake.replace("/bin/chmod +x", "echo no such luck >&2; exit 1 #");
     cluster.repository.write("hosts/flake.nix", &broken);
     cluster.repository.commit();
-    let failed = cluster.reason("web", "BuildFailed").await;
-    let said = message(&failed, BUILT);
-    assert!(said.contains("no such luck"), "{said}");
+    let failed = cluster.wait_for_reason("web", "BuildFailed").await;
+    let text = message(&failed, BUILT);
+    assert!(text.contains("no such luck"), "{text}");
     assert_eq!(lab.activations().len(), 1);
 }

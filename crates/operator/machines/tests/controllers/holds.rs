@@ -44,7 +44,11 @@ async fn a_staged_system_is_activated_when_the_hold_is_lifted() {
     let operator = cluster.operator();
     cluster.secret("join", "token", TOKEN).await;
     cluster.configuration("web", "m", web(false)).await;
-    let first = cluster.reason("web", "Applied").await.status.unwrap();
+    let first = cluster
+        .wait_for_reason("web", "Applied")
+        .await
+        .status
+        .unwrap();
     let running = first.system_path.clone().unwrap();
     let one = [format!("one {TOKEN}")];
     assert_eq!(lab.activations(), one);
@@ -79,7 +83,7 @@ async fn a_staged_system_is_activated_when_the_hold_is_lifted() {
 
     // Lifting the hold activates only the most recently staged system.
     cluster.configuration("web", "m", web(false)).await;
-    let released = cluster.commit("web", &third).await.status.unwrap();
+    let released = cluster.wait_for_commit("web", &third).await.status.unwrap();
     assert_eq!(released.staged, None);
     assert_eq!(
         lab.on_host("readlink -f /run/current-system"),
@@ -104,6 +108,6 @@ async fn a_first_configuration_is_not_activated_during_a_hold() {
     assert_eq!(lab.activations(), [""; 0]);
 
     cluster.configuration("web", "m", web(false)).await;
-    cluster.commit("web", &commit).await;
+    cluster.wait_for_commit("web", &commit).await;
     assert_eq!(lab.activations(), [format!("one {TOKEN}")]);
 }

@@ -11,7 +11,7 @@ use nico_api::{NixosConfiguration, condition};
 use serde_json::{Value, json};
 
 use crate::support::lab::Lab;
-use crate::support::{eventually, gone, message};
+use crate::support::{eventually, message, wait_until_deleted};
 
 const TOKEN: &str = "host-token-0123456789";
 
@@ -69,7 +69,11 @@ async fn a_host_file_precedes_activation_follows_its_secret_and_is_removed_with_
         file("deep/token", &json!({})), file("owned", &owned),
     ]});
     cluster.configuration("web", "m", files).await;
-    let status = cluster.reason("web", "Applied").await.status.unwrap();
+    let status = cluster
+        .wait_for_reason("web", "Applied")
+        .await
+        .status
+        .unwrap();
     assert_eq!(status.host_files, ["deep/token", "owned"]);
     assert_eq!(
         lab.on_host("grep -v boot /var/log/switches"),
@@ -107,7 +111,7 @@ async fn a_host_file_precedes_activation_follows_its_secret_and_is_removed_with_
     assert_eq!(lab.on_host(listed), "./deep/token");
 
     cluster.delete("web").await;
-    gone(&api, "web").await;
+    wait_until_deleted(&api, "web").await;
     assert_eq!(lab.on_host("find /var/lib/nio -type f -o -type l"), "");
 }
 
@@ -123,15 +127,18 @@ async fn without_a_removal_flake_files_are_removed_once_the_host_is_reachable() 
         "additionalFiles": [file("token", &json!({}))],
     });
     lab.cluster.configuration("web", "m", spec).await;
-    lab.cluster.reason("web", "Applied").await;
+    lab.cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.on_host("cat /var/lib/nio/files/token"), TOKEN);
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_off());
     lab.cluster.delete("web").await;
-    let stuck = lab.cluster.reason("web", "MachineNotReachable").await;
-    let said = message(&stuck, READY);
-    assert!(said.contains("/var/lib/nio/files"), "{said}");
+    let stuck = lab
+        .cluster
+        .wait_for_reason("web", "MachineNotReachable")
+        .await;
+    let text = message(&stuck, READY);
+    assert!(text.contains("/var/lib/nio/files"), "{text}");
     tokio::task::block_in_place(|| lab.sandbox.host_mut("m").unwrap().power_on()).unwrap();
-    gone(&lab.cluster.configurations(), "web").await;
+    wait_until_deleted(&lab.cluster.configurations(), "web").await;
     assert_eq!(lab.on_host("find /var/lib/nio -type f -o -type l"), "");
 }
 
@@ -150,14 +157,14 @@ async fn a_missing_file_owner_is_reported_and_retried() {
         attempt.is_some_and(|attempt| attempt.finished_at.is_some())
     })
     .await;
-    let said = message(&failed, READY);
-    assert!(said.contains("nosuchuser"), "{said}");
+    let text = message(&failed, READY);
+    assert!(text.contains("nosuchuser"), "{text}");
     // The retry does not repeat the activation.
     lab.until("[ $(grep -c . /var/log/switches) -ge 2 ]");
     assert_eq!(lab.activations(), ["one"]);
     // Once the user exists, the next attempt succeeds.
     lab.on_host("echo nosuchuser:x:4711:4711::/:/bin/false >>/etc/passwd");
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(
         lab.on_host("stat -Lc '%u %a' /var/lib/nio/files/token"),
         "4711 400"
@@ -177,7 +184,7 @@ async fn with_first_token(activation: &Value) -> Option<Lab> {
         "activation": activation, "additionalFiles": [file("deep/token", &json!({}))],
     });
     cluster.configuration("web", "m", files).await;
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     operator.shut_down().await;
     Some(lab)
 }
@@ -198,15 +205,15 @@ async fn a_failed_activation_restores_the_previous_files() {
     .await;
     let attempt = failed.status.as_ref().unwrap().last_attempt.clone();
     assert_eq!(attempt.unwrap().outcome, Some(Outcome::RolledBack));
-    let said = message(&failed, READY);
-    assert!(said.contains("the token is refused"), "{said}");
+    let text = message(&failed, READY);
+    assert!(text.contains("the token is refused"), "{text}");
     // The old system was reactivated with the old files, and the new set was removed.
     assert_eq!(lab.on_host("tail -n 1 /var/log/switches"), "test first");
     lab.until("[ ! -e /var/lib/nio/activation ]");
     assert_eq!(lab.on_host(SHOWN), "first\n1");
 
     cluster.secret("join", "token", "good").await;
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.on_host(SHOWN), "good\n1");
 }
 
@@ -229,13 +236,13 @@ async fn an_unconfirmed_activation_restores_the_previous_files_without_the_opera
 
     // The next operator process reports the rollback and retries.
     let _operator = cluster.operator();
-    let told = |it: &NixosConfiguration| {
+    let is_reported = |it: &NixosConfiguration| {
         let attempt = it.status.as_ref().unwrap().last_attempt.as_ref();
         attempt.is_some_and(|it| it.rollbacks == Some(1))
     };
-    eventually(&cluster.configurations(), "web", told).await;
+    eventually(&cluster.configurations(), "web", is_reported).await;
     lab.until("[ \"$(cat /var/lib/nio/files/deep/token)\" = slow ]");
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.on_host(SHOWN), "slow\n1");
 }
 

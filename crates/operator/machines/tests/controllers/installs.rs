@@ -18,13 +18,13 @@ use tokio::task::block_in_place;
 
 use crate::support::{self, Cluster, Operator, eventually, message};
 
-const STAND_IN: &str = include_str!("support/nixos-anywhere.sh");
+const FAKE_INSTALLER: &str = include_str!("support/nixos-anywhere.sh");
 
 /// A management cluster with one host, whose Machine is `m`, and the fake installer.
 struct Lab {
     cluster: Cluster,
     sandbox: Sandbox,
-    program: TempDir,
+    installer_directory: TempDir,
 }
 
 impl Lab {
@@ -40,19 +40,19 @@ impl Lab {
             sandbox.add_hosts(&[("m", 11)]).unwrap();
             sandbox
         });
-        let program = TempDir::new().unwrap();
-        let script = program.path().join("nixos-anywhere");
-        std::fs::write(&script, STAND_IN).unwrap();
+        let installer_directory = TempDir::new().unwrap();
+        let script = installer_directory.path().join("nixos-anywhere");
+        std::fs::write(&script, FAKE_INSTALLER).unwrap();
         std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
         Some(Self {
             cluster: cluster_of(&sandbox).await,
             sandbox,
-            program,
+            installer_directory,
         })
     }
 
     /// Replaces the management cluster with a new one that has no status for the machine.
-    async fn forget(&mut self) {
+    async fn replace_cluster(&mut self) {
         let known = std::mem::replace(&mut self.cluster, cluster_of(&self.sandbox).await);
         known.stop().await;
     }
@@ -63,19 +63,19 @@ impl Lab {
             .operator_with(|settings| settings.configurations.installer = installer)
     }
 
-    async fn wish(&self) {
-        let wish = json!({"fullInstall": true});
-        self.cluster.configuration("web", "m", wish).await;
+    async fn request_installation(&self) {
+        let spec = json!({"fullInstall": true});
+        self.cluster.configuration("web", "m", spec).await;
     }
 
     /// Returns the path of a control file, through which the test and the fake installer
     /// communicate.
     fn file(&self, name: &str) -> PathBuf {
-        self.program.path().join(name)
+        self.installer_directory.path().join(name)
     }
 
     /// Pauses the fake installer at `before-login`, `before-disk`, `after-disk` or `after-reboot`.
-    fn hold(&self, point: &str) {
+    fn pause_at(&self, point: &str) {
         std::fs::write(self.file("hold"), point).unwrap();
     }
 
@@ -86,20 +86,20 @@ impl Lab {
 
     async fn reached(&self, point: &str) {
         let file = self.file(point);
-        assert!(support::came(|| file.exists()).await, "{point}");
+        assert!(support::eventually_true(|| file.exists()).await, "{point}");
     }
 
     /// Waits until the fake installer requests a reboot, then power-cycles the host.
     async fn reboot_when_asked(&mut self) {
-        let asked = self.sandbox.hosts()[0].disk().join("var/reboot");
-        if !support::came(|| asked.exists()).await {
+        let reboot_request = self.sandbox.hosts()[0].disk().join("var/reboot");
+        if !support::eventually_true(|| reboot_request.exists()).await {
             let stuck = self.cluster.configurations().get("web").await.unwrap();
             panic!("the machine was not asked to reboot: {:#?}", stuck.status);
         }
         block_in_place(|| {
             let host = self.sandbox.host_mut("m").unwrap();
             host.power_off();
-            std::fs::remove_file(&asked).unwrap();
+            std::fs::remove_file(&reboot_request).unwrap();
             host.power_on().unwrap();
         });
     }
@@ -135,7 +135,7 @@ async fn cluster_of(sandbox: &Sandbox) -> Cluster {
     cluster
 }
 
-fn began(configuration: &NixosConfiguration) -> String {
+fn start_time(configuration: &NixosConfiguration) -> String {
     let status = configuration.status.as_ref().unwrap();
     let time = status.full_install_started_time.as_ref().unwrap();
     serde_json::to_value(time)
@@ -154,9 +154,9 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
     let machines = lab.cluster.machines();
     let old_key = lab.host_key();
     eventually(&machines, "m", nico_api::Machine::is_discoverable).await;
-    lab.wish().await;
+    lab.request_installation().await;
     lab.reboot_when_asked().await;
-    let ready = lab.cluster.reason("web", "Applied").await;
+    let ready = lab.cluster.wait_for_reason("web", "Applied").await;
     let status = ready.status.unwrap();
     assert_eq!(status.full_disk_install_completed, Some(true));
     assert_eq!(
@@ -185,7 +185,7 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
     let _operator = lab.operator();
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
-    lab.cluster.commit("web", &second).await;
+    lab.cluster.wait_for_commit("web", &second).await;
     assert_eq!(lab.runs(), 1);
     let log = std::fs::read_to_string(lab.file("ssh")).unwrap();
     assert!(log.contains("StrictHostKeyChecking=yes"), "{log}");
@@ -197,21 +197,21 @@ async fn an_object_without_status_erases_an_installed_disk_only_on_request() {
         return;
     };
     let operator = lab.operator();
-    lab.wish().await;
+    lab.request_installation().await;
     lab.reboot_when_asked().await;
-    let time = began(&lab.cluster.reason("web", "Applied").await);
+    let time = start_time(&lab.cluster.wait_for_reason("web", "Applied").await);
     operator.shut_down().await;
 
-    lab.forget().await;
+    lab.replace_cluster().await;
     let _operator = lab.operator();
-    lab.wish().await;
+    lab.request_installation().await;
     let refused = lab.stalled("InstallRefused").await;
-    let said = message(&refused, READY);
+    let text = message(&refused, READY);
     let who = format!("an earlier NixosConfiguration default/web installed at {time}");
-    assert!(said.contains(&who), "{said}");
+    assert!(text.contains(&who), "{text}");
     assert!(
-        said.contains(&format!("repeat-full-install={time}")),
-        "{said}"
+        text.contains(&format!("repeat-full-install={time}")),
+        "{text}"
     );
     assert_eq!(refused.status.unwrap().full_install_started_time, None);
     assert_eq!(lab.runs(), 1);
@@ -220,10 +220,10 @@ async fn an_object_without_status_erases_an_installed_disk_only_on_request() {
         .annotate("web", REPEAT_FULL_INSTALL, &time)
         .await;
     lab.reboot_when_asked().await;
-    lab.cluster.reason("web", "Applied").await;
+    lab.cluster.wait_for_reason("web", "Applied").await;
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
-    lab.cluster.commit("web", &second).await;
+    lab.cluster.wait_for_commit("web", &second).await;
     assert_eq!(lab.runs(), 2);
 }
 
@@ -236,16 +236,16 @@ async fn a_marker_names_its_owner_and_protects_the_disk_until_it_is_removed() {
     lab.on_host(
         "mkdir -p /var/lib/nio && echo u 2026-01-31T12:00:00Z lab/db >/var/lib/nio/installation",
     );
-    lab.wish().await;
-    let said = message(&lab.stalled("InstallRefused").await, READY);
+    lab.request_installation().await;
+    let text = message(&lab.stalled("InstallRefused").await, READY);
     let who = "which NixosConfiguration lab/db installed at 2026-01-31T12:00:00Z";
-    assert!(said.contains(who), "{said}");
+    assert!(text.contains(who), "{text}");
     assert_eq!(lab.runs(), 0);
 
     lab.on_host("rm /var/lib/nio/installation");
-    lab.hold("before-disk");
-    let look = nico_api::labels::RECONCILE_AT;
-    lab.cluster.annotate("web", look, "now").await;
+    lab.pause_at("before-disk");
+    let annotation = nico_api::labels::RECONCILE_AT;
+    lab.cluster.annotate("web", annotation, "now").await;
     lab.reached("before-disk").await;
 }
 
@@ -255,8 +255,8 @@ async fn an_interrupted_installation_is_not_restarted_automatically() {
         return;
     };
     let operator = lab.operator();
-    lab.hold("after-disk");
-    lab.wish().await;
+    lab.pause_at("after-disk");
+    lab.request_installation().await;
     lab.reached("after-disk").await;
     eventually(&lab.cluster.configurations(), "web", |it| {
         let attempt = it.status.clone().and_then(|status| status.last_attempt);
@@ -268,8 +268,8 @@ async fn an_interrupted_installation_is_not_restarted_automatically() {
 
     let operator = lab.operator();
     let stalled = lab.stalled("InstallInterrupted").await;
-    let said = message(&stalled, READY);
-    assert!(said.contains("repeat-full-install"), "{said}");
+    let text = message(&stalled, READY);
+    assert!(text.contains("repeat-full-install"), "{text}");
     // Neither a restart nor the `reconcile-at` annotation repeats the installation.
     operator.shut_down().await;
     let _operator = lab.operator();
@@ -283,14 +283,14 @@ async fn an_interrupted_installation_is_not_restarted_automatically() {
     .await;
     assert_eq!(lab.runs(), 1);
 
-    let time = began(&stalled);
+    let time = start_time(&stalled);
     lab.cluster
         .annotate("web", REPEAT_FULL_INSTALL, &time)
         .await;
     lab.reboot_when_asked().await;
-    let ready = lab.cluster.reason("web", "Applied").await;
+    let ready = lab.cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.runs(), 2);
-    assert_ne!(began(&ready), time);
+    assert_ne!(start_time(&ready), time);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -299,8 +299,8 @@ async fn an_installation_that_completed_while_the_operator_was_down_is_detected(
         return;
     };
     let operator = lab.operator();
-    lab.hold("after-reboot");
-    lab.wish().await;
+    lab.pause_at("after-reboot");
+    lab.request_installation().await;
     lab.reboot_when_asked().await;
     lab.reached("after-reboot").await;
     operator.kill().await;
@@ -309,7 +309,7 @@ async fn an_installation_that_completed_while_the_operator_was_down_is_detected(
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
     let _operator = lab.operator();
-    let ready = lab.cluster.commit("web", &second).await;
+    let ready = lab.cluster.wait_for_commit("web", &second).await;
     assert_eq!(
         ready.status.unwrap().full_disk_install_completed,
         Some(true)
@@ -324,14 +324,14 @@ async fn a_failed_installation_is_reported_and_not_repeated() {
     };
     let _operator = lab.operator();
     std::fs::write(lab.file("fail"), "").unwrap();
-    lab.wish().await;
+    lab.request_installation().await;
     let stalled = lab.stalled("InstallFailed").await;
-    let said = message(&stalled, READY);
-    assert!(said.contains("no space left on /dev/vda"), "{said}");
-    let time = began(&stalled);
+    let text = message(&stalled, READY);
+    assert!(text.contains("no space left on /dev/vda"), "{text}");
+    let time = start_time(&stalled);
     assert!(
-        said.contains(&format!("repeat-full-install={time}")),
-        "{said}"
+        text.contains(&format!("repeat-full-install={time}")),
+        "{text}"
     );
     assert_eq!(lab.runs(), 1);
     assert_eq!(
@@ -348,10 +348,10 @@ async fn the_installer_rejects_a_host_key_other_than_the_pinned_one() {
     let _operator = lab.operator();
     // The fake installer replaces the host key partway through, as in a man-in-the-middle attack.
     std::fs::write(lab.file("impostor"), "").unwrap();
-    lab.wish().await;
+    lab.request_installation().await;
     let stalled = lab.stalled("InstallFailed").await;
-    let said = message(&stalled, READY);
-    assert!(said.contains("Host key verification failed"), "{said}");
+    let text = message(&stalled, READY);
+    assert!(text.contains("Host key verification failed"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -360,16 +360,16 @@ async fn an_installer_that_keeps_failing_to_log_in_is_killed() {
         return;
     };
     let _operator = lab.operator();
-    lab.hold("before-login");
-    lab.wish().await;
+    lab.pause_at("before-login");
+    lab.request_installation().await;
     lab.reached("before-login").await;
     // The host stops accepting the key after the preflight checks.
     lab.on_host("rm /etc/ssh/authorized_keys");
     std::fs::remove_file(lab.file("hold")).unwrap();
     let stalled = lab.stalled("InstallFailed").await;
-    let said = message(&stalled, READY);
-    assert!(said.contains("went on trying in vain"), "{said}");
-    assert!(said.contains("Permission denied (publickey)"), "{said}");
+    let text = message(&stalled, READY);
+    assert!(text.contains("kept retrying without progress"), "{text}");
+    assert!(text.contains("Permission denied (publickey)"), "{text}");
     assert_eq!(lab.runs(), 1);
 }
 
@@ -381,10 +381,10 @@ async fn a_missing_installer_changes_nothing_and_is_reported_with_a_hint() {
     let _operator = lab
         .cluster
         .operator_with(|settings| settings.configurations.installer = "/nonexistent".into());
-    lab.wish().await;
-    let waiting = lab.cluster.reason("web", "InstallerMissing").await;
-    let said = message(&waiting, READY);
-    assert!(said.contains("nixpkgs#nixos-anywhere"), "{said}");
+    lab.request_installation().await;
+    let waiting = lab.cluster.wait_for_reason("web", "InstallerMissing").await;
+    let text = message(&waiting, READY);
+    assert!(text.contains("nixpkgs#nixos-anywhere"), "{text}");
     let status = waiting.status.unwrap();
     assert_eq!(status.full_install_started_time, None);
     assert!(!condition::is_true(&status.conditions, STALLED));

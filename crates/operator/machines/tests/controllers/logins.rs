@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::support::lab::{Lab, PASSWORD, give_password};
-use crate::support::{Cluster, gone};
+use crate::support::{Cluster, wait_until_deleted};
 
 /// A PAM configuration that checks only the password in the shadow file.
 const PAM: &str = "auth required pam_unix.so\naccount required pam_permit.so\n\
@@ -43,9 +43,9 @@ async fn applies(cluster: &Cluster) {
         {"path": "token", "valueType": "Inline", "inline": "x"},
     ]});
     cluster.configuration("web", "m", files).await;
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     cluster.delete("web").await;
-    gone(&cluster.configurations(), "web").await;
+    wait_until_deleted(&cluster.configurations(), "web").await;
 }
 
 fn password() -> serde_json::Value {
@@ -61,7 +61,7 @@ async fn a_machine_with_a_password_only_is_configured_like_any_other() {
     };
     let _operator = lab.cluster.operator();
     machine(&lab, "m", password()).await;
-    lab.cluster.reachable("m", "Connected").await;
+    lab.cluster.wait_for_reachable("m", "Connected").await;
     applies(&lab.cluster).await;
     // If the key is rejected, the password is used.
     let both = json!({
@@ -76,9 +76,12 @@ async fn a_machine_with_a_password_only_is_configured_like_any_other() {
         json!({"sshPasswordSecretRef": {"name": "machine-key", "key": "ssh-privatekey"}}),
     )
     .await;
-    let refused = lab.cluster.reachable("wrong", "AuthenticationFailed").await;
-    let said = refused.message;
-    assert!(said.contains("the password"), "{said}");
+    let refused = lab
+        .cluster
+        .wait_for_reachable("wrong", "AuthenticationFailed")
+        .await;
+    let text = refused.message;
+    assert!(text.contains("the password"), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +93,7 @@ async fn keyboard_interactive_authentication_is_supported() {
     };
     let _operator = lab.cluster.operator();
     machine(&lab, "m", password()).await;
-    lab.cluster.reachable("m", "Connected").await;
+    lab.cluster.wait_for_reachable("m", "Connected").await;
     applies(&lab.cluster).await;
 }
 
@@ -106,7 +109,7 @@ async fn one_connection_at_a_time_and_one_session_in_each_are_enough() {
         json!({"sshKeySecretRef": {"name": "machine-key"}}),
     )
     .await;
-    lab.cluster.reachable("m", "Connected").await;
+    lab.cluster.wait_for_reachable("m", "Connected").await;
     applies(&lab.cluster).await;
 }
 
@@ -146,13 +149,13 @@ async fn common_key_types_are_accepted_and_a_passphrase_is_explained() {
         machine(&lab, name, json!({"sshKeySecretRef": {"name": secret}})).await;
     }
     for (name, _) in &kinds[..6] {
-        lab.cluster.reachable(name, "Connected").await;
+        lab.cluster.wait_for_reachable(name, "Connected").await;
     }
     let refused = lab
         .cluster
-        .reachable("passphrase", "InvalidCredentials")
+        .wait_for_reachable("passphrase", "InvalidCredentials")
         .await;
-    let said = refused.message;
-    assert!(said.contains("ssh-keygen -p"), "{said}");
-    assert!(!said.contains("secret words"), "{said}");
+    let text = refused.message;
+    assert!(text.contains("ssh-keygen -p"), "{text}");
+    assert!(!text.contains("secret words"), "{text}");
 }

@@ -10,7 +10,7 @@ use nico_ssh::fingerprint;
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key, pem};
 use serde_json::{Value, json};
 
-use crate::world::{self, Settled, World, condition_of, reason_of};
+use crate::environment::{self, Environment, HasReason, condition_of, reason_of};
 
 const HOST: u8 = 1;
 const USER: u8 = 2;
@@ -46,12 +46,12 @@ fn is_ready(machine: &Machine) -> bool {
 
 #[tokio::test]
 async fn a_new_machine_is_found_inspected_and_its_host_key_pinned() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(server.address())).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(server.address())).await;
 
-    let machine = world.settle("w-01", is_ready).await;
+    let machine = environment.wait_for_machine("w-01", is_ready).await;
     let status = machine.status.as_ref().unwrap();
     assert!(machine.is_discoverable());
     assert_eq!(reason_of(&machine, REACHABLE), "Connected");
@@ -71,7 +71,7 @@ async fn a_new_machine_is_found_inspected_and_its_host_key_pinned() {
         [fingerprint(key(HOST).public_key())]
     );
 
-    let pins = world
+    let pins = environment
         .operator_secrets()
         .get("nio-known-hosts")
         .await
@@ -79,19 +79,19 @@ async fn a_new_machine_is_found_inspected_and_its_host_key_pinned() {
     let pin = &pins.data.unwrap()["default.w-01"].0;
     let host_key = key(HOST).public_key().to_openssh().unwrap();
     assert_eq!(String::from_utf8_lossy(pin).trim(), host_key.trim());
-    world.wait_for_event("w-01", "HostKeyPinned").await;
-    world.wait_for_event("w-01", "Connected").await;
+    environment.wait_for_event("w-01", "HostKeyPinned").await;
+    environment.wait_for_event("w-01", "Connected").await;
 }
 
 #[tokio::test]
 async fn a_wrong_key_is_reported_and_a_corrected_secret_is_used_immediately() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(OTHER)).await;
-    world.create("w-01", at(server.address())).await;
+    environment.create_key("ssh", &key(OTHER)).await;
+    environment.create("w-01", at(server.address())).await;
 
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "AuthenticationFailed"))
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "AuthenticationFailed"))
         .await;
     assert!(!machine.is_discoverable());
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
@@ -99,44 +99,46 @@ async fn a_wrong_key_is_reported_and_a_corrected_secret_is_used_immediately() {
         message.contains(&fingerprint(key(OTHER).public_key())),
         "{message}"
     );
-    world.wait_for_event("w-01", "AuthenticationFailed").await;
+    environment
+        .wait_for_event("w-01", "AuthenticationFailed")
+        .await;
 
     let corrected = json!({"stringData": {"ssh-privatekey": pem(&key(USER))}});
     let parameters = PatchParams::default();
-    world
+    environment
         .secrets()
         .patch("ssh", &parameters, &Patch::Merge(corrected))
         .await
         .unwrap();
-    world.settle("w-01", is_ready).await;
+    environment.wait_for_machine("w-01", is_ready).await;
 }
 
 #[tokio::test]
 async fn missing_credentials_are_reported_and_used_once_created() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create("w-01", at(server.address())).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "MissingCredentials"))
+    environment.create("w-01", at(server.address())).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "MissingCredentials"))
         .await;
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
     assert!(message.contains("Secret default/ssh"), "{message}");
     assert!(message.contains("ssh-privatekey"), "{message}");
 
-    world.create_key("ssh", &key(USER)).await;
-    world.settle("w-01", is_ready).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.wait_for_machine("w-01", is_ready).await;
 }
 
 #[tokio::test]
-async fn a_key_with_a_wrong_name_in_the_secret_is_not_guessed() {
-    let world = World::start().await;
+async fn a_misnamed_secret_key_is_not_used() {
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world
+    environment
         .create_secret("ssh", &[("id_ed25519", &pem(&key(USER)))])
         .await;
-    world.create("w-01", at(server.address())).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "MissingCredentials"))
+    environment.create("w-01", at(server.address())).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "MissingCredentials"))
         .await;
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
     assert!(message.contains("id_ed25519"), "{message}");
@@ -144,14 +146,14 @@ async fn a_key_with_a_wrong_name_in_the_secret_is_not_guessed() {
 
 #[tokio::test]
 async fn an_invalid_key_is_distinguished_from_a_missing_one() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world
+    environment
         .create_secret("ssh", &[("ssh-privatekey", "hunter2")])
         .await;
-    world.create("w-01", at(server.address())).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "InvalidCredentials"))
+    environment.create("w-01", at(server.address())).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "InvalidCredentials"))
         .await;
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
     assert!(!message.contains("hunter2"), "{message}");
@@ -159,13 +161,13 @@ async fn an_invalid_key_is_distinguished_from_a_missing_one() {
 
 #[tokio::test]
 async fn the_password_is_read_from_the_named_secret_key() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(Behaviour {
         password: Some("sesame".to_owned()),
         ..host()
     })
     .await;
-    world
+    environment
         .create_secret("login", &[("pin", "sesame\n"), ("other", "hunter2")])
         .await;
     let password = PasswordReference {
@@ -178,13 +180,13 @@ async fn the_password_is_read_from_the_named_secret_key() {
         ssh_password_secret_ref: Some(password),
         ..at(server.address())
     };
-    world.create("w-01", spec).await;
-    world.settle("w-01", is_ready).await;
+    environment.create("w-01", spec).await;
+    environment.wait_for_machine("w-01", is_ready).await;
 }
 
 #[tokio::test]
 async fn a_secret_of_another_namespace_is_refused() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
     let elsewhere = SecretReference {
         name: "ssh".to_owned(),
@@ -194,9 +196,9 @@ async fn a_secret_of_another_namespace_is_refused() {
         ssh_key_secret_ref: Some(elsewhere),
         ..at(server.address())
     };
-    world.create("w-01", spec).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "CrossNamespaceSecret"))
+    environment.create("w-01", spec).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "CrossNamespaceSecret"))
         .await;
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
     assert!(
@@ -208,41 +210,41 @@ async fn a_secret_of_another_namespace_is_refused() {
 
 #[tokio::test]
 async fn a_closed_port_is_reported_and_a_corrected_spec_is_used_immediately() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
+    environment.create_key("ssh", &key(USER)).await;
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let closed = free.local_addr().unwrap();
     drop(free);
-    world.create("w-01", at(closed)).await;
-    world
-        .settle("w-01", Settled(REACHABLE, "ConnectionRefused"))
+    environment.create("w-01", at(closed)).await;
+    environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "ConnectionRefused"))
         .await;
 
     let corrected = json!({"spec": {"sshPort": server.address().port()}});
-    world.patch("w-01", corrected).await;
-    world.settle("w-01", is_ready).await;
+    environment.patch("w-01", corrected).await;
+    environment.wait_for_machine("w-01", is_ready).await;
 }
 
 #[tokio::test]
 async fn unresponsive_machines_do_not_delay_others() {
-    let world = World::start_with(|settings| settings.probe_concurrency = 2).await;
+    let environment = Environment::start_with(|settings| settings.probe_concurrency = 2).await;
     let silent = start(Behaviour {
         silent: true,
         ..host()
     })
     .await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
+    environment.create_key("ssh", &key(USER)).await;
     for number in 0..6 {
-        world
+        environment
             .create(&format!("silent-{number}"), at(silent.address()))
             .await;
     }
-    world.create("w-01", at(server.address())).await;
-    world.settle("w-01", is_ready).await;
+    environment.create("w-01", at(server.address())).await;
+    environment.wait_for_machine("w-01", is_ready).await;
     for number in 0..6 {
-        let machine = world.machine(&format!("silent-{number}")).await;
+        let machine = environment.machine(&format!("silent-{number}")).await;
         assert!(
             condition_of(&machine, REACHABLE).is_none(),
             "the probe is still waiting for a response"
@@ -252,7 +254,7 @@ async fn unresponsive_machines_do_not_delay_others() {
 
 #[tokio::test]
 async fn a_silent_machine_times_out() {
-    let world = World::start_with(|settings| {
+    let environment = Environment::start_with(|settings| {
         settings.probe_timeout = std::time::Duration::from_millis(200);
     })
     .await;
@@ -261,25 +263,27 @@ async fn a_silent_machine_times_out() {
         ..host()
     })
     .await;
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(silent.address())).await;
-    let machine = world.settle("w-01", Settled(REACHABLE, "TimedOut")).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(silent.address())).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "TimedOut"))
+        .await;
     assert!(!machine.is_discoverable());
 }
 
 #[tokio::test]
 async fn a_machine_whose_shell_fails_is_not_discoverable() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let broken = |_: &str| Reply::Output {
         status: 127,
         stdout: Vec::new(),
         stderr: b"sh: not found".to_vec(),
     };
     let server = start(host().on_command(broken)).await;
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(server.address())).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "CommandFailed"))
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(server.address())).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "CommandFailed"))
         .await;
     let message = &condition_of(&machine, REACHABLE).unwrap().message;
     assert!(message.contains("sh: not found"), "{message}");
@@ -287,19 +291,21 @@ async fn a_machine_whose_shell_fails_is_not_discoverable() {
 
 #[tokio::test]
 async fn a_changed_host_key_is_refused_until_the_user_names_the_new_one() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
     let address = server.address();
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(address)).await;
-    world.settle("w-01", is_ready).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(address)).await;
+    environment.wait_for_machine("w-01", is_ready).await;
     drop(server);
 
     let reinstalled = Behaviour::new(key(OTHER)).authorize(&key(USER));
-    let server = world::listen_again(address, reinstalled).await;
-    world.annotate("w-01", labels::RECONCILE_AT, "now").await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "HostKeyChanged"))
+    let server = environment::listen_again(address, reinstalled).await;
+    environment
+        .annotate("w-01", labels::RECONCILE_AT, "now")
+        .await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "HostKeyChanged"))
         .await;
     assert!(!machine.is_discoverable());
     let seen = fingerprint(key(OTHER).public_key());
@@ -315,29 +321,33 @@ async fn a_changed_host_key_is_refused_until_the_user_names_the_new_one() {
     );
 
     let wrong = fingerprint(key(USER).public_key());
-    world.annotate("w-01", labels::RESET_HOST_KEY, &wrong).await;
-    world.annotate("w-01", labels::RESET_HOST_KEY, &seen).await;
-    let machine = world.settle("w-01", is_ready).await;
+    environment
+        .annotate("w-01", labels::RESET_HOST_KEY, &wrong)
+        .await;
+    environment
+        .annotate("w-01", labels::RESET_HOST_KEY, &seen)
+        .await;
+    let machine = environment.wait_for_machine("w-01", is_ready).await;
     assert_eq!(machine.status.unwrap().ssh_host_key_fingerprints, [seen]);
-    world.wait_for_event("w-01", "HostKeyReplaced").await;
+    environment.wait_for_event("w-01", "HostKeyReplaced").await;
 }
 
 #[tokio::test]
 async fn host_keys_of_the_spec_are_trusted_and_no_others() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
+    environment.create_key("ssh", &key(USER)).await;
     let trusting = |seed: u8| MachineSpec {
         ssh_host_keys: vec![key(seed).public_key().to_openssh().unwrap()],
         ..at(server.address())
     };
-    world.create("right", trusting(HOST)).await;
-    world.create("wrong", trusting(OTHER)).await;
-    world.settle("right", is_ready).await;
-    world
-        .settle("wrong", Settled(REACHABLE, "HostKeyChanged"))
+    environment.create("right", trusting(HOST)).await;
+    environment.create("wrong", trusting(OTHER)).await;
+    environment.wait_for_machine("right", is_ready).await;
+    environment
+        .wait_for_machine("wrong", HasReason(REACHABLE, "HostKeyChanged"))
         .await;
-    let pins = world
+    let pins = environment
         .operator_secrets()
         .get_opt("nio-known-hosts")
         .await
@@ -347,12 +357,12 @@ async fn host_keys_of_the_spec_are_trusted_and_no_others() {
 
 #[tokio::test]
 async fn status_fields_of_other_controllers_are_preserved() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(OTHER)).await;
-    world.create("w-01", at(server.address())).await;
-    world
-        .settle("w-01", Settled(REACHABLE, "AuthenticationFailed"))
+    environment.create_key("ssh", &key(OTHER)).await;
+    environment.create("w-01", at(server.address())).await;
+    environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "AuthenticationFailed"))
         .await;
     let applied = json!({
         "hasConfiguration": true,
@@ -362,39 +372,39 @@ async fn status_fields_of_other_controllers_are_preserved() {
             "lastTransitionTime": "2026-01-01T00:00:00Z",
         }],
     });
-    let machine = world.machine("w-01").await;
+    let machine = environment.machine("w-01").await;
     let manager = labels::CONFIGURATION_CONTROLLER;
-    nico_runtime::status::apply(&world.client, manager, &machine, applied)
+    nico_runtime::status::apply(&environment.client, manager, &machine, applied)
         .await
         .unwrap();
 
     let corrected = json!({"stringData": {"ssh-privatekey": pem(&key(USER))}});
     let parameters = PatchParams::default();
-    world
+    environment
         .secrets()
         .patch("ssh", &parameters, &Patch::Merge(corrected))
         .await
         .unwrap();
-    let machine = world.settle("w-01", is_ready).await;
+    let machine = environment.wait_for_machine("w-01", is_ready).await;
     assert!(machine.has_configuration());
     assert_eq!(reason_of(&machine, "NeedsCleanup"), "Clean");
 }
 
 #[tokio::test]
 async fn writing_the_status_starts_no_probe() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(server.address())).await;
-    let before = world.settle("w-01", is_ready).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(server.address())).await;
+    let before = environment.wait_for_machine("w-01", is_ready).await;
     for round in 1..=3 {
         assert_eq!(server.logins(), round, "each annotation started one probe");
-        world
+        environment
             .annotate("w-01", labels::RECONCILE_AT, &round.to_string())
             .await;
-        world::in_time(server.wait_for_logins(round + 1)).await;
+        environment::with_timeout(server.wait_for_logins(round + 1)).await;
     }
-    let after = world.settle("w-01", is_ready).await;
+    let after = environment.wait_for_machine("w-01", is_ready).await;
     assert_eq!(
         after.status.unwrap().conditions,
         before.status.unwrap().conditions
@@ -403,78 +413,78 @@ async fn writing_the_status_starts_no_probe() {
 
 #[tokio::test]
 async fn reachability_follows_an_outage_and_a_recovery() {
-    let world = World::start_with(|settings| {
+    let environment = Environment::start_with(|settings| {
         settings.discovery_interval = std::time::Duration::from_millis(100);
     })
     .await;
     let server = start(host()).await;
     let address = server.address();
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(address)).await;
-    world.settle("w-01", is_ready).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(address)).await;
+    environment.wait_for_machine("w-01", is_ready).await;
     drop(server);
-    let machine = world
-        .settle("w-01", |machine: &Machine| !machine.is_discoverable())
+    let machine = environment
+        .wait_for_machine("w-01", |machine: &Machine| !machine.is_discoverable())
         .await;
     assert_eq!(reason_of(&machine, REACHABLE), "ConnectionRefused");
-    let _server = world::listen_again(address, host()).await;
-    world.settle("w-01", is_ready).await;
+    let _server = environment::listen_again(address, host()).await;
+    environment.wait_for_machine("w-01", is_ready).await;
 }
 
 #[tokio::test]
 async fn an_invalid_machine_does_not_block_others() {
-    let world = World::start().await;
-    world.accept_any_machine().await;
+    let environment = Environment::start().await;
+    environment.accept_any_machine().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
-    world
+    environment.create_key("ssh", &key(USER)).await;
+    environment
         .create_raw("broken", json!({"hostname": ["not", "a", "name"]}))
         .await;
-    world.create("w-01", at(server.address())).await;
-    world.settle("w-01", is_ready).await;
-    let reported = world.wait_for_event("broken", "InvalidSpec").await;
+    environment.create("w-01", at(server.address())).await;
+    environment.wait_for_machine("w-01", is_ready).await;
+    let reported = environment.wait_for_event("broken", "InvalidSpec").await;
     assert!(reported.contains("passed over"), "{reported}");
 }
 
 #[tokio::test]
 async fn gauges_track_the_existing_machines() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(host()).await;
-    world.create_key("ssh", &key(USER)).await;
-    world.create("w-01", at(server.address())).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("w-01", at(server.address())).await;
     let spec = MachineSpec {
         ssh_key_secret_ref: None,
         ..at(server.address())
     };
-    world.create("w-02", spec).await;
-    world.settle("w-01", is_ready).await;
-    world
-        .settle("w-02", Settled(REACHABLE, "MissingCredentials"))
+    environment.create("w-02", spec).await;
+    environment.wait_for_machine("w-01", is_ready).await;
+    environment
+        .wait_for_machine("w-02", HasReason(REACHABLE, "MissingCredentials"))
         .await;
     let gauge = |name: &str| format!("{name}{{namespace=\"default\"}}");
-    world
+    environment
         .wait_for_metric(&format!("{} 2\n", gauge("nio_machines_total")))
         .await;
-    world
+    environment
         .wait_for_metric(&format!("{} 1\n", gauge("nio_machines_discoverable")))
         .await;
-    world
+    environment
         .wait_for_metric(&format!("{} 0\n", gauge("nio_machines_with_configuration")))
         .await;
 
-    world.delete("w-01").await;
-    world
+    environment.delete("w-01").await;
+    environment
         .wait_for_metric(&format!("{} 1\n", gauge("nio_machines_total")))
         .await;
-    world.delete("w-02").await;
-    world
+    environment.delete("w-02").await;
+    environment
         .wait_for_metrics(|text| !text.contains("namespace=\"default\""))
         .await;
 }
 
 #[tokio::test]
 async fn a_shutdown_cancels_running_probes() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let (silent, server) = (
         start(Behaviour {
             silent: true,
@@ -483,29 +493,29 @@ async fn a_shutdown_cancels_running_probes() {
         .await,
         start(host()).await,
     );
-    world.create_key("ssh", &key(USER)).await;
-    world.create("silent", at(silent.address())).await;
-    world.create("w-01", at(server.address())).await;
-    world.settle("w-01", is_ready).await;
+    environment.create_key("ssh", &key(USER)).await;
+    environment.create("silent", at(silent.address())).await;
+    environment.create("w-01", at(server.address())).await;
+    environment.wait_for_machine("w-01", is_ready).await;
     let stopped = std::time::Instant::now();
-    world.stop().await;
-    let patience = nico_machines::machine::Settings::default().probe_timeout;
+    environment.stop().await;
+    let timeout = nico_machines::machine::Settings::default().probe_timeout;
     assert!(
-        stopped.elapsed() < patience,
+        stopped.elapsed() < timeout,
         "the shutdown must not wait for the silent machine"
     );
 }
 
 #[tokio::test]
 async fn credentials_never_appear_in_status_or_events() {
-    let world = World::start().await;
+    let environment = Environment::start().await;
     let server = start(Behaviour {
         password: Some("sesame".to_owned()),
         ..host()
     })
     .await;
     let text = pem(&key(OTHER));
-    world
+    environment
         .create_secret("ssh", &[("ssh-privatekey", &text), ("password", "hunter2")])
         .await;
     let password = PasswordReference {
@@ -517,11 +527,13 @@ async fn credentials_never_appear_in_status_or_events() {
         ssh_password_secret_ref: Some(password),
         ..at(server.address())
     };
-    world.create("w-01", spec).await;
-    let machine = world
-        .settle("w-01", Settled(REACHABLE, "AuthenticationFailed"))
+    environment.create("w-01", spec).await;
+    let machine = environment
+        .wait_for_machine("w-01", HasReason(REACHABLE, "AuthenticationFailed"))
         .await;
-    let event = world.wait_for_event("w-01", "AuthenticationFailed").await;
+    let event = environment
+        .wait_for_event("w-01", "AuthenticationFailed")
+        .await;
     let shown = format!("{machine:?} {event}");
     assert!(!shown.contains("hunter2"), "{shown}");
     for line in text.lines().filter(|line| !line.starts_with("-----")) {

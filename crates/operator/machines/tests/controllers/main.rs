@@ -8,6 +8,7 @@
 
 mod attempts;
 mod build_on_target;
+mod environment;
 mod holds;
 mod host_files;
 mod installs;
@@ -18,4 +19,3 @@ mod real_installer;
 mod reference_defects;
 mod refusals;
 mod support;
-mod world;

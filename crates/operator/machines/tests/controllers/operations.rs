@@ -1,4 +1,4 @@
-//! The MachineOperation controller against the embedded API server and a fake host.
+//! Tests the MachineOperation controller against the embedded API server and a fake host.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -12,15 +12,15 @@ use nico_api::{MachineOperation, labels};
 use nico_ssh::test_server::{Behaviour, Reply, TestServer, key};
 use serde_json::{Value, json};
 
+use crate::environment::{Environment, HasReason, with_timeout};
 use crate::machines::at;
-use crate::world::{Settled, World, in_time};
 
 /// A fake host that responds to commands from this state, without running them.
 #[derive(Default)]
 struct Host {
     boot: u32,
     is_activating: bool,
-    /// The reboot commands that it has received.
+    /// The reboot commands received so far.
     reboots: Vec<String>,
     /// The replies to the next removals of an etcd member.
     replies: VecDeque<Reply>,
@@ -42,7 +42,7 @@ impl Host {
 }
 
 struct Lab {
-    world: World,
+    environment: Environment,
     host: Arc<Mutex<Host>>,
     _server: TestServer,
 }
@@ -50,18 +50,20 @@ struct Lab {
 impl Lab {
     /// Starts an operator with the Machine `m`.
     async fn start() -> Self {
-        let world = World::start().await;
+        let environment = Environment::start().await;
         let host = Arc::new(Mutex::new(Host::default()));
         let shared = Arc::clone(&host);
         let behaviour = Behaviour::new(key(1))
             .authorize(&key(2))
             .on_command(move |command| shared.lock().unwrap().answer(command));
         let server = TestServer::start(behaviour).await.unwrap();
-        world.create_key("ssh", &key(2)).await;
-        world.create("m", at(server.address())).await;
-        world.settle("m", Settled("Reachable", "Connected")).await;
+        environment.create_key("ssh", &key(2)).await;
+        environment.create("m", at(server.address())).await;
+        environment
+            .wait_for_machine("m", HasReason("Reachable", "Connected"))
+            .await;
         Self {
-            world,
+            environment,
             host,
             _server: server,
         }
@@ -72,7 +74,7 @@ impl Lab {
     }
 
     fn operations(&self) -> Api<MachineOperation> {
-        Api::namespaced(self.world.client.clone(), "default")
+        Api::namespaced(self.environment.client.clone(), "default")
     }
 
     async fn create(&self, name: &str, mut spec: Value) {
@@ -98,13 +100,13 @@ impl Lab {
                 status.phase == Some(phase) && message.contains(words)
             })
         };
-        let found = in_time(await_condition(self.operations(), name, is_there)).await;
+        let found = with_timeout(await_condition(self.operations(), name, is_there)).await;
         found.unwrap().unwrap()
     }
 
     async fn until_reboots(&self, count: usize) {
         let mut tick = tokio::time::interval(std::time::Duration::from_millis(10));
-        in_time(async {
+        with_timeout(async {
             while self.host().reboots.len() < count {
                 tick.tick().await;
             }
@@ -126,20 +128,20 @@ async fn a_reboot_survives_a_restart_of_the_operator_and_is_not_repeated() {
     let mut lab = Lab::start().await;
     lab.create("reboot", json!({"type": "Reboot"})).await;
     lab.until_reboots(1).await;
-    lab.world.stop_operator().await;
+    lab.environment.stop_operator().await;
     let running = lab.operations().get("reboot").await.unwrap();
     assert_eq!(running.phase(), Running);
     assert_eq!(running.status.unwrap().boot_id.unwrap(), "boot-0");
 
     // The first command got lost, so the next operator sends it again.
     let sent = lab.host().reboots.len();
-    lab.world.start_operator();
+    lab.environment.start_operator();
     lab.until_reboots(sent + 1).await;
-    lab.world.stop_operator().await;
+    lab.environment.stop_operator().await;
     lab.host().boot = 1;
-    lab.world.start_operator();
+    lab.environment.start_operator();
     let done = lab.until("reboot", Succeeded, "has rebooted").await;
-    lab.world
+    lab.environment
         .wait_for_event("reboot", "OperationSucceeded")
         .await;
 
@@ -158,14 +160,14 @@ async fn a_reboot_survives_a_restart_of_the_operator_and_is_not_repeated() {
     let aged = operations.patch_status("reboot", &parameters, &old).await;
     let uid = aged.unwrap().uid().unwrap();
     let deleted = await_condition(operations, "reboot", conditions::is_deleted(&uid));
-    in_time(deleted).await.unwrap();
+    with_timeout(deleted).await.unwrap();
 }
 
 #[tokio::test]
 async fn a_disruption_waits_for_approval_an_activation_and_another_disruption() {
     let lab = Lab::start().await;
     let claim = json!({"metadata": {"labels": {labels::CLUSTER: "home"}}});
-    lab.world.patch("m", claim).await;
+    lab.environment.patch("m", claim).await;
     lab.host().is_activating = true;
     lab.create("reboot", json!({"type": "Reboot"})).await;
     lab.create("restart", json!({"type": "RestartKubernetes"}))
@@ -205,25 +207,25 @@ async fn the_removal_of_a_member_is_retried_only_while_etcd_is_unhealthy() {
 #[tokio::test]
 async fn the_other_controllers_run_until_the_crd_is_installed() {
     let mut lab = Lab::start().await;
-    lab.world.stop_operator().await;
-    let definitions: Api<CustomResourceDefinition> = Api::all(lab.world.client.clone());
+    lab.environment.stop_operator().await;
+    let definitions: Api<CustomResourceDefinition> = Api::all(lab.environment.client.clone());
     let name = MachineOperation::crd_name();
     let uid = definitions.get(name).await.unwrap().uid().unwrap();
     let parameters = DeleteParams::default();
     definitions.delete(name, &parameters).await.unwrap();
     let deleted = await_condition(definitions.clone(), name, conditions::is_deleted(&uid));
-    in_time(deleted).await.unwrap();
+    with_timeout(deleted).await.unwrap();
 
-    lab.world.start_operator();
-    let spec = lab.world.machine("m").await.spec;
-    lab.world.create("other", spec).await;
-    let connected = Settled("Reachable", "Connected");
-    lab.world.settle("other", connected).await;
+    lab.environment.start_operator();
+    let spec = lab.environment.machine("m").await.spec;
+    lab.environment.create("other", spec).await;
+    let connected = HasReason("Reachable", "Connected");
+    lab.environment.wait_for_machine("other", connected).await;
 
     let (definition, parameters) = (MachineOperation::crd(), PostParams::default());
     definitions.create(&parameters, &definition).await.unwrap();
     let established = await_condition(definitions, name, conditions::is_crd_established());
-    in_time(established).await.unwrap();
+    with_timeout(established).await.unwrap();
     lab.create("restart", json!({"type": "RestartKubernetes"}))
         .await;
     lab.until("restart", Succeeded, "").await;

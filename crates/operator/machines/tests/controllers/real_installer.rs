@@ -89,18 +89,18 @@ fn become_installer(disk: &Path) {
             .replace("SetEnv PATH=", "SetEnv PATH=/var/programs:")
     });
     std::fs::create_dir_all(disk.join("root/.ssh")).unwrap();
-    let_the_operator_in(disk);
-    let programs = disk.join("var/programs");
-    std::fs::create_dir_all(&programs).unwrap();
+    authorize_operator(disk);
+    let bin_directory = disk.join("var/programs");
+    std::fs::create_dir_all(&bin_directory).unwrap();
     for (name, script) in [("nixos-install", NIXOS_INSTALL), ("reboot", REBOOT)] {
-        let path = programs.join(name);
+        let path = bin_directory.join(name);
         std::fs::write(&path, script).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
 }
 
 /// Resets root's `authorized_keys` to the operator's key only.
-fn let_the_operator_in(disk: &Path) {
+fn authorize_operator(disk: &Path) {
     let keys = disk.join("etc/ssh/authorized_keys");
     std::fs::copy(keys, disk.join("root/.ssh/authorized_keys")).unwrap();
 }
@@ -120,7 +120,7 @@ fn boot_from_new_disk(lab: &mut Lab, change: impl FnOnce(&Path)) {
     change(&disk);
     // `nixos-anywhere` polls every second until its own key is rejected, and could miss a fast
     // reboot.
-    let_the_operator_in(&disk);
+    authorize_operator(&disk);
     host.power_on().unwrap();
 }
 
@@ -134,36 +134,41 @@ fn operator(lab: &Lab, installer: &Path) -> Operator {
 
 /// Requests an installation once the machine is reachable. Returns the Machine as it was before,
 /// and the commit.
-async fn ask_for_installation(lab: &Lab) -> (Machine, String) {
+async fn request_installation(lab: &Lab) -> (Machine, String) {
     let cluster = &lab.cluster;
     cluster.repository.write("hosts/flake.nix", FLAKE);
     cluster.repository.write("hosts/disko", DISKO);
     let commit = cluster.repository.commit();
     let machine = eventually(&cluster.machines(), "m", Machine::is_discoverable).await;
-    let wish = json!({"fullInstall": true, "onRemoveFlake": null});
-    cluster.configuration("web", "m", wish).await;
+    let spec = json!({"fullInstall": true, "onRemoveFlake": null});
+    cluster.configuration("web", "m", spec).await;
     (machine, commit)
 }
 
 /// Installs the machine, applies `change` to the new disk and boots it. Returns the Machine as it
 /// was before.
 async fn install(lab: &mut Lab, change: impl FnOnce(&Path)) -> Machine {
-    let (machine, commit) = ask_for_installation(lab).await;
+    let (machine, commit) = request_installation(lab).await;
     let asked = lab.sandbox.hosts()[0].disk().join("var/reboot");
-    if !support::came(|| asked.exists()).await {
+    if !support::eventually_true(|| asked.exists()).await {
         let stuck = lab.cluster.configurations().get("web").await.unwrap();
         panic!("the machine was not asked to reboot: {:#?}", stuck.status);
     }
     block_in_place(|| boot_from_new_disk(lab, change));
 
-    let installed = lab.cluster.commit("web", &commit).await.status.unwrap();
+    let installed = lab
+        .cluster
+        .wait_for_commit("web", &commit)
+        .await
+        .status
+        .unwrap();
     assert_eq!(installed.full_disk_install_completed, Some(true));
     assert_eq!(
         lab.on_host("readlink -f /run/current-system"),
         installed.system_path.unwrap()
     );
-    let mark = lab.on_host("stat -c '%a %U' /var/lib/nio/installation");
-    assert_eq!(mark, "644 root");
+    let marker = lab.on_host("stat -c '%a %U' /var/lib/nio/installation");
+    assert_eq!(marker, "644 root");
     machine
 }
 
@@ -196,7 +201,7 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
 
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();
-    lab.cluster.commit("web", &second).await;
+    lab.cluster.wait_for_commit("web", &second).await;
     let installations = lab.on_host("cat /var/log/installations");
     assert_eq!(installations.lines().count(), 1, "{installations}");
 }
@@ -250,9 +255,9 @@ async fn a_password_rejected_after_the_preflight_aborts_the_installation() {
         .await;
 
     // The password changes just before the installer starts.
-    let programs = tempfile::tempdir().unwrap();
+    let bin_directory = tempfile::tempdir().unwrap();
     let shadow = lab.sandbox.hosts()[0].disk().join("etc/shadow");
-    let installer = programs.path().join("installer");
+    let installer = bin_directory.path().join("installer");
     let script = format!(
         "#!/bin/sh\nsed -i 's/^root:[^:]*:/root:*:/' {}\nexec nixos-anywhere \"$@\"\n",
         shadow.display()
@@ -261,11 +266,11 @@ async fn a_password_rejected_after_the_preflight_aborts_the_installation() {
     std::fs::set_permissions(&installer, std::fs::Permissions::from_mode(0o755)).unwrap();
 
     let _operator = operator(&lab, &installer);
-    ask_for_installation(&lab).await;
-    let failed = lab.cluster.reason("web", "InstallFailed").await;
-    let said = support::message(&failed, READY);
-    assert!(said.contains("went on trying in vain"), "{said}");
-    assert!(said.contains("Permission denied"), "{said}");
-    assert!(!said.contains(PASSWORD), "{said}");
+    request_installation(&lab).await;
+    let failed = lab.cluster.wait_for_reason("web", "InstallFailed").await;
+    let text = support::message(&failed, READY);
+    assert!(text.contains("kept retrying without progress"), "{text}");
+    assert!(text.contains("Permission denied"), "{text}");
+    assert!(!text.contains(PASSWORD), "{text}");
     assert!(!lab.sandbox.hosts()[0].disk().join("var/new-disk").exists());
 }

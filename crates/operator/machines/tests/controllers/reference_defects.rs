@@ -19,7 +19,7 @@ use prometheus_client::encoding::text::encode;
 use serde_json::{Value, json};
 
 use crate::support::lab::Lab;
-use crate::support::{self, Cluster, eventually, git_is_missing, gone, message};
+use crate::support::{self, Cluster, eventually, git_is_missing, message, wait_until_deleted};
 
 /// Returns a loopback address on which nothing listens.
 fn unused_address() -> SocketAddr {
@@ -63,12 +63,12 @@ async fn defect_01_a_completed_full_install_is_never_repeated() {
         .await
         .unwrap();
     let _operator = cluster.operator_with(|settings| settings.configurations.installer = installer);
-    let attempted = cluster.reason("web", "MachineNotReachable").await;
+    let attempted = cluster.wait_for_reason("web", "MachineNotReachable").await;
     let status = attempted.status.unwrap();
     let step = status.last_attempt.unwrap().step;
     assert_eq!(step, Some(Step::Copy), "an ordinary apply");
     assert_eq!(status.full_disk_install_completed, Some(true));
-    assert!(!started.exists(), "the disk was wiped again");
+    assert!(!started.exists(), "the disk was erased again");
 }
 
 // 2. `ref` is looked up, then the default branch is cloned and applied.
@@ -88,7 +88,7 @@ async fn defect_02_the_commit_that_was_looked_up_is_the_one_that_runs() {
     let _operator = lab.cluster.operator();
     let release = json!({"ref": "release"});
     lab.cluster.configuration("web", "m", release).await;
-    lab.cluster.commit("web", &released).await;
+    lab.cluster.wait_for_commit("web", &released).await;
     assert_eq!(lab.activations(), ["released"]);
 }
 
@@ -108,9 +108,9 @@ async fn defect_03_an_ambiguous_secret_key_is_an_error() {
     let file = json!({"path": "token", "valueType": "SecretRef", "secretRef": {"name": "join"}});
     let files = json!({"additionalFiles": [file]});
     cluster.configuration("web", "m", files).await;
-    let refused = cluster.reason("web", "InvalidSpec").await;
-    let said = message(&refused, READY);
-    assert!(said.contains(r#""agent", "server""#), "{said}");
+    let refused = cluster.wait_for_reason("web", "InvalidSpec").await;
+    let text = message(&refused, READY);
+    assert!(text.contains(r#""agent", "server""#), "{text}");
     assert_eq!(refused.status.unwrap().last_attempt, None);
 }
 
@@ -131,11 +131,11 @@ async fn defect_04_nothing_is_applied_without_a_file_whose_secret_is_missing() {
             .configuration(&deliver.to_lowercase(), "m", files)
             .await;
         let refused = cluster
-            .reason(&deliver.to_lowercase(), "SecretNotFound")
+            .wait_for_reason(&deliver.to_lowercase(), "SecretNotFound")
             .await;
-        let said = message(&refused, READY);
-        assert!(said.contains("Secret default/join"), "{said}");
-        assert!(said.contains(r#"file "token""#), "{said}");
+        let text = message(&refused, READY);
+        assert!(text.contains("Secret default/join"), "{text}");
+        assert!(text.contains(r#"file "token""#), "{text}");
         assert_eq!(refused.status.unwrap().last_attempt, None);
     }
 }
@@ -174,12 +174,12 @@ async fn defect_05_a_failed_removal_is_reported_and_can_be_forced() {
 
     let _operator = cluster.operator();
     cluster.delete("web").await;
-    let stuck = cluster.reason("web", "RepositoryNotFound").await;
-    let said = message(&stuck, READY);
-    assert!(said.contains("/no/such/repository"), "{said}");
+    let stuck = cluster.wait_for_reason("web", "RepositoryNotFound").await;
+    let text = message(&stuck, READY);
+    assert!(text.contains("/no/such/repository"), "{text}");
     assert!(
-        said.contains("nio.homystack.com/force-remove=true"),
-        "{said}"
+        text.contains("nio.homystack.com/force-remove=true"),
+        "{text}"
     );
     let conditions = &stuck.status.as_ref().unwrap().conditions;
     assert!(
@@ -189,7 +189,7 @@ async fn defect_05_a_failed_removal_is_reported_and_can_be_forced() {
 
     let annotation = "nio.homystack.com/force-remove";
     cluster.annotate("web", annotation, "true").await;
-    gone(&configurations, "web").await;
+    wait_until_deleted(&configurations, "web").await;
     let machine = machines.get("m").await.unwrap();
     let conditions = &machine.status.as_ref().unwrap().conditions;
     assert!(condition::is_true(conditions, "NeedsCleanup"));
@@ -213,9 +213,11 @@ async fn defect_06_a_powered_off_machine_is_not_reported_as_missing_credentials(
         .patch("keyless", &PatchParams::default(), &Patch::Merge(keyless))
         .await
         .unwrap();
-    let off = cluster.reachable("off", "ConnectionRefused").await;
+    let off = cluster.wait_for_reachable("off", "ConnectionRefused").await;
     assert!(!off.message.contains("credentials"), "{}", off.message);
-    let keyless = cluster.reachable("keyless", "MissingCredentials").await;
+    let keyless = cluster
+        .wait_for_reachable("keyless", "MissingCredentials")
+        .await;
     assert!(
         keyless.message.contains("no-such-secret"),
         "{}",
@@ -318,7 +320,7 @@ async fn defect_08_the_first_host_key_is_stored_and_another_process_refuses_anot
         .unwrap();
     cluster.machine_at("m", server.address()).await;
     let operator = cluster.operator();
-    cluster.reachable("m", "Connected").await;
+    cluster.wait_for_reachable("m", "Connected").await;
     operator.shut_down().await;
     let secrets: Api<Secret> = Api::namespaced(cluster.client.clone(), "default");
     let stored = secrets.get("nio-known-hosts").await.unwrap().data.unwrap();
@@ -331,7 +333,7 @@ async fn defect_08_the_first_host_key_is_stored_and_another_process_refuses_anot
     // The pinned key belongs to the Machine, so changing the port does not reset it.
     cluster.machine_at("m", impostor.address()).await;
     let _operator = cluster.operator();
-    cluster.reachable("m", "HostKeyChanged").await;
+    cluster.wait_for_reachable("m", "HostKeyChanged").await;
     assert_eq!(impostor.logins(), 0);
 }
 
@@ -355,12 +357,12 @@ async fn defect_09_a_spec_field_is_never_run_by_a_shell() {
         cluster
             .configuration("web", "m", json!({"ref": reference}))
             .await;
-        let refused = cluster.reason("web", "ReferenceNotFound").await;
-        let said = message(&refused, READY);
-        assert!(said.contains(&reference), "{said}");
+        let refused = cluster.wait_for_reason("web", "ReferenceNotFound").await;
+        let text = message(&refused, READY);
+        assert!(text.contains(&reference), "{text}");
         assert!(!marker.exists(), "{reference} was run");
         cluster.delete("web").await;
-        gone(&cluster.configurations(), "web").await;
+        wait_until_deleted(&cluster.configurations(), "web").await;
     }
 }
 
@@ -431,7 +433,7 @@ async fn defect_11_a_second_configuration_does_not_get_the_machine_of_the_first(
     };
     eventually(&cluster.machines(), "m", holds).await;
     cluster.configuration("second", "m", json!({})).await;
-    let refused = cluster.reason("second", "MachineInUse").await;
+    let refused = cluster.wait_for_reason("second", "MachineInUse").await;
     assert!(message(&refused, READY).contains("NixosConfiguration first"));
     assert_eq!(refused.status.unwrap().last_attempt, None);
     // Requesting a retry does not change the holder of the Machine.
@@ -440,10 +442,10 @@ async fn defect_11_a_second_configuration_does_not_get_the_machine_of_the_first(
     cluster.annotate("first", annotation, "now").await;
     let machine = eventually(&cluster.machines(), "m", holds).await;
     assert!(holds(&machine));
-    cluster.reason("second", "MachineInUse").await;
+    cluster.wait_for_reason("second", "MachineInUse").await;
 }
 
-// 12. Facts are full of the word "unknown", numbers are strings.
+// 12. Missing facts are reported as "unknown", and numbers are strings.
 
 #[tokio::test]
 async fn defect_12_facts_are_numbers_or_absent_and_never_the_word_unknown() {
@@ -495,17 +497,17 @@ async fn defect_13_gauges_track_existing_objects_and_drop_deleted_ones() {
     let operator = cluster.operator();
     for name in ["a", "b"] {
         cluster.machine_at(name, server.address()).await;
-        cluster.reachable(name, "Connected").await;
+        cluster.wait_for_reachable(name, "Connected").await;
     }
     // Let the same objects be probed several times.
     server.wait_for_logins(6).await;
-    let page = || {
+    let metrics = || {
         let mut text = String::new();
         encode(&mut text, &operator.registry).unwrap();
         text
     };
     let total = "nio_machines_total{namespace=\"default\"}";
-    assert!(page().contains(&format!("{total} 2\n")), "{}", page());
+    assert!(metrics().contains(&format!("{total} 2\n")), "{}", metrics());
     for name in ["a", "b"] {
         let machines = cluster.machines();
         machines
@@ -514,11 +516,11 @@ async fn defect_13_gauges_track_existing_objects_and_drop_deleted_ones() {
             .unwrap();
     }
     let forgotten = || {
-        !page().contains("kind=\"Machine\",namespace=\"default\"")
-            && !page().contains("nio_machines_total{")
-            && !page().contains("nio_ssh_connections_total{")
+        !metrics().contains("kind=\"Machine\",namespace=\"default\"")
+            && !metrics().contains("nio_machines_total{")
+            && !metrics().contains("nio_ssh_connections_total{")
     };
-    assert!(support::came(forgotten).await, "{}", page());
+    assert!(support::eventually_true(forgotten).await, "{}", metrics());
 }
 
 // 14. Files added to the flake directory, including private keys, end up in the world-readable Nix
@@ -540,7 +542,7 @@ async fn defect_14_a_host_file_is_not_in_any_store_or_on_the_operators_disk() {
     });
     let files = json!({"additionalFiles": [file]});
     cluster.configuration("web", "m", files).await;
-    cluster.reason("web", "Applied").await;
+    cluster.wait_for_reason("web", "Applied").await;
     assert_eq!(lab.on_host("cat /var/lib/nio/files/key"), key);
     assert_eq!(lab.on_host(&format!("grep -rlF {key} /nix")), "");
     assert_eq!(

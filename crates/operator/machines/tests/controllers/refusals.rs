@@ -8,17 +8,17 @@ use nico_api::nixos_configuration::conditions::{READY, SOURCE_READY, STALLED};
 use nico_git::test_server::GitServer;
 use serde_json::json;
 
-use crate::support::{Cluster, eventually, git_is_missing, gone, message};
+use crate::support::{Cluster, eventually, git_is_missing, message, wait_until_deleted};
 
 #[tokio::test]
-async fn a_machine_that_does_not_exist_is_waited_for() {
+async fn a_missing_machine_blocks_until_it_is_created() {
     if git_is_missing() {
         return;
     }
     let cluster = Cluster::start().await;
     let operator = cluster.operator();
     cluster.configuration("web", "m", json!({})).await;
-    let configuration = cluster.reason("web", "MachineNotFound").await;
+    let configuration = cluster.wait_for_reason("web", "MachineNotFound").await;
     assert!(message(&configuration, READY).contains("Machine m"));
     cluster.machine("m", "192.0.2.1").await;
     eventually(&cluster.configurations(), "web", |configuration| {
@@ -41,7 +41,7 @@ async fn a_missing_secret_is_reported_and_blocks_the_apply() {
     cluster
         .configuration("web", "m", json!({"additionalFiles": [file]}))
         .await;
-    let configuration = cluster.reason("web", "SecretNotFound").await;
+    let configuration = cluster.wait_for_reason("web", "SecretNotFound").await;
     assert!(message(&configuration, SOURCE_READY).contains("Secret default/join"));
     assert_eq!(configuration.status.unwrap().last_attempt, None);
 
@@ -65,7 +65,7 @@ async fn a_missing_repository_is_retried_until_it_exists() {
     cluster
         .configuration("web", "m", json!({"gitRepo": url}))
         .await;
-    let configuration = cluster.reason("web", "RepositoryNotFound").await;
+    let configuration = cluster.wait_for_reason("web", "RepositoryNotFound").await;
     assert!(message(&configuration, READY).contains("/late"));
     let conditions = &configuration.status.as_ref().unwrap().conditions;
     assert!(!condition::is_true(conditions, STALLED));
@@ -91,8 +91,8 @@ async fn a_second_configuration_reports_the_holder_of_the_machine() {
     let _operator = cluster.operator();
     cluster.configuration("one", "m", json!({})).await;
     cluster.configuration("two", "m", json!({})).await;
-    cluster.reason("one", "MachineNotFound").await;
-    cluster.reason("two", "MachineNotFound").await;
+    cluster.wait_for_reason("one", "MachineNotFound").await;
+    cluster.wait_for_reason("two", "MachineNotFound").await;
     cluster.machine("m", "192.0.2.1").await;
     let machine = eventually(&cluster.machines(), "m", |machine| {
         let status = machine.status.as_ref();
@@ -101,11 +101,11 @@ async fn a_second_configuration_reports_the_holder_of_the_machine() {
     .await;
     let winner = machine.status.unwrap().applied_configuration.unwrap();
     let loser = if winner == "one" { "two" } else { "one" };
-    let refused = cluster.reason(loser, "MachineInUse").await;
+    let refused = cluster.wait_for_reason(loser, "MachineInUse").await;
     assert!(message(&refused, READY).contains(&winner));
 
     cluster.delete(&winner).await;
-    gone(&cluster.configurations(), &winner).await;
+    wait_until_deleted(&cluster.configurations(), &winner).await;
     eventually(&cluster.machines(), "m", |machine| {
         let status = machine.status.as_ref().unwrap();
         status.applied_configuration.as_deref() == Some(loser)
@@ -120,7 +120,7 @@ async fn an_unsupported_flake_stalls_until_the_spec_changes() {
     };
     let elsewhere = json!({"flake": "path:/etc/nixos#web"});
     cluster.configuration("web", "m", elsewhere).await;
-    let refused = cluster.reason("web", "NotSupported").await;
+    let refused = cluster.wait_for_reason("web", "NotSupported").await;
     let conditions = &refused.status.as_ref().unwrap().conditions;
     assert!(condition::is_true(conditions, STALLED));
     assert_eq!(refused.status.unwrap().last_attempt, None);
@@ -139,9 +139,9 @@ async fn a_configuration_whose_machine_is_gone_can_be_deleted() {
     let cluster = Cluster::start().await;
     let _operator = cluster.operator();
     cluster.configuration("web", "m", json!({})).await;
-    cluster.reason("web", "MachineNotFound").await;
+    cluster.wait_for_reason("web", "MachineNotFound").await;
     cluster.delete("web").await;
-    gone(&cluster.configurations(), "web").await;
+    wait_until_deleted(&cluster.configurations(), "web").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,9 +163,11 @@ async fn a_wrong_git_password_is_reported_and_a_correct_one_is_used_immediately(
     secret("wrong-password").await;
     let private = json!({"gitRepo": server.url(".git"), "credentialsRef": {"name": "git"}});
     cluster.configuration("web", "m", private).await;
-    let refused = cluster.reason("web", "GitAuthenticationFailed").await;
-    let said = message(&refused, READY);
-    assert!(said.contains("credentialsRef"), "{said}");
+    let refused = cluster
+        .wait_for_reason("web", "GitAuthenticationFailed")
+        .await;
+    let text = message(&refused, READY);
+    assert!(text.contains("credentialsRef"), "{text}");
     secret("right-password").await;
     eventually(&cluster.configurations(), "web", |it| {
         condition::is_true(&it.status.as_ref().unwrap().conditions, SOURCE_READY)

@@ -11,10 +11,10 @@ use crate::nix::host::{self, Activation, Cause, HostState, Record, RecordState};
 
 /// Timeout for an unresponsive SSH server. It is short because the new system may have changed the
 /// host's address, and NICO must reconnect there within the confirm timeout.
-const SILENCE: Duration = Duration::from_secs(5);
+const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request that is repeated until the host responds.
-pub(super) enum Question<'a> {
+pub(super) enum HostRequest<'a> {
     Activate(Activation<'a>),
     Confirm(String),
 }
@@ -28,51 +28,53 @@ impl Run<'_> {
         system: &StorePath,
     ) -> Result<(), StepError> {
         let name = self.name();
-        let request = &self.attempt.wanted.request;
+        let request = &self.attempt.desired.request;
         let activation = Activation {
             attempt: &name,
             system,
             action: request.action,
             confirm_timeout: request.rollback.then_some(request.confirm_timeout),
-            deadline: self.world.settings.apply_timeout,
+            timeout: self.reconciler.settings.apply_timeout,
             files: copied.files.as_deref(),
         };
-        let question = Question::Activate(activation);
-        let state = self.until_answered(copied.session, &question).await?;
-        self.judge(&state)
+        let host_request = HostRequest::Activate(activation);
+        let state = self
+            .request_with_retry(copied.session, &host_request)
+            .await?;
+        self.check_state(&state)
     }
 
     /// Repeats a request until the host responds, reconnecting whenever the connection is lost.
-    pub(super) async fn until_answered(
+    pub(super) async fn request_with_retry(
         &self,
         mut session: Session,
-        question: &Question<'_>,
+        host_request: &HostRequest<'_>,
     ) -> Result<HostState, StepError> {
-        let (started, deadline) = (Instant::now(), self.world.settings.apply_timeout);
+        let (started, timeout) = (Instant::now(), self.reconciler.settings.apply_timeout);
         loop {
-            let ask = async {
-                match question {
-                    Question::Activate(activation) => {
+            let send = async {
+                match host_request {
+                    HostRequest::Activate(activation) => {
                         host::activate(&session, activation, &self.redactor).await
                     }
-                    Question::Confirm(attempt) => {
-                        host::confirm(&session, attempt, deadline, &self.redactor).await
+                    HostRequest::Confirm(attempt) => {
+                        host::confirm(&session, attempt, timeout, &self.redactor).await
                     }
                 }
             };
-            let answer = tokio::select! {
-                answer = ask => Some(answer),
-                () = session.silence(SILENCE) => None,
+            let response = tokio::select! {
+                response = send => Some(response),
+                () = session.silence(UNRESPONSIVE_TIMEOUT) => None,
             };
-            let is_lost = match &answer {
-                Some(Err(error)) => error.is_lost_connection() && started.elapsed() < deadline,
+            let is_lost = match &response {
+                Some(Err(error)) => error.is_lost_connection() && started.elapsed() < timeout,
                 Some(Ok(_)) => false,
                 None => true,
             };
-            match answer {
-                Some(answer) if !is_lost => {
+            match response {
+                Some(response) if !is_lost => {
                     session.close().await;
-                    return Ok(answer?);
+                    return Ok(response?);
                 }
                 _ => session = self.reconnect().await?,
             }
@@ -80,21 +82,21 @@ impl Run<'_> {
     }
 
     /// Fails if the host's record of this attempt shows a failure or a rollback.
-    pub(super) fn judge(&self, state: &HostState) -> Result<(), StepError> {
+    pub(super) fn check_state(&self, state: &HostState) -> Result<(), StepError> {
         match &state.record {
-            Some(record) if record.attempt == self.name() => judge_record(record),
+            Some(record) if record.attempt == self.name() => check_record(record),
             _ => Ok(()),
         }
     }
 }
 
-pub(super) fn judge_record(record: &Record) -> Result<(), StepError> {
+pub(super) fn check_record(record: &Record) -> Result<(), StepError> {
     match record.state {
         RecordState::RolledBack => Err(StepError::RolledBack(Box::new(record.clone()))),
         RecordState::Failed if record.cause == Some(Cause::Refused) => {
             Err(StepError::NeedsReboot(Box::new(record.clone())))
         }
         RecordState::Failed => Err(StepError::NotActivated(Box::new(record.clone()))),
-        RecordState::Underway | RecordState::Waiting | RecordState::Kept => Ok(()),
+        RecordState::InProgress | RecordState::Waiting | RecordState::Kept => Ok(()),
     }
 }

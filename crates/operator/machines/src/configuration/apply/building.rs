@@ -19,11 +19,11 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<(StorePath, bool), StepError> {
         // Before a full installation, the host has no Nix store to build in.
-        let host_can_build = *installation == Installation::NotWanted;
-        if self.world.settings.build_on == BuildOn::Operator || !host_can_build {
-            let (nix, root) = (&self.world.nix, workspace.path().join("system"));
+        let host_can_build = *installation == Installation::Skip;
+        if self.reconciler.settings.build_on == BuildOn::Operator || !host_can_build {
+            let (nix, root) = (&self.reconciler.nix, workspace.path().join("system"));
             match nix
-                .build(derivation, &root, &self.redactor, &self.tell)
+                .build(derivation, &root, &self.redactor, &self.progress_sender)
                 .await
             {
                 Err(error) if host_can_build && error.needs_other_platform() => {
@@ -47,14 +47,14 @@ impl Run<'_> {
     ) -> Result<StorePath, StepError> {
         let session = self.connect().await?;
         let destination = self.destination(&session, workspace).await?;
-        let nix = &self.world.nix;
+        let nix = &self.reconciler.nix;
         let system = nix
             .build_on_host(
                 derivation,
                 &destination,
                 &session,
                 &self.redactor,
-                &self.tell,
+                &self.progress_sender,
             )
             .await?;
         session.close().await;

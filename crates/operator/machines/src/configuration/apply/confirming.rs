@@ -7,31 +7,33 @@ use nico_api::names::StorePath;
 
 use super::super::delivery;
 use super::super::progress::Applied;
-use super::activating::Question;
+use super::activating::HostRequest;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
 use crate::nix::host::{self, HostState, Record, RecordState};
 
 /// Maximum time for a host to boot.
-const BOOTING: Duration = Duration::from_secs(900);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(900);
 
 impl Run<'_> {
     /// Confirms the activation over a new connection and verifies that the host runs the system.
     pub(super) async fn confirm(&mut self, system: &StorePath) -> Result<Applied, StepError> {
         let session = self.reconnect().await?;
-        let question = Question::Confirm(self.name());
-        let state = self.until_answered(session, &question).await?;
-        self.judge(&state)?;
+        let host_request = HostRequest::Confirm(self.name());
+        let state = self.request_with_retry(session, &host_request).await?;
+        self.check_state(&state)?;
         let mut applied = self.applied(system, &state)?;
-        self.told = self.remembered(&state).map(|record| record.attempt.clone());
+        self.unacknowledged = self
+            .confirmed_record(&state)
+            .map(|record| record.attempt.clone());
         if state.files.is_some() || !self.progress.status().host_files.is_empty() {
             let session = self.connect().await?;
-            let files = &self.attempt.wanted.files.host;
-            delivery::settle(&session, files, &self.redactor).await?;
+            let files = &self.attempt.desired.files.host;
+            delivery::finalize(&session, files, &self.redactor).await?;
             session.close().await;
         }
         if applied.reboot_required == Some(true)
-            && self.attempt.wanted.request.may_reboot
+            && self.attempt.desired.request.may_reboot
             && let Some(boot) = &state.boot
         {
             let is_new_kernel = state.reboot_required == Some(true);
@@ -52,10 +54,10 @@ impl Run<'_> {
     }
 
     fn applied(&self, system: &StorePath, state: &HostState) -> Result<Applied, StepError> {
-        let record = self.remembered(state);
+        let record = self.confirmed_record(state);
         let before = state.runs_before(system);
         let is_deferred = record.is_some_and(|record| record.is_deferred) && before.is_some();
-        if is_deferred || state.runs(system, self.attempt.wanted.request.action) {
+        if is_deferred || state.runs(system, self.attempt.desired.request.action) {
             Ok(Applied {
                 system: system.clone(),
                 generation: state.generation,
@@ -77,31 +79,31 @@ impl Run<'_> {
     }
 
     /// Returns the host's record of a confirmed activation of this desired state.
-    fn remembered<'a>(&self, state: &'a HostState) -> Option<&'a Record> {
+    fn confirmed_record<'a>(&self, state: &'a HostState) -> Option<&'a Record> {
         let record = state.record.as_ref()?;
-        let is_own = record.attempt == self.name() || self.is_of_a_sibling(record);
+        let is_own = record.attempt == self.name() || self.is_from_earlier_attempt(record);
         (is_own && record.state == RecordState::Kept).then_some(record)
     }
 
     /// Reboots the host and returns its state afterwards.
     async fn reboot(&self, boot: &str) -> Result<HostState, StepError> {
         let started = Instant::now();
-        let patience = BOOTING.min(self.world.settings.apply_timeout);
+        let time_limit = BOOT_TIMEOUT.min(self.reconciler.settings.apply_timeout);
         let session = self.reconnect().await?;
         host::reboot(&session, boot).await?;
         session.close().await;
-        let mut looks = 0;
+        let mut polls = 0;
         loop {
-            looks += 1;
-            tokio::time::sleep(RECONNECT.delay(looks, rand::random())).await;
+            polls += 1;
+            tokio::time::sleep(RECONNECT.delay(polls, rand::random())).await;
             // Errors are expected while the host shuts down and starts up.
-            if let Ok(state) = self.look().await
+            if let Ok(state) = self.inspect_host().await
                 && state.boot.as_deref().is_some_and(|now| now != boot)
             {
                 return Ok(state);
             }
-            if started.elapsed() > patience {
-                return Err(StepError::NotBack(patience));
+            if started.elapsed() > time_limit {
+                return Err(StepError::RebootTimedOut(time_limit));
             }
         }
     }

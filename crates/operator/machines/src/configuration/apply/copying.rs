@@ -8,9 +8,9 @@ use nico_api::nixos_configuration::conditions::ACTIVATED;
 use nico_ssh::{ConnectError, Session};
 
 use super::super::delivery;
-use super::super::wanted::attempts_prefix;
+use super::super::desired::attempts_prefix;
 use super::super::workspace::Workspace;
-use super::activating::judge_record;
+use super::activating::check_record;
 use super::{Run, StepError};
 use crate::nix::Destination;
 use crate::nix::host::{self, HostState, Record, RecordState};
@@ -29,17 +29,17 @@ impl Run<'_> {
     pub(super) async fn stage(
         &self,
         system: &StorePath,
-        is_there: bool,
+        built_on_host: bool,
         workspace: &Workspace,
     ) -> Result<StagedSystem, StepError> {
-        let (nix, redactor) = (&self.world.nix, &self.redactor);
-        if !is_there {
+        let (nix, redactor) = (&self.reconciler.nix, &self.redactor);
+        if !built_on_host {
             let session = self.connect().await?;
-            self.bring(system, &session, workspace).await?;
+            self.copy_closure(system, &session, workspace).await?;
             session.close().await;
         }
         Ok(StagedSystem {
-            commit: self.attempt.wanted.commit.to_string(),
+            commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
             kubernetes_version: nix.kubernetes_version(system, redactor).await,
         })
@@ -50,21 +50,28 @@ impl Run<'_> {
     pub(super) async fn copy(
         &self,
         system: &StorePath,
-        is_there: bool,
+        built_on_host: bool,
         workspace: &Workspace,
     ) -> Result<Option<Copied>, StepError> {
         let session = self.connect().await?;
         let mut state = host::inspect(&session).await?;
-        if let Some(earlier) = state.record.as_ref().filter(|it| self.is_of_a_sibling(it)) {
-            if !state.is_guarded && is_open(earlier) {
-                let (deadline, redactor) = (self.world.settings.apply_timeout, &self.redactor);
-                state = host::confirm(&session, &earlier.attempt, deadline, redactor).await?;
+        if let Some(earlier) = state
+            .record
+            .as_ref()
+            .filter(|it| self.is_from_earlier_attempt(it))
+        {
+            if !state.is_guarded && is_in_progress(earlier) {
+                let (timeout, redactor) = (self.reconciler.settings.apply_timeout, &self.redactor);
+                state = host::confirm(&session, &earlier.attempt, timeout, redactor).await?;
             }
             // Report the rollback of the earlier attempt before retrying.
-            if let Some(undone) = state.record.as_ref().filter(|it| self.is_of_a_sibling(it))
+            if let Some(undone) = state
+                .record
+                .as_ref()
+                .filter(|it| self.is_from_earlier_attempt(it))
                 && undone.state == RecordState::RolledBack
             {
-                judge_record(undone)?;
+                check_record(undone)?;
             }
         }
         let is_settled = |record: &Record| record.state == RecordState::Kept;
@@ -72,10 +79,10 @@ impl Run<'_> {
             session.close().await;
             return Ok(None);
         }
-        if !is_there {
-            self.bring(system, &session, workspace).await?;
+        if !built_on_host {
+            self.copy_closure(system, &session, workspace).await?;
         }
-        let files = &self.attempt.wanted.files.host;
+        let files = &self.attempt.desired.files.host;
         // If no files are desired, an empty set replaces the host's current files.
         let files = if files.is_empty() && state.files.is_none() {
             None
@@ -91,16 +98,22 @@ impl Run<'_> {
     }
 
     /// Copies the store paths of the system that are missing on the host.
-    async fn bring(
+    async fn copy_closure(
         &self,
         system: &StorePath,
         session: &Session,
         workspace: &Workspace,
     ) -> Result<(), StepError> {
         let destination = self.destination(session, workspace).await?;
-        let nix = &self.world.nix;
+        let nix = &self.reconciler.nix;
         Ok(nix
-            .copy(system, &destination, session, &self.redactor, &self.tell)
+            .copy(
+                system,
+                &destination,
+                session,
+                &self.redactor,
+                &self.progress_sender,
+            )
             .await?)
     }
 
@@ -110,7 +123,7 @@ impl Run<'_> {
         session: &Session,
         workspace: &Workspace,
     ) -> Result<Destination, StepError> {
-        let target = self.world.access.target(&self.machine().await).await;
+        let target = self.reconciler.access.target(&self.machine().await).await;
         let target = target.map_err(ConnectError::from)?;
         Ok(Destination::prepare(&target, session, workspace.path()).await?)
     }
@@ -120,45 +133,55 @@ impl Run<'_> {
     fn is_done(&self, state: &HostState, system: &StorePath) -> bool {
         let has_failed = state.has_failed && state.current.as_ref() == Some(system);
         !has_failed
-            && state.runs(system, self.attempt.wanted.request.action)
+            && state.runs(system, self.attempt.desired.request.action)
             && self.has_files(state)
     }
 
     fn has_files(&self, state: &HostState) -> bool {
-        let wanted = &self.attempt.wanted;
+        let desired = &self.attempt.desired;
         let status = self.progress.status();
         // An attempt that started after the last confirmation may have delivered other files.
         let is_confirmed = condition::is_true(&status.conditions, ACTIVATED)
-            && status.additional_files_hash.as_ref() == Some(&wanted.files_hash);
-        let siblings = delivery::set_of(&self.siblings());
-        let wants_files = !wanted.files.host.is_empty();
-        shows_files(state.files.as_deref(), wants_files, is_confirmed, &siblings)
+            && status.additional_files_hash.as_ref() == Some(&desired.files_hash);
+        let attempt_prefix = delivery::set_of(&self.attempt_prefix());
+        let needs_files = !desired.files.host.is_empty();
+        has_desired_files(
+            state.files.as_deref(),
+            needs_files,
+            is_confirmed,
+            &attempt_prefix,
+        )
     }
 
     /// Returns whether a record belongs to another attempt for the same desired state.
-    pub(super) fn is_of_a_sibling(&self, record: &Record) -> bool {
-        record.attempt.starts_with(&self.siblings()) && record.attempt != self.name()
+    pub(super) fn is_from_earlier_attempt(&self, record: &Record) -> bool {
+        record.attempt.starts_with(&self.attempt_prefix()) && record.attempt != self.name()
     }
 
     /// Returns the name prefix shared by all attempts for this desired state.
-    fn siblings(&self) -> String {
+    fn attempt_prefix(&self) -> String {
         let uid = self.configuration.uid().unwrap_or_default();
-        attempts_prefix(&uid, &self.attempt.wanted.input_hash)
+        attempts_prefix(&uid, &self.attempt.desired.input_hash)
     }
 }
 
 /// Returns whether the recorded activation is still in progress.
-fn is_open(record: &Record) -> bool {
-    matches!(record.state, RecordState::Underway | RecordState::Waiting)
+fn is_in_progress(record: &Record) -> bool {
+    matches!(record.state, RecordState::InProgress | RecordState::Waiting)
 }
 
 /// Returns whether the host's active file set is the desired one. That is the case if the set was
 /// confirmed, or if an attempt for the same desired state delivered it: a set that was rolled back
 /// is never active.
-fn shows_files(shown: Option<&str>, wants_files: bool, is_confirmed: bool, siblings: &str) -> bool {
-    match shown {
-        None => !wants_files,
-        Some(set) => set.starts_with(siblings) || wants_files && is_confirmed,
+fn has_desired_files(
+    active_set: Option<&str>,
+    needs_files: bool,
+    is_confirmed: bool,
+    attempt_prefix: &str,
+) -> bool {
+    match active_set {
+        None => !needs_files,
+        Some(set) => set.starts_with(attempt_prefix) || needs_files && is_confirmed,
     }
 }
 
@@ -169,7 +192,7 @@ mod tests {
     #[test]
     fn files_are_delivered_unless_the_desired_set_is_active() {
         let (of_this, of_another) = (Some("sets/uid.aaaa.7.0.x"), Some("sets/uid.bbbb.3.0.x"));
-        for (shown, wants_files, is_confirmed, expected) in [
+        for (active_set, needs_files, is_confirmed, expected) in [
             (None, false, false, true),
             (None, true, false, false),
             // The confirmed files were deleted from the host.
@@ -182,8 +205,8 @@ mod tests {
             // Files that are no longer desired must be removed.
             (of_another, false, true, false),
         ] {
-            let shows = shows_files(shown, wants_files, is_confirmed, "sets/uid.aaaa.");
-            let case = (shown, wants_files, is_confirmed);
+            let shows = has_desired_files(active_set, needs_files, is_confirmed, "sets/uid.aaaa.");
+            let case = (active_set, needs_files, is_confirmed);
             assert_eq!(shows, expected, "{case:?}");
         }
     }

@@ -10,29 +10,29 @@ use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Deadlines, Proof, PublicKey, Session, Target};
 use serde_json::{Map, Value};
 
-use super::super::install::disks::{self, Disks, Mark};
-use super::super::install::occupied::{self, Circumstances};
+use super::super::install::disks::{self, Disks, Marker};
+use super::super::install::occupied::{self, CheckInput};
 use super::super::install::{self, Installation, Refusal};
 use super::super::workspace::Workspace;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
 use crate::claim;
 use crate::facts;
-use crate::nix::anywhere::{self, MARK};
+use crate::nix::anywhere::{self, MARKER_PATH};
 use crate::nix::{NixError, Tree};
 
 /// Maximum time from the installer's final reboot until the SSH server responds. Servers can spend
 /// many minutes on memory tests.
-const BOOT_PATIENCE: Duration = Duration::from_secs(1200);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(1200);
 
 /// Maximum wait for an unreachable machine while checking an interrupted installation.
-const FIND_OUT_PATIENCE: Duration = Duration::from_secs(60);
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for short commands, such as gathering facts.
-const QUESTION_DEADLINE: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for inspecting the disks, which may have to spin up first.
-const DISKS_DEADLINE: Duration = Duration::from_secs(180);
+const DISKS_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// A machine that passed the preflight checks: its connection details and a hardware summary.
 struct Preflight {
@@ -49,7 +49,7 @@ impl Run<'_> {
             self.configuration,
             &self.attempt.machine,
             self.progress.status(),
-            self.attempt.wanted.request.purpose,
+            self.attempt.desired.request.purpose,
         )
     }
 
@@ -61,67 +61,68 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<(), StepError> {
         match installation {
-            Installation::NotWanted => return Ok(()),
-            Installation::Begin => self.begin(workspace).await?,
-            Installation::FindOut { began } => self.find_out(began).await?,
+            Installation::Skip => return Ok(()),
+            Installation::Start => self.start_installation(workspace).await?,
+            Installation::Verify { started_at } => self.verify_installation(started_at).await?,
         }
         let machine = &self.attempt.machine;
-        let client = &self.world.context.client;
+        let client = &self.reconciler.context.client;
         claim::mark_installed(client, machine, &self.configuration.name_any()).await?;
         self.progress.installed();
         Ok(self.write().await?)
     }
 
-    async fn begin(&mut self, workspace: &Workspace) -> Result<(), StepError> {
+    async fn start_installation(&mut self, workspace: &Workspace) -> Result<(), StepError> {
         // Check all prerequisites before the disk is erased.
-        self.world.nix.installer()?;
+        self.reconciler.nix.installer()?;
         let preflight = self.cancellable(self.preflight()).await?;
         if self.stop.is_cancelled() {
             return Err(self.interrupted());
         }
-        let began = Time(whole_seconds(Timestamp::now()));
-        self.progress.install_begins(began.0, &preflight.summary);
+        let started_at = Time(whole_seconds(Timestamp::now()));
+        self.progress
+            .install_started(started_at.0, &preflight.summary);
         self.write().await?;
-        self.announce(&preflight.summary).await;
+        self.publish_install_started(&preflight.summary).await;
 
-        let installer = self.run_installer(workspace, &preflight, &began);
+        let installer = self.run_installer(workspace, &preflight, &started_at);
         let outcome = match self.reporting(installer).await {
-            Ok(()) => self.await_mark(&began, BOOT_PATIENCE, true).await,
+            Ok(()) => self.wait_for_marker(&started_at, BOOT_TIMEOUT, true).await,
             Err(error) => Err(error.into()),
         };
         outcome.map_err(|cause| StepError::NotInstalled {
             cause: Box::new(cause),
-            began,
+            started_at,
         })
     }
 
-    async fn find_out(&self, began: &Time) -> Result<(), StepError> {
-        self.await_mark(began, FIND_OUT_PATIENCE, false)
+    async fn verify_installation(&self, started_at: &Time) -> Result<(), StepError> {
+        self.wait_for_marker(started_at, VERIFY_TIMEOUT, false)
             .await
             .map_err(|cause| StepError::NotInstalled {
                 cause: Box::new(StepError::Unfinished {
-                    began: began.clone(),
-                    seen: Box::new(cause),
+                    started_at: started_at.clone(),
+                    cause: Box::new(cause),
                 }),
-                began: began.clone(),
+                started_at: started_at.clone(),
             })
     }
 
     /// Checks that this is the expected machine and that it meets the installer's requirements.
     async fn preflight(&self) -> Result<Preflight, StepError> {
         let machine = &self.attempt.machine;
-        let access = &self.world.access;
+        let access = &self.reconciler.access;
         let session = access.connect(machine, &Deadlines::default()).await?;
-        let said = session
-            .run_as_root("sh -s", facts::SCRIPT.as_bytes(), QUESTION_DEADLINE)
+        let output = session
+            .run_as_root("sh -s", facts::SCRIPT.as_bytes(), COMMAND_TIMEOUT)
             .await
             .map_err(|error| StepError::Preflight(error.to_string()))?;
-        let facts =
-            facts::parse(&said.stdout).map_err(|error| StepError::Preflight(error.to_string()))?;
+        let facts = facts::parse(&output.stdout)
+            .map_err(|error| StepError::Preflight(error.to_string()))?;
         let mut summary = install::preflight(machine, &facts)?;
-        let seen = look_at_disks(&session).await?;
-        if let Some(unseen) = seen.unseen() {
-            summary = format!("{summary}; not inspected: {unseen}");
+        let seen = inspect_disks(&session).await?;
+        if let Some(uninspected) = seen.uninspected() {
+            summary = format!("{summary}; not inspected: {uninspected}");
         }
         // A user who asks to repeat a recorded installation already knows what is on the disk.
         if self.progress.status().full_install_started_time.is_none() {
@@ -142,14 +143,14 @@ impl Run<'_> {
     /// explicitly requested it.
     fn refuse_occupied(&self, seen: &Disks, facts: &Map<String, Value>) -> Result<(), Refusal> {
         let name_of = |uid: &str| {
-            let all = self.world.store.state();
+            let all = self.reconciler.store.state();
             let mut all = all.iter().filter_map(|object| object.0.as_ref().ok());
             all.find(|other| other.uid().as_deref() == Some(uid))
                 .map(occupied::full_name)
         };
         occupied::check(
             seen,
-            &Circumstances {
+            &CheckInput {
                 configuration: self.configuration,
                 machine: &self.attempt.machine,
                 facts,
@@ -164,9 +165,9 @@ impl Run<'_> {
         &self,
         workspace: &Workspace,
         preflight: &Preflight,
-        began: &Time,
+        started_at: &Time,
     ) -> Result<(), NixError> {
-        let request = &self.attempt.wanted.request;
+        let request = &self.attempt.desired.request;
         let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
         let tree = Tree {
             root: &root,
@@ -179,7 +180,7 @@ impl Run<'_> {
             host_key: &preflight.host_key,
             proof: preflight.proof,
             directory: workspace.path(),
-            mark: &format!("{}\n", self.mark(began)),
+            marker: &format!("{}\n", self.marker(started_at)),
         };
         let mut redactor = self.redactor.clone();
         let credentials = &preflight.target.credentials;
@@ -187,15 +188,15 @@ impl Run<'_> {
         let namespace = self.configuration.namespace().unwrap_or_default();
         let name = self.configuration.name_any();
         let machine = self.attempt.machine.name_any();
-        let say = |line: &str| {
+        let on_line = |line: &str| {
             tracing::info!(namespace, name, machine, line, "nixos-anywhere");
             if let Some(phase) = anywhere::phase(line) {
-                self.tell.send_replace(Some(phase.to_owned()));
+                self.progress_sender.send_replace(Some(phase.to_owned()));
             }
         };
-        self.world
+        self.reconciler
             .nix
-            .install_from_scratch(&tree, &request.attribute, &host, &redactor, say)
+            .full_install(&tree, &request.attribute, &host, &redactor, on_line)
             .await
     }
 
@@ -203,20 +204,20 @@ impl Run<'_> {
     /// is then pinned, unless the spec lists the trusted keys.
     ///
     /// A machine that responds without the installation marker may still be shutting down. If
-    /// `may_come` is false, it counts as not installed instead.
-    async fn await_mark(
+    /// `may_be_rebooting` is false, it counts as not installed instead.
+    async fn wait_for_marker(
         &self,
-        began: &Time,
-        patience: Duration,
-        may_come: bool,
+        started_at: &Time,
+        time_limit: Duration,
+        may_be_rebooting: bool,
     ) -> Result<(), StepError> {
-        let access = &self.world.access;
+        let access = &self.reconciler.access;
         let started = Instant::now();
         let mut rounds = 0;
         loop {
             let machine = self.machine().await;
             let error = match access.connect_anew(&machine, &Deadlines::default()).await {
-                Ok(session) if self.has_mark(&session, began).await => {
+                Ok(session) if self.has_marker(&session, started_at).await => {
                     let pinned = access.replace_pin(&machine, session.host_key()).await;
                     session.close().await;
                     pinned.map_err(ConnectError::from)?;
@@ -224,40 +225,42 @@ impl Run<'_> {
                 }
                 Ok(session) => {
                     session.close().await;
-                    if !may_come {
-                        return Err(StepError::NoMark);
+                    if !may_be_rebooting {
+                        return Err(StepError::NoMarker);
                     }
-                    StepError::NoMark
+                    StepError::NoMarker
                 }
                 Err(error) if error.category() != Category::Transient => return Err(error.into()),
                 Err(error) => error.into(),
             };
             rounds += 1;
             let wait = RECONNECT.delay(rounds, rand::random());
-            if started.elapsed() + wait > patience {
+            if started.elapsed() + wait > time_limit {
                 return Err(error);
             }
             tokio::time::sleep(wait).await;
         }
     }
 
-    async fn has_mark(&self, session: &Session, began: &Time) -> bool {
-        let command = format!("cat /{MARK}");
-        let said = session.run_as_root(&command, b"", QUESTION_DEADLINE).await;
-        let found = said.map(|said| Mark::read(&String::from_utf8_lossy(&said.stdout)));
-        found.is_ok_and(|found| found.is_some_and(|found| found.is_of_same(&self.mark(began))))
+    async fn has_marker(&self, session: &Session, started_at: &Time) -> bool {
+        let command = format!("cat /{MARKER_PATH}");
+        let output = session.run_as_root(&command, b"", COMMAND_TIMEOUT).await;
+        let found = output.map(|output| Marker::read(&String::from_utf8_lossy(&output.stdout)));
+        found.is_ok_and(|found| {
+            found.is_some_and(|found| found.is_same_installation(&self.marker(started_at)))
+        })
     }
 
     /// Returns the marker that identifies this installation on the disk.
-    fn mark(&self, began: &Time) -> Mark {
-        Mark {
+    fn marker(&self, started_at: &Time) -> Marker {
+        Marker {
             uid: self.configuration.uid().unwrap_or_default(),
-            began: install::written(began),
+            started_at: install::format_time(started_at),
             object: Some(occupied::full_name(self.configuration)),
         }
     }
 
-    async fn announce(&self, summary: &str) {
+    async fn publish_install_started(&self, summary: &str) {
         let machine = self.attempt.machine.name_any();
         let event = Event {
             kind: EventKind::Normal,
@@ -265,22 +268,22 @@ impl Run<'_> {
             action: "Install",
             note: format!("erasing the disk of Machine {machine} and installing NixOS: {summary}"),
         };
-        let events = &self.world.context.events;
+        let events = &self.reconciler.context.events;
         events.publish(self.configuration, event).await;
     }
 }
 
 /// Detects the systems that are installed on the machine's disks.
-async fn look_at_disks(session: &Session) -> Result<Disks, StepError> {
-    let said = session
-        .run_as_root(disks::COMMAND, disks::SCRIPT.as_bytes(), DISKS_DEADLINE)
+async fn inspect_disks(session: &Session) -> Result<Disks, StepError> {
+    let output = session
+        .run_as_root(disks::COMMAND, disks::SCRIPT.as_bytes(), DISKS_TIMEOUT)
         .await
         .map_err(|error| StepError::Preflight(error.to_string()))?;
-    Disks::read(&said.stdout).ok_or_else(|| {
-        let stderr = String::from_utf8_lossy(&said.stderr).trim().to_owned();
+    Disks::read(&output.stdout).ok_or_else(|| {
+        let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         StepError::Preflight(format!(
             "the disk inspection script exited early (exit code {}): {stderr}",
-            said.status
+            output.status
         ))
     })
 }

@@ -15,11 +15,12 @@ impl Run<'_> {
     /// Waits until no disruptive operation runs on the host. None can start until the lock is
     /// dropped.
     pub(super) async fn lock_host(&mut self) -> Result<HostLock, StepError> {
-        let (world, machine) = (self.world, &self.attempt.machine);
+        let (reconciler, machine) = (self.reconciler, &self.attempt.machine);
         let mut reported = None;
         loop {
-            if let Ok(lock) = world.locks.try_lock(machine, Work::Activation) {
-                let Some(operation) = running_disruption(&world.context.client, machine).await?
+            if let Ok(lock) = reconciler.locks.try_lock(machine, Work::Activation) {
+                let Some(operation) =
+                    running_disruption(&reconciler.context.client, machine).await?
                 else {
                     return Ok(lock);
                 };

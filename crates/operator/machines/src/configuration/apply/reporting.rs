@@ -17,7 +17,7 @@ impl Run<'_> {
     /// Runs `work` and reports its progress messages. The next status write clears the message.
     pub(super) async fn reporting<T>(&self, work: impl Future<Output = T>) -> T {
         let done = CancellationToken::new();
-        let mut told = self.tell.subscribe();
+        let mut updates = self.progress_sender.subscribe();
         let work = Box::pin(async {
             let _done = done.drop_guard_ref();
             work.await
@@ -25,8 +25,8 @@ impl Run<'_> {
         // Never cancel a write in flight: it could arrive after the write of the next step.
         let report = async {
             while done.run_until_cancelled(sleep(INTERVAL)).await.is_some() {
-                if told.has_changed().unwrap_or_default() {
-                    let progress = told.borrow_and_update().clone();
+                if updates.has_changed().unwrap_or_default() {
+                    let progress = updates.borrow_and_update().clone();
                     self.report(progress).await;
                 }
             }
@@ -42,7 +42,7 @@ impl Run<'_> {
         tracing::info!(namespace, name, step = ?self.step, progress, "in progress");
         let mut status = self.progress.status().clone();
         status.last_attempt.get_or_insert_default().progress = progress;
-        let client = &self.world.context.client;
+        let client = &self.reconciler.context.client;
         if let Err(error) = status::apply(
             client,
             CONFIGURATION_CONTROLLER,

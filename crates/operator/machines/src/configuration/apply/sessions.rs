@@ -20,14 +20,14 @@ pub(super) const RECONNECT: Backoff = Backoff {
 };
 
 /// Time that a host gets, on top of the confirm timeout, to roll back and become reachable again.
-const GOING_BACK: Duration = Duration::from_secs(60);
+const ROLLBACK_ALLOWANCE: Duration = Duration::from_secs(60);
 
 /// Timeout for reading the Machine. It is short because the host may be waiting for a confirmation.
-const READ: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Run<'_> {
     /// Reads the state of the host over a new connection.
-    pub(super) async fn look(&self) -> Result<HostState, StepError> {
+    pub(super) async fn inspect_host(&self) -> Result<HostState, StepError> {
         let session = self.connect().await?;
         let state = host::inspect(&session).await?;
         session.close().await;
@@ -36,7 +36,7 @@ impl Run<'_> {
 
     pub(super) async fn connect(&self) -> Result<Session, ConnectError> {
         let machine = self.machine().await;
-        let access = &self.world.access;
+        let access = &self.reconciler.access;
         access.connect(&machine, &Deadlines::default()).await
     }
 
@@ -46,8 +46,8 @@ impl Run<'_> {
     pub(super) async fn machine(&self) -> Machine {
         let known = &self.attempt.machine;
         let namespace = known.namespace().unwrap_or_default();
-        let api: Api<Machine> = Api::namespaced(self.world.context.client.clone(), &namespace);
-        match timeout(READ, api.get(&known.name_any())).await {
+        let api: Api<Machine> = Api::namespaced(self.reconciler.context.client.clone(), &namespace);
+        match timeout(READ_TIMEOUT, api.get(&known.name_any())).await {
             Ok(Ok(machine)) if machine.uid() == known.uid() => machine,
             _ => known.clone(),
         }
@@ -56,7 +56,7 @@ impl Run<'_> {
     /// Opens a new session, retrying for as long as a rollback could take.
     pub(super) async fn reconnect(&self) -> Result<Session, ConnectError> {
         let started = Instant::now();
-        let patience = self.attempt.wanted.request.confirm_timeout + GOING_BACK;
+        let time_limit = self.attempt.desired.request.confirm_timeout + ROLLBACK_ALLOWANCE;
         let mut failures = 0;
         loop {
             let error = match self.connect().await {
@@ -65,7 +65,7 @@ impl Run<'_> {
             };
             failures += 1;
             let wait = RECONNECT.delay(failures, rand::random());
-            if error.category() != Category::Transient || started.elapsed() + wait > patience {
+            if error.category() != Category::Transient || started.elapsed() + wait > time_limit {
                 return Err(error);
             }
             tokio::time::sleep(wait).await;
@@ -78,12 +78,12 @@ impl Run<'_> {
         let Ok(session) = self.connect().await else {
             return;
         };
-        if let Err(error) = host::forget(&session, attempt).await {
+        if let Err(error) = host::delete_record(&session, attempt).await {
             let machine = self.attempt.machine.name_any();
             tracing::warn!(machine, %error, "cannot remove the attempt's record from the host");
         }
         if !self.progress.status().host_files.is_empty()
-            && let Err(error) = delivery::tidy(&session).await
+            && let Err(error) = delivery::remove_stale(&session).await
         {
             let machine = self.attempt.machine.name_any();
             tracing::warn!(machine, %error, "cannot remove the attempt's files from the host");

@@ -7,9 +7,9 @@ use nico_runtime::category::{Categorized, Category};
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Deadlines};
 
-use super::super::controller::World;
+use super::super::controller::Reconciler;
 use super::super::progress::Progress;
-use super::{ExecuteError, held_up, report};
+use super::{ExecuteError, report, report_blocked};
 use crate::departure::{self, DepartureError};
 
 /// An error that prevents a machine from leaving its cluster.
@@ -34,26 +34,29 @@ impl Categorized for LeaveError {
 
 /// Stops Kubernetes on the machine and prevents it from starting. Reports a failure in the status.
 pub(super) async fn stop(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     machine: &Machine,
     mut progress: Progress,
 ) -> Result<(), ExecuteError> {
     let stopped = async {
-        let session = world.access.connect(machine, &Deadlines::default()).await?;
+        let session = reconciler
+            .access
+            .connect(machine, &Deadlines::default())
+            .await?;
         departure::stop_kubernetes(&session).await?;
         session.close().await;
         Ok::<(), LeaveError>(())
     };
     if let Err(error) = stopped.await {
-        held_up(world, configuration, progress, &error.to_string()).await?;
+        report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
         return Err(error.into());
     }
     if progress.status().kubernetes_stopped == Some(true) {
         return Ok(());
     }
     progress.kubernetes_stopped();
-    report(world, configuration, &progress).await?;
+    report(reconciler, configuration, &progress).await?;
     let event = Event {
         kind: EventKind::Normal,
         reason: "KubernetesStopped",
@@ -63,29 +66,36 @@ pub(super) async fn stop(
             machine.name_any()
         ),
     };
-    world.context.events.publish(configuration, event).await;
+    reconciler
+        .context
+        .events
+        .publish(configuration, event)
+        .await;
     Ok(())
 }
 
 /// Allows Kubernetes to start again and returns the cluster's leftovers on the machine. Reports a
 /// failure in the status.
 pub(super) async fn leave(
-    world: &World,
+    reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     machine: &Machine,
     progress: Progress,
 ) -> Result<Vec<String>, ExecuteError> {
-    let looked = async {
-        let session = world.access.connect(machine, &Deadlines::default()).await?;
+    let inspected = async {
+        let session = reconciler
+            .access
+            .connect(machine, &Deadlines::default())
+            .await?;
         departure::allow_kubernetes(&session).await?;
-        let remains = departure::remains(&session).await?;
+        let leftovers = departure::leftovers(&session).await?;
         session.close().await;
-        Ok::<_, LeaveError>(remains)
+        Ok::<_, LeaveError>(leftovers)
     };
-    match looked.await {
-        Ok(remains) => Ok(remains),
+    match inspected.await {
+        Ok(leftovers) => Ok(leftovers),
         Err(error) => {
-            held_up(world, configuration, progress, &error.to_string()).await?;
+            report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
             Err(error.into())
         }
     }
@@ -93,13 +103,17 @@ pub(super) async fn leave(
 
 /// Allows Kubernetes to start again on a machine that is released by force. This is best effort,
 /// because a reboot has the same effect.
-pub(super) async fn allow(world: &World, configuration: &NixosConfiguration, machine: &Machine) {
+pub(super) async fn allow(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    machine: &Machine,
+) {
     let status = configuration.status.as_ref();
     if status.and_then(|status| status.kubernetes_stopped) != Some(true) {
         return;
     }
     let deadlines = Deadlines::default();
-    let Ok(session) = world.access.connect(machine, &deadlines).await else {
+    let Ok(session) = reconciler.access.connect(machine, &deadlines).await else {
         return;
     };
     if let Err(error) = departure::allow_kubernetes(&session).await {

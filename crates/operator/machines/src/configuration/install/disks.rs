@@ -7,7 +7,7 @@ use std::fmt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 
-use super::written;
+use super::format_time;
 
 /// The inspection script, to be run with [`COMMAND`].
 pub(in super::super) const SCRIPT: &str = include_str!("disks.sh");
@@ -25,28 +25,28 @@ const MAX_FINDINGS: usize = 64;
 
 /// The one-line marker file that NICO writes to a disk that it installs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in super::super) struct Mark {
+pub(in super::super) struct Marker {
     /// The `uid` of the NixosConfiguration.
     pub(in super::super) uid: String,
     /// The start time of the installation, as in the status.
-    pub(in super::super) began: String,
+    pub(in super::super) started_at: String,
     /// The NixosConfiguration's namespace and name. Absent in markers written by earlier versions.
     pub(in super::super) object: Option<String>,
 }
 
-impl Mark {
+impl Marker {
     /// Parses a marker. Returns `None` if it is malformed.
     pub(in super::super) fn read(text: &str) -> Option<Self> {
         let mut words = text.split_whitespace();
-        let (uid, began) = (words.next()?, words.next()?);
+        let (uid, started_at) = (words.next()?, words.next()?);
         let is_name = |text: &str, more: &[char]| {
-            let is_right = |it: char| it.is_ascii_alphanumeric() || more.contains(&it);
-            text.len() <= 512 && text.chars().all(is_right)
+            let is_allowed = |it: char| it.is_ascii_alphanumeric() || more.contains(&it);
+            text.len() <= 512 && text.chars().all(is_allowed)
         };
-        let began: Timestamp = began.parse().ok()?;
+        let started_at: Timestamp = started_at.parse().ok()?;
         is_name(uid, &['-']).then(|| Self {
             uid: uid.to_owned(),
-            began: written(&Time(began)),
+            started_at: format_time(&Time(started_at)),
             object: words
                 .next()
                 .filter(|object| is_name(object, &['-', '.', '/']))
@@ -55,14 +55,14 @@ impl Mark {
     }
 
     /// Returns whether both markers identify the same installation.
-    pub(in super::super) fn is_of_same(&self, other: &Self) -> bool {
-        self.uid == other.uid && self.began == other.began
+    pub(in super::super) fn is_same_installation(&self, other: &Self) -> bool {
+        self.uid == other.uid && self.started_at == other.started_at
     }
 }
 
-impl fmt::Display for Mark {
+impl fmt::Display for Marker {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{} {}", self.uid, self.began)?;
+        write!(formatter, "{} {}", self.uid, self.started_at)?;
         match &self.object {
             Some(object) => write!(formatter, " {object}"),
             None => Ok(()),
@@ -87,7 +87,7 @@ pub(super) struct Disk {
     /// The device name in `/dev`, or empty if unknown.
     pub(super) name: String,
     /// The installation markers, each with its modification time and parsed content.
-    pub(super) marks: Vec<(Timestamp, Option<Mark>)>,
+    pub(super) markers: Vec<(Timestamp, Option<Marker>)>,
     /// The installed systems.
     pub(super) systems: BTreeSet<System>,
 }
@@ -100,36 +100,36 @@ pub(in super::super) struct Disks {
     /// The disks that have a marker or a system.
     pub(super) disks: Vec<Disk>,
     /// The devices that could not be inspected, each with its type.
-    pub(super) unseen: Vec<String>,
+    pub(super) uninspected: Vec<String>,
 }
 
 impl Disks {
     /// Lists the devices that could not be inspected, for messages.
-    pub(in super::super) fn unseen(&self) -> Option<String> {
-        (!self.unseen.is_empty()).then(|| self.unseen.join(", "))
+    pub(in super::super) fn uninspected(&self) -> Option<String> {
+        (!self.uninspected.is_empty()).then(|| self.uninspected.join(", "))
     }
 
     /// Parses the output of [`SCRIPT`]. Returns `None` if it is truncated.
     pub(in super::super) fn read(output: &[u8]) -> Option<Self> {
         let output = String::from_utf8_lossy(output);
-        let mut seen = Self::default();
+        let mut findings = Self::default();
         let mut is_complete = false;
         for line in output.lines() {
             let fields: Vec<&str> = line.splitn(5, '\t').collect();
             match fields.as_slice() {
-                ["uptime", seconds] => seen.uptime = seconds.parse().unwrap_or_default(),
+                ["uptime", seconds] => findings.uptime = seconds.parse().unwrap_or_default(),
                 ["mark", disk, changed, content @ ..] => {
-                    let mark = Mark::read(&content.join(" "));
+                    let marker = Marker::read(&content.join(" "));
                     // A marker with an unreadable time still counts.
                     let changed = time(changed).unwrap_or(Timestamp::UNIX_EPOCH);
-                    if let Some(disk) = seen.disk(disk)
-                        && !disk.marks.contains(&(changed, mark.clone()))
+                    if let Some(disk) = findings.disk(disk)
+                        && !disk.markers.contains(&(changed, marker.clone()))
                     {
-                        disk.marks.push((changed, mark));
+                        disk.markers.push((changed, marker));
                     }
                 }
                 ["system", disk, since, runs, name] => {
-                    if let (Some(since), Some(disk)) = (time(since), seen.disk(disk)) {
+                    if let (Some(since), Some(disk)) = (time(since), findings.disk(disk)) {
                         disk.systems.insert(System {
                             name: text(name),
                             since,
@@ -137,15 +137,17 @@ impl Disks {
                         });
                     }
                 }
-                ["unseen", _, device, kind] if seen.unseen.len() < MAX_FINDINGS => {
+                ["unseen", _, device, kind] if findings.uninspected.len() < MAX_FINDINGS => {
                     let (device, kind) = (text(device), text(kind));
-                    seen.unseen.push(format!("{device} ({})", told(&kind)));
+                    findings
+                        .uninspected
+                        .push(format!("{device} ({})", describe_type(&kind)));
                 }
                 ["end"] => is_complete = true,
                 _ => {}
             }
         }
-        is_complete.then_some(seen)
+        is_complete.then_some(findings)
     }
 
     fn disk(&mut self, name: &str) -> Option<&mut Disk> {
@@ -172,7 +174,7 @@ fn text(value: &str) -> String {
 }
 
 /// Converts a `blkid` type to a human-readable description.
-fn told(kind: &str) -> &str {
+fn describe_type(kind: &str) -> &str {
     match kind {
         "inactive LVM" => "LVM that is not active",
         "crypto_LUKS" | "BitLocker" => "encrypted",

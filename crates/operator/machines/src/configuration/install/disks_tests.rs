@@ -11,14 +11,14 @@ use tempfile::TempDir;
 use super::*;
 
 /// Runs a command that must succeed and returns its output.
-fn run(program: &str, arguments: &[&Path]) -> String {
-    let output = Command::new(program).args(arguments).output().unwrap();
-    assert!(output.status.success(), "{program}: {output:?}");
+fn run(binary: &str, arguments: &[&Path]) -> String {
+    let output = Command::new(binary).args(arguments).output().unwrap();
+    assert!(output.status.success(), "{binary}: {output:?}");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
 /// Runs the script in the shell that `shell` starts.
-fn look(shell: &mut Command) -> Disks {
+fn inspect(shell: &mut Command) -> Disks {
     let mut child = shell
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -99,10 +99,10 @@ impl Installer {
         })
     }
 
-    fn look(&self, shell: &str) -> Disks {
+    fn inspect(&self, shell: &str) -> Disks {
         let enter =
             format!("mount --bind \"$1/sys\" /sys && mount --bind \"$1/dev\" /dev && exec {shell}");
-        look(
+        inspect(
             Command::new("unshare")
                 .args(["--mount", "sh", "-c", &enter, "sh"])
                 .arg(self.directory.path()),
@@ -141,11 +141,11 @@ fn an_unmounted_disk_is_inspected_without_writing_to_it() {
         return;
     };
     let before = installer.image();
-    let seen = installer.look(COMMAND);
-    assert_eq!(seen.unseen, Vec::<String>::new());
+    let seen = installer.inspect(COMMAND);
+    assert_eq!(seen.uninspected, Vec::<String>::new());
     let disk = seen.disks.iter().find(|disk| disk.name == "sda").unwrap();
-    let mark = disk.marks[0].1.as_ref().unwrap();
-    assert_eq!(mark.to_string(), "u 2026-01-31T12:00:00Z default/web");
+    let marker = disk.markers[0].1.as_ref().unwrap();
+    assert_eq!(marker.to_string(), "u 2026-01-31T12:00:00Z default/web");
     let system = disk.systems.first().unwrap();
     assert_eq!(system.name, "NixOS 25.05.1234");
     assert!(!system.runs);
@@ -157,20 +157,20 @@ fn without_a_mount_namespace_uninspected_devices_are_reported() {
     let Some(installer) = Installer::new(nixos) else {
         return;
     };
-    let seen = installer.look("sh -s");
-    assert_eq!(seen.unseen, ["sda1 (ext4)"]);
+    let seen = installer.inspect("sh -s");
+    assert_eq!(seen.uninspected, ["sda1 (ext4)"]);
 }
 
 #[test]
 fn markers_are_parsed_and_compared() {
-    let mark = Mark::read("a-1 2026-01-31T12:00:00Z default/web\n").unwrap();
-    assert_eq!(mark.object.as_deref(), Some("default/web"));
-    let of_earlier_version = Mark::read("a-1 2026-01-31T12:00:00Z\n").unwrap();
-    assert!(mark.is_of_same(&of_earlier_version));
-    let later = Mark::read("a-1 2026-01-31T12:00:01Z").unwrap();
-    assert!(!mark.is_of_same(&later));
+    let marker = Marker::read("a-1 2026-01-31T12:00:00Z default/web\n").unwrap();
+    assert_eq!(marker.object.as_deref(), Some("default/web"));
+    let of_earlier_version = Marker::read("a-1 2026-01-31T12:00:00Z\n").unwrap();
+    assert!(marker.is_same_installation(&of_earlier_version));
+    let later = Marker::read("a-1 2026-01-31T12:00:01Z").unwrap();
+    assert!(!marker.is_same_installation(&later));
     for other in ["", "a", "a b", "root:x:0 2026-01-31T12:00:00Z"] {
-        assert_eq!(Mark::read(other), None, "{other}");
+        assert_eq!(Marker::read(other), None, "{other}");
     }
 }
 

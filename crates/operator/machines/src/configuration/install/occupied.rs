@@ -14,26 +14,26 @@ use nico_api::machine::conditions::HARDWARE_INSPECTED;
 use nico_api::{Machine, NixosConfiguration};
 use serde_json::{Map, Value};
 
-use super::disks::{Disk, Disks, Mark, System};
-use super::{describe_disk, repeat_wish, written};
+use super::disks::{Disk, Disks, Marker, System};
+use super::{describe_disk, format_time, repeat_annotation};
 
 /// An error for disks that may only be erased on explicit request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{}, and spec.fullInstall would erase it; nothing was changed. To keep an existing NixOS \
      installation, set spec.fullInstall to false; to erase the disk, annotate this object with \
-     {REPEAT_FULL_INSTALL}={wish}",
+     {REPEAT_FULL_INSTALL}={annotation}",
     disks.join("; ")
 )]
 pub(in super::super) struct Occupied {
     /// One description for each installation that was found.
     disks: Vec<String>,
     /// The annotation value that permits the installation: the time of the newest finding.
-    wish: String,
+    annotation: String,
 }
 
 /// The inputs of [`check`] other than the disk findings.
-pub(in super::super) struct Circumstances<'a, N> {
+pub(in super::super) struct CheckInput<'a, N> {
     pub(in super::super) configuration: &'a NixosConfiguration,
     pub(in super::super) machine: &'a Machine,
     /// Freshly gathered facts.
@@ -48,47 +48,46 @@ pub(in super::super) struct Circumstances<'a, N> {
 /// # Errors
 /// Returns [`Occupied`] if a protected installation exists, unless the annotation matches the time
 /// of the newest one.
-pub(in super::super) fn check<N>(
-    seen: &Disks,
-    circumstances: &Circumstances<'_, N>,
-) -> Result<(), Occupied>
+pub(in super::super) fn check<N>(seen: &Disks, input: &CheckInput<'_, N>) -> Result<(), Occupied>
 where
     N: Fn(&str) -> Option<String>,
 {
     let mut found: Vec<(Timestamp, String)> = Vec::new();
-    let first_look = first_look(circumstances.machine);
-    let booted = circumstances.now - SignedDuration::from_secs(seen.uptime);
+    let first_probe = first_probe(input.machine);
+    let booted = input.now - SignedDuration::from_secs(seen.uptime);
     for disk in &seen.disks {
-        let named = named(disk, circumstances.facts);
-        for (changed, mark) in &disk.marks {
+        let disk_name = disk_name(disk, input.facts);
+        for (changed, marker) in &disk.markers {
             let system = disk.systems.first().map(|system| system.name.as_str());
-            let who = installer(mark.as_ref(), circumstances);
-            let since = mark.as_ref().and_then(|mark| mark.began.parse().ok());
+            let owner = installer(marker.as_ref(), input);
+            let since = marker
+                .as_ref()
+                .and_then(|marker| marker.started_at.parse().ok());
             let since = since.unwrap_or(*changed);
             found.push((
                 since,
                 format!(
-                    "{named} has {}, which {who} installed at {}",
+                    "{disk_name} has {}, which {owner} installed at {}",
                     system.unwrap_or("a system"),
-                    written(&Time(since))
+                    format_time(&Time(since))
                 ),
             ));
         }
-        if !disk.marks.is_empty() {
+        if !disk.markers.is_empty() {
             continue;
         }
         for system in &disk.systems {
-            if let Some(first) = first_look
+            if let Some(first) = first_probe
                 && is_new(system, disk, first, booted)
             {
                 found.push((
                     system.since,
                     format!(
-                        "{named} has {}, which was installed at {}, after this machine was \
+                        "{disk_name} has {}, which was installed at {}, after this machine was \
                          first probed ({})",
                         system.name,
-                        written(&Time(system.since)),
-                        written(&Time(first)),
+                        format_time(&Time(system.since)),
+                        format_time(&Time(first)),
                     ),
                 ));
             }
@@ -97,16 +96,16 @@ where
     let Some(newest) = found.iter().map(|(since, _)| *since).max() else {
         return Ok(());
     };
-    let wish = written(&Time(newest));
-    if repeat_wish(circumstances.configuration) == Some(wish.as_str()) {
+    let annotation = format_time(&Time(newest));
+    if repeat_annotation(input.configuration) == Some(annotation.as_str()) {
         return Ok(());
     }
     let disks = found.into_iter().map(|(_, sentence)| sentence).collect();
-    Err(Occupied { disks, wish })
+    Err(Occupied { disks, annotation })
 }
 
 /// Returns the time at which the machine's facts were first gathered.
-fn first_look(machine: &Machine) -> Option<Timestamp> {
+fn first_probe(machine: &Machine) -> Option<Timestamp> {
     let conditions = &machine.status.as_ref()?.conditions;
     condition::find(conditions, HARDWARE_INSPECTED)
         .filter(|inspected| inspected.status == "True")
@@ -115,18 +114,19 @@ fn first_look(machine: &Machine) -> Option<Timestamp> {
 
 /// Returns whether a system was installed after the first probe. A system that has been running
 /// since before that probe is never new, even if a wrong clock gave it a later installation time.
-fn is_new(system: &System, disk: &Disk, first_look: Timestamp, booted: Timestamp) -> bool {
+fn is_new(system: &System, disk: &Disk, first_probe: Timestamp, booted: Timestamp) -> bool {
     let runs = |other: &System| other.runs && other.since == system.since;
-    let was_seen = disk.systems.iter().any(runs) && booted <= first_look;
-    system.since > first_look && !was_seen
+    let was_seen = disk.systems.iter().any(runs) && booted <= first_probe;
+    system.since > first_probe && !was_seen
 }
 
-fn named(disk: &Disk, facts: &Map<String, Value>) -> String {
+fn disk_name(disk: &Disk, facts: &Map<String, Value>) -> String {
     let known = facts
         .get("storage")
         .and_then(|storage| storage.get("disks")?.as_array());
-    let is_it = |known: &&Value| known.get("name").and_then(Value::as_str) == Some(&disk.name);
-    match known.into_iter().flatten().find(is_it) {
+    let is_same_disk =
+        |known: &&Value| known.get("name").and_then(Value::as_str) == Some(&disk.name);
+    match known.into_iter().flatten().find(is_same_disk) {
         Some(known) => format!("the disk {}", describe_disk(known)),
         None if disk.name.is_empty() => "the disk of the running system".to_owned(),
         None => format!("the disk {}", disk.name),
@@ -134,24 +134,24 @@ fn named(disk: &Disk, facts: &Map<String, Value>) -> String {
 }
 
 /// Describes who installed a disk, according to its marker.
-fn installer<N>(mark: Option<&Mark>, circumstances: &Circumstances<'_, N>) -> String
+fn installer<N>(marker: Option<&Marker>, input: &CheckInput<'_, N>) -> String
 where
     N: Fn(&str) -> Option<String>,
 {
-    let Some(mark) = mark else {
+    let Some(marker) = marker else {
         return "NICO (its marker /var/lib/nio/installation cannot be read)".to_owned();
     };
-    let me = circumstances.configuration;
-    if me.uid().as_deref() == Some(mark.uid.as_str()) {
+    let me = input.configuration;
+    if me.uid().as_deref() == Some(marker.uid.as_str()) {
         return "this object (whose status has since been lost)".to_owned();
     }
-    let name = mark.object.clone();
-    match name.or_else(|| (circumstances.name_of)(&mark.uid)) {
+    let name = marker.object.clone();
+    match name.or_else(|| (input.name_of)(&marker.uid)) {
         Some(name) if name == full_name(me) => {
             format!("an earlier NixosConfiguration {name}")
         }
         Some(name) => format!("NixosConfiguration {name}"),
-        None => format!("a NixosConfiguration with the uid {}", mark.uid),
+        None => format!("a NixosConfiguration with the uid {}", marker.uid),
     }
 }
 
@@ -178,8 +178,8 @@ mod tests {
     }
 
     /// Returns a Machine that was first probed at the given time.
-    fn machine(first_look: Option<Timestamp>) -> Machine {
-        let inspected = first_look.map(|time| Condition {
+    fn machine(first_probe: Option<Timestamp>) -> Machine {
+        let inspected = first_probe.map(|time| Condition {
             type_: HARDWARE_INSPECTED.to_owned(),
             status: "True".to_owned(),
             last_transition_time: Time(time),
@@ -197,31 +197,36 @@ mod tests {
         }
     }
 
-    fn web(wish: Option<&str>) -> NixosConfiguration {
+    fn web(annotation: Option<&str>) -> NixosConfiguration {
         let mut web = NixosConfiguration::new("web", nico_api::NixosConfigurationSpec::default());
         web.metadata.namespace = Some("default".to_owned());
         web.metadata.uid = Some(UID.to_owned());
-        let wish = wish.map(|wish| (REPEAT_FULL_INSTALL.to_owned(), wish.to_owned()));
-        web.metadata.annotations = Some(wish.into_iter().collect());
+        let annotation =
+            annotation.map(|annotation| (REPEAT_FULL_INSTALL.to_owned(), annotation.to_owned()));
+        web.metadata.annotations = Some(annotation.into_iter().collect());
         web
     }
 
     /// Returns the error for this script output, checked at 12:00 on a machine with one hour of
     /// uptime.
-    fn said(printed: &str, first_look: Option<i64>, wish: Option<&str>) -> Option<String> {
+    fn refusal(
+        printed: &str,
+        first_probe: Option<i64>,
+        annotation: Option<&str>,
+    ) -> Option<String> {
         let facts = json!({"storage": {"disks": [{
             "name": "sda", "sizeBytes": 512_110_190_592_u64, "model": "Samsung", "serial": "S6",
         }]}});
-        let circumstances = Circumstances {
-            configuration: &web(wish),
-            machine: &machine(first_look.map(at)),
+        let input = CheckInput {
+            configuration: &web(annotation),
+            machine: &machine(first_probe.map(at)),
             facts: facts.as_object().unwrap(),
             name_of: |uid: &str| (uid == "known").then(|| "default/old".to_owned()),
             now: at(12),
         };
         let printed = format!("uptime\t{HOUR}\n{printed}end\n");
         let seen = Disks::read(printed.as_bytes()).unwrap();
-        let checked = check(&seen, &circumstances);
+        let checked = check(&seen, &input);
         checked.err().map(|error| error.to_string())
     }
 
@@ -230,7 +235,7 @@ mod tests {
         format!("system\tsda\t{}\t{state}\t{name}\n", at(since).as_second())
     }
 
-    fn mark(content: &str) -> String {
+    fn marker(content: &str) -> String {
         let nixos = system("NixOS 25.05", 1, false);
         format!("{nixos}mark\tsda\t{}\t{content}\n", at(2).as_second())
     }
@@ -266,18 +271,18 @@ mod tests {
         ];
         for (content, expected) in cases {
             // The result is the same for a machine that was never probed.
-            for first_look in [None, Some(0), Some(11)] {
-                let said = said(&mark(&content), first_look, None).unwrap();
-                assert!(said.contains(expected), "{said}");
+            for first_probe in [None, Some(0), Some(11)] {
+                let message = refusal(&marker(&content), first_probe, None).unwrap();
+                assert!(message.contains(expected), "{message}");
                 let disk = "the disk sda 512 GB Samsung serial S6 has NixOS 25.05, which ";
-                assert!(said.starts_with(disk), "{said}");
+                assert!(message.starts_with(disk), "{message}");
             }
         }
     }
 
     #[test]
     fn the_annotation_must_match_the_newest_installation() {
-        let one = mark("a 2026-01-31T01:00:00Z lab/db");
+        let one = marker("a 2026-01-31T01:00:00Z lab/db");
         let two = format!("{one}mark\tsdb\t0\tb 2026-01-31T03:00:00Z lab/db\n");
         let (first, second) = ("2026-01-31T01:00:00Z", "2026-01-31T03:00:00Z");
         let table = [
@@ -288,19 +293,23 @@ mod tests {
             (&two, Some(first), Some(second)),
             (&two, Some(second), None),
         ];
-        for (printed, wish, advised) in table {
-            let said = said(printed, None, wish);
+        for (printed, annotation, advised) in table {
+            let message = refusal(printed, None, annotation);
             let expected = advised.map(|value| format!("repeat-full-install={value}"));
-            assert_eq!(said.is_some(), expected.is_some(), "{wish:?}: {said:?}");
-            if let (Some(said), Some(expected)) = (said, expected) {
-                assert!(said.ends_with(&expected), "{said}");
+            assert_eq!(
+                message.is_some(),
+                expected.is_some(),
+                "{annotation:?}: {message:?}"
+            );
+            if let (Some(message), Some(expected)) = (message, expected) {
+                assert!(message.ends_with(&expected), "{message}");
             }
         }
     }
 
     #[test]
     fn a_foreign_system_is_erased_unless_installed_after_the_first_probe() {
-        let (runs, lies) = (true, false);
+        let (runs, is_not_running) = (true, false);
         // The machine booted at 11 o'clock.
         let table = [
             ("never probed", None, 9, runs, false),
@@ -309,11 +318,11 @@ mod tests {
                 "installed before the first probe, booted from an installer",
                 Some(10),
                 9,
-                lies,
+                is_not_running,
                 false,
             ),
             ("installed since", Some(8), 9, runs, true),
-            ("installed since, by hand", Some(8), 9, lies, true),
+            ("installed since, by hand", Some(8), 9, is_not_running, true),
             (
                 "running since before the first probe, with a wrong clock",
                 Some(11),
@@ -322,33 +331,33 @@ mod tests {
                 false,
             ),
         ];
-        for (what, first_look, since, runs, is_kept) in table {
-            let said = said(
+        for (what, first_probe, since, runs, is_kept) in table {
+            let message = refusal(
                 &system("Debian GNU/Linux 12", since, runs),
-                first_look,
+                first_probe,
                 None,
             );
-            assert_eq!(said.is_some(), is_kept, "{what}: {said:?}");
+            assert_eq!(message.is_some(), is_kept, "{what}: {message:?}");
         }
-        let said = said(&system("Debian GNU/Linux 12", 9, true), Some(8), None).unwrap();
+        let message = refusal(&system("Debian GNU/Linux 12", 9, true), Some(8), None).unwrap();
         assert!(
-            said.contains(
+            message.contains(
                 "has Debian GNU/Linux 12, which was installed at 2026-01-31T09:00:00Z, after \
                  this machine was first probed (2026-01-31T08:00:00Z)"
             ),
-            "{said}"
+            "{message}"
         );
         assert!(
-            said.ends_with("repeat-full-install=2026-01-31T09:00:00Z"),
-            "{said}"
+            message.ends_with("repeat-full-install=2026-01-31T09:00:00Z"),
+            "{message}"
         );
     }
 
     #[test]
-    fn blank_disks_may_be_wiped() {
-        assert_eq!(said("", Some(1), None), None);
+    fn blank_disks_may_be_erased() {
+        assert_eq!(refusal("", Some(1), None), None);
         assert_eq!(
-            said("unseen\tsda\tsda1\tcrypto_LUKS\n", Some(1), None),
+            refusal("unseen\tsda\tsda1\tcrypto_LUKS\n", Some(1), None),
             None
         );
     }

@@ -12,17 +12,19 @@ use nico_api::labels::{CLUSTER, FORCE_REMOVE, ROLE};
 use nico_api::nixos_configuration::Outcome;
 use nico_api::{Machine, NixosConfiguration};
 
+use super::super::desired::Purpose;
 use super::super::observe::{Observed, has_finalizer};
 use super::super::progress::touched_the_host;
-use super::super::wanted::Purpose;
-use super::{Action, Plan, Rhythm, attempt, blocked, is_of, progress, ready_to_start, status};
+use super::{
+    Action, Plan, RequeuePolicy, attempt, blocked, is_attempt_for, progress, ready_to_start, status,
+};
 use crate::claim::Holder;
 
 /// Plans the actions for a configuration that is being deleted and still has the finalizer.
-pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan {
+pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
     let touched = status(configuration).is_some_and(touched_the_host);
-    let (Some(machine), Holder::Me) = (&observed.machine, &observed.holder) else {
+    let (Some(machine), Holder::This) = (&observed.machine, &observed.holder) else {
         let is_abandoned = touched && observed.machine.is_none();
         let report = is_abandoned.then_some(Action::ReportAbandonedHost);
         return Plan::of(
@@ -33,8 +35,8 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
         );
     };
     let purpose = Purpose::Remove;
-    let release = |left_behind: Option<String>| {
-        let give_back = if touched && left_behind.is_none() && is_of_cluster(configuration) {
+    let finish = |left_behind: Option<String>| {
+        let release = if touched && left_behind.is_none() && is_cluster_member(configuration) {
             Action::Leave {
                 machine: machine.clone(),
                 progress: Box::new(progress(configuration, purpose)),
@@ -45,11 +47,11 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
                 left_behind,
             }
         };
-        Plan::of(vec![give_back, Action::RemoveFinalizer])
+        Plan::of(vec![release, Action::RemoveFinalizer])
     };
     if is_forced(configuration) {
         let name = configuration.name_any();
-        return release(touched.then(|| {
+        return finish(touched.then(|| {
             format!(
                 "NixosConfiguration {name} was removed by force; its system is still on the host"
             )
@@ -65,8 +67,8 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
             requeue: Some(Duration::ZERO),
         };
     }
-    if !touched || observed.wanted.is_none() {
-        let mut plan = release(None);
+    if !touched || observed.desired.is_none() {
+        let mut plan = finish(None);
         if status(configuration).is_some_and(|status| !status.host_files.is_empty()) {
             let remove = Action::RemoveFiles {
                 machine: machine.clone(),
@@ -76,26 +78,28 @@ pub(super) fn plan(observed: &Observed, rhythm: &Rhythm, now: Timestamp) -> Plan
         }
         return plan;
     }
-    let wanted = match ready_to_start(observed, purpose) {
-        Ok((_, wanted)) => wanted,
-        Err(obstacle) => return blocked(observed, purpose, &obstacle, rhythm, now),
+    let desired = match ready_to_start(observed, purpose) {
+        Ok((_, desired)) => desired,
+        Err(blocker) => return blocked(observed, purpose, &blocker, policy, now),
     };
     let progress = progress(configuration, purpose);
     let last = progress.status().last_attempt.as_ref();
-    if last.is_some_and(|last| is_of(last, wanted) && last.outcome == Some(Outcome::Succeeded)) {
-        return release(None);
+    if last.is_some_and(|last| {
+        is_attempt_for(last, desired) && last.outcome == Some(Outcome::Succeeded)
+    }) {
+        return finish(None);
     }
-    let mut plan = attempt(observed, machine, wanted, progress, rhythm, now);
+    let mut plan = attempt(observed, machine, desired, progress, policy, now);
     if plan
         .actions
         .iter()
         .any(|action| matches!(action, Action::Apply(_)))
     {
         // Stop Kubernetes again, because a reboot would have allowed it to start.
-        if leads_a_cluster(configuration) {
+        if is_control_plane(configuration) {
             plan.actions.insert(0, stop);
         }
-        plan.actions.extend(release(None).actions);
+        plan.actions.extend(finish(None).actions);
     }
     plan
 }
@@ -109,20 +113,20 @@ pub(in super::super) fn stops_kubernetes_first(
     let status = status(configuration);
     configuration.metadata.deletion_timestamp.is_some()
         && has_finalizer(configuration)
-        && leads_a_cluster(configuration)
+        && is_control_plane(configuration)
         && !is_forced(configuration)
         && !machine.spec.maintenance
         && status.is_some_and(touched_the_host)
         && status.and_then(|status| status.kubernetes_stopped) != Some(true)
 }
 
-fn is_of_cluster(configuration: &NixosConfiguration) -> bool {
+fn is_cluster_member(configuration: &NixosConfiguration) -> bool {
     configuration.labels().contains_key(CLUSTER)
 }
 
-fn leads_a_cluster(configuration: &NixosConfiguration) -> bool {
+fn is_control_plane(configuration: &NixosConfiguration) -> bool {
     let role = configuration.labels().get(ROLE);
-    is_of_cluster(configuration) && role.is_some_and(|role| role == "control-plane")
+    is_cluster_member(configuration) && role.is_some_and(|role| role == "control-plane")
 }
 
 fn is_forced(configuration: &NixosConfiguration) -> bool {

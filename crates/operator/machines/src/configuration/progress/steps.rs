@@ -21,7 +21,7 @@ pub(super) fn condition_of(step: Step) -> &'static str {
 }
 
 /// Returns the reason for the condition of a completed step.
-pub(super) fn success_of(kind: &str) -> ConfigurationReason {
+pub(super) fn success_reason(kind: &str) -> ConfigurationReason {
     match kind {
         SOURCE_READY => ConfigurationReason::Resolved,
         EVALUATED => ConfigurationReason::Evaluated,
@@ -32,7 +32,7 @@ pub(super) fn success_of(kind: &str) -> ConfigurationReason {
 }
 
 /// Returns the message for a step in progress.
-pub(super) fn doing(step: Step) -> &'static str {
+pub(super) fn progress_message(step: Step) -> &'static str {
     match step {
         Step::Source => "fetching the commit",
         Step::Files => "adding the additional files",

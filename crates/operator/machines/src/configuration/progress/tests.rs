@@ -1,19 +1,19 @@
 use nico_api::NixosConfiguration;
 use nico_git::Credentials;
 
+use super::super::desired::Request;
 use super::super::files::Files;
-use super::super::wanted::Request;
 use super::*;
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn wanted() -> Wanted {
+fn desired() -> Desired {
     let mut configuration = NixosConfiguration::default();
     configuration.spec.git_repo = Some("https://git.example/a.git".to_owned());
     configuration.spec.flake = "#web".to_owned();
-    Wanted::new(
+    Desired::new(
         &configuration,
         Request::read(&configuration, Purpose::Install).unwrap(),
         Credentials::Anonymous,
@@ -24,7 +24,7 @@ fn wanted() -> Wanted {
 
 fn started() -> Progress {
     let mut progress = Progress::of(None, Some(3), "m", Purpose::Install);
-    progress.start(&wanted(), at(100), 0, at(100));
+    progress.start(&desired(), at(100), 0, at(100));
     progress
 }
 
@@ -75,7 +75,7 @@ fn the_host_counts_as_touched_once_activation_starts() {
     progress.enter(Step::Activate, at(101));
     assert!(touched_the_host(progress.status()));
     // A later attempt that stops earlier does not reset this.
-    progress.start(&wanted(), at(200), 0, at(200));
+    progress.start(&desired(), at(200), 0, at(200));
     assert!(touched_the_host(progress.status()));
 }
 
@@ -103,11 +103,11 @@ fn a_failure_shows_in_its_step_and_in_ready_and_is_counted() {
 fn a_rollback_is_reported_in_the_activated_condition_from_any_step() {
     let mut progress = started();
     for (step, rollbacks) in [(Step::Confirm, 1), (Step::Copy, 2)] {
-        progress.start(&wanted(), at(100), 0, at(100));
+        progress.start(&desired(), at(100), 0, at(100));
         progress.enter(step, at(101));
         let failure = Failure {
             reason: ConfigurationReason::RolledBack,
-            message: "nobody confirmed it".to_owned(),
+            message: "the activation was not confirmed".to_owned(),
             category: Category::Transient,
             is_rolled_back: true,
         };
@@ -123,13 +123,16 @@ fn a_rollback_is_reported_in_the_activated_condition_from_any_step() {
 #[test]
 fn a_success_updates_all_status_fields() {
     let mut progress = started();
-    progress.succeed(&wanted(), &applied(), at(110));
+    progress.succeed(&desired(), &applied(), at(110));
     assert!(shown(&progress).iter().all(|line| line.contains("=True")));
     let status = progress.status();
     assert_eq!(status.observed_generation, Some(3));
     assert_eq!(status.generation, Some(7));
     assert_eq!(status.applied_commit, Some("a".repeat(40)));
-    assert_eq!(status.configuration_hash, Some(wanted().configuration_hash));
+    assert_eq!(
+        status.configuration_hash,
+        Some(desired().configuration_hash)
+    );
 }
 
 #[test]
@@ -144,7 +147,7 @@ fn activation_warnings_stay_in_the_messages_until_a_reboot() {
         remark: Some("data.mount still fails".to_owned()),
         ..applied()
     };
-    progress.succeed(&wanted(), &applied, at(110));
+    progress.succeed(&desired(), &applied, at(110));
     let message = |progress: &Progress, kind| {
         let found = condition::find(&progress.status.conditions, kind);
         found.unwrap().message.clone()
@@ -171,18 +174,18 @@ fn the_host_counts_as_touched_once_the_installation_starts() {
     let mut progress = started();
     progress.enter(Step::Install, at(101));
     assert!(!touched_the_host(progress.status()));
-    progress.install_begins(at(102), "memory 2000 MB, disks vda");
+    progress.install_started(at(102), "memory 2000 MB, disks vda");
     assert!(touched_the_host(progress.status()));
     assert_eq!(progress.status().full_disk_install_completed, Some(false));
-    progress.start(&wanted(), at(200), 0, at(200));
-    let began = progress.status().full_install_started_time.as_ref();
-    assert_eq!(began.map(|time| time.0), Some(at(102)));
+    progress.start(&desired(), at(200), 0, at(200));
+    let started_at = progress.status().full_install_started_time.as_ref();
+    assert_eq!(started_at.map(|time| time.0), Some(at(102)));
 }
 
 #[test]
 fn the_status_of_another_machine_is_discarded() {
     let mut progress = started();
-    progress.succeed(&wanted(), &applied(), at(110));
+    progress.succeed(&desired(), &applied(), at(110));
     let same = Progress::of(Some(progress.status()), Some(4), "m", Purpose::Install);
     assert!(touched_the_host(same.status()));
     let other = Progress::of(Some(progress.status()), Some(4), "n", Purpose::Install);

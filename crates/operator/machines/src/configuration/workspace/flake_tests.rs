@@ -4,6 +4,7 @@ use std::process::Command;
 
 use nico_api::names::{CommitId, StorePath};
 use nico_git::Credentials;
+use nico_process::Redactor;
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 
@@ -11,7 +12,6 @@ use super::*;
 use crate::git::tests::{Origin, git_is_missing, open, settings};
 use crate::nix::tests::{nix_in, nix_is_missing};
 use crate::nix::{Nix, Provenance, Tree};
-use crate::program::Redactor;
 
 /// A flake whose derivation depends on all of its source metadata.
 const FLAKE: &str = r#"{ outputs = { self }: {
@@ -118,13 +118,13 @@ async fn additional_files_do_not_change_the_revision_or_its_time() {
     let Some(fixture) = Fixture::new() else {
         return;
     };
-    let told = "{ outputs = { self }: {
+    let flake = "{ outputs = { self }: {
       nixosConfigurations.web.config.system.build.toplevel = derivation {
         name = \"${self.shortRev}-${self.lastModifiedDate}-${builtins.readFile ./added}\";
         system = \"x86_64-linux\"; builder = \"/bin/sh\";
       };
     }; }";
-    fs::write(fixture.origin.0.path().join("flake.nix"), told).unwrap();
+    fs::write(fixture.origin.0.path().join("flake.nix"), flake).unwrap();
     let commit = fixture.origin.commit_at("one", "2024-02-03T04:05:06Z");
     let added = File {
         path: "added".to_owned(),

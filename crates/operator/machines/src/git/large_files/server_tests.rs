@@ -60,7 +60,7 @@ impl Fixture {
 }
 
 /// Writes a pointer file into a repository and returns its object ID.
-fn point(origin: &Origin, path: &str, content: &str) -> String {
+fn write_pointer(origin: &Origin, path: &str, content: &str) -> String {
     let object = hexadecimal(&Sha256::digest(content));
     let size = content.len();
     let pointer = format!("{}\noid sha256:{object}\nsize {size}\n", VERSIONS[0]);
@@ -83,13 +83,13 @@ async fn content_is_fetched_once_with_the_credentials_of_the_repository() {
     };
     let path = fixture.origin.0.path();
     fs::write(path.join(".gitattributes"), "*.bin filter=lfs -text\n").unwrap();
-    let object = point(&fixture.origin, "dir/a b.bin", "large");
+    let object = write_pointer(&fixture.origin, "dir/a b.bin", "large");
     upload(&path.join(".git"), &object, "large");
     // This pointer has no `filter=lfs` attribute.
-    point(&fixture.origin, "unmarked", "large");
+    write_pointer(&fixture.origin, "unmarked", "large");
     let executable = fs::Permissions::from_mode(0o755);
     fs::set_permissions(path.join("unmarked"), executable).unwrap();
-    point(&fixture.origin, "empty", "");
+    write_pointer(&fixture.origin, "empty", "");
     let commit = fixture.origin.commit("pointers");
     assert_eq!(fixture.read(&commit, "empty").await.unwrap(), "");
     for file in ["dir/a b.bin", "unmarked", "dir/a b.bin"] {
@@ -106,17 +106,17 @@ async fn missing_content_is_reported_with_a_hint() {
     let Some(fixture) = Fixture::new().await else {
         return;
     };
-    point(&fixture.origin, "forgotten.bin", "large");
+    write_pointer(&fixture.origin, "forgotten.bin", "large");
     let commit = fixture.origin.commit("a pointer");
     let error = fixture.read(&commit, "forgotten.bin").await.unwrap_err();
-    let said = error.to_string();
+    let message = error.to_string();
     assert!(
-        said.contains("cannot fetch forgotten.bin of http"),
-        "{said}"
+        message.contains("cannot fetch forgotten.bin of http"),
+        "{message}"
     );
-    assert!(said.contains("git lfs push"), "{said}");
+    assert!(message.contains("git lfs push"), "{message}");
     let url = fixture.server.url(".git");
-    assert!(said.contains(&url), "{said}");
+    assert!(message.contains(&url), "{message}");
 
     // With `-filter`, the pointer is kept as text, for example in documentation about LFS.
     let attributes = fixture.origin.0.path().join(".gitattributes");
@@ -132,7 +132,7 @@ async fn a_separate_lfs_server_gets_no_credentials() {
         return;
     };
     let elsewhere = TempDir::new().unwrap();
-    let object = point(&fixture.origin, "file.bin", "large");
+    let object = write_pointer(&fixture.origin, "file.bin", "large");
     upload(&elsewhere.path().join("store"), &object, "large");
     for (login, is_fetched) in [(Some(LOGIN), false), (None, true)] {
         let other = GitServer::start(elsewhere.path(), login).await.unwrap();
@@ -155,7 +155,7 @@ async fn lfsconfig_cannot_point_to_local_files_of_the_operator() {
         allow_file_urls: false,
         ..settings(fixture.directory.path())
     });
-    point(&fixture.origin, "file.bin", "large");
+    write_pointer(&fixture.origin, "file.bin", "large");
     let config = "[lfs]\n\turl = file:///etc\n";
     fs::write(fixture.origin.0.path().join(".lfsconfig"), config).unwrap();
     let commit = fixture.origin.commit("a file URL");

@@ -27,7 +27,7 @@ fn machine() -> Machine {
     machine
 }
 
-fn answer(facts: Option<Result<&str, &str>>) -> Observed {
+fn successful_probe(facts: Option<Result<&str, &str>>) -> Observed {
     let scan = facts.map(|facts| Scan {
         facts: facts
             .map(|id| {
@@ -45,12 +45,12 @@ fn answer(facts: Option<Result<&str, &str>>) -> Observed {
             jump_host_keys: vec![],
             trusted: vec!["SHA256:one".to_owned()],
             scan,
-            remains: None,
+            leftovers: None,
         }),
     }
 }
 
-fn no_answer(reason: MachineReason) -> Observed {
+fn failed_probe(reason: MachineReason) -> Observed {
     Observed {
         contact: Err(Failure {
             reason,
@@ -114,7 +114,7 @@ fn reason<'a>(machine: &'a Machine, kind: &str) -> &'a str {
 }
 
 fn known() -> Machine {
-    after(machine(), &answer(Some(Ok("nixos"))), at(0))
+    after(machine(), &successful_probe(Some(Ok("nixos"))), at(0))
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn each_failure_has_its_own_reason() {
         MachineReason::AuthenticationFailed,
         MachineReason::MissingCredentials,
     ] {
-        let machine = after(machine(), &no_answer(failure), at(0));
+        let machine = after(machine(), &failed_probe(failure), at(0));
         assert_eq!(reason(&machine, REACHABLE), failure.as_str());
         assert_eq!(reason(&machine, READY), "NotReachable");
         assert_eq!(
@@ -156,11 +156,11 @@ fn each_failure_has_its_own_reason() {
 
 #[test]
 fn one_failed_probe_shows_in_reachable_and_leaves_the_machine_discoverable() {
-    let machine = after(known(), &no_answer(MachineReason::TimedOut), at(60));
+    let machine = after(known(), &failed_probe(MachineReason::TimedOut), at(60));
     assert!(machine.is_discoverable());
     assert_eq!(reason(&machine, REACHABLE), "TimedOut");
     assert_eq!(reason(&machine, READY), "Available");
-    let machine = after(machine, &no_answer(MachineReason::TimedOut), at(120));
+    let machine = after(machine, &failed_probe(MachineReason::TimedOut), at(120));
     assert!(!machine.is_discoverable());
     assert_eq!(reason(&machine, READY), "NotReachable");
 }
@@ -173,7 +173,7 @@ fn a_changed_host_key_and_rejected_credentials_get_no_grace_period() {
         MachineReason::MissingCredentials,
     ] {
         assert!(
-            !after(known(), &no_answer(failure), at(1)).is_discoverable(),
+            !after(known(), &failed_probe(failure), at(1)).is_discoverable(),
             "{failure}"
         );
     }
@@ -181,15 +181,15 @@ fn a_changed_host_key_and_rejected_credentials_get_no_grace_period() {
 
 #[test]
 fn a_machine_that_was_never_reached_gets_no_grace_period() {
-    let first = after(machine(), &no_answer(MachineReason::TimedOut), at(0));
-    assert!(!after(first, &no_answer(MachineReason::TimedOut), at(1)).is_discoverable());
+    let first = after(machine(), &failed_probe(MachineReason::TimedOut), at(0));
+    assert!(!after(first, &failed_probe(MachineReason::TimedOut), at(1)).is_discoverable());
 }
 
 #[test]
 fn the_grace_period_starts_at_the_last_success_in_memory() {
     let plan = plan(
         &known(),
-        &no_answer(MachineReason::TimedOut),
+        &failed_probe(MachineReason::TimedOut),
         Some(at(240)),
         at(300),
         INTERVALS,
@@ -202,14 +202,24 @@ fn the_grace_period_starts_at_the_last_success_in_memory() {
 #[test]
 fn nothing_is_written_while_nothing_changes() {
     let machine = known();
-    let again = plan(&machine, &answer(None), Some(at(0)), at(60), INTERVALS);
+    let again = plan(
+        &machine,
+        &successful_probe(None),
+        Some(at(0)),
+        at(60),
+        INTERVALS,
+    );
     assert_eq!(applied(&again), None);
     assert!(events(&again).is_empty());
 
-    let away = after(machine, &no_answer(MachineReason::HostKeyChanged), at(60));
+    let away = after(
+        machine,
+        &failed_probe(MachineReason::HostKeyChanged),
+        at(60),
+    );
     let still = plan(
         &away,
-        &no_answer(MachineReason::HostKeyChanged),
+        &failed_probe(MachineReason::HostKeyChanged),
         Some(at(0)),
         at(900),
         INTERVALS,
@@ -219,7 +229,13 @@ fn nothing_is_written_while_nothing_changes() {
 
 #[test]
 fn last_seen_time_is_refreshed_once_per_scan_interval() {
-    let plan = plan(&known(), &answer(None), Some(at(240)), at(300), INTERVALS);
+    let plan = plan(
+        &known(),
+        &successful_probe(None),
+        Some(at(240)),
+        at(300),
+        INTERVALS,
+    );
     let status = applied(&plan).expect("the time is old");
     assert_eq!(status.last_seen_time, Some(Time(at(300))));
     assert!(events(&plan).is_empty());
@@ -227,9 +243,15 @@ fn last_seen_time_is_refreshed_once_per_scan_interval() {
 
 #[test]
 fn events_are_published_when_reachability_changes() {
-    let refused = no_answer(MachineReason::ConnectionRefused);
+    let refused = failed_probe(MachineReason::ConnectionRefused);
     assert_eq!(
-        events(&plan(&machine(), &answer(None), None, at(0), INTERVALS)),
+        events(&plan(
+            &machine(),
+            &successful_probe(None),
+            None,
+            at(0),
+            INTERVALS
+        )),
         ["Connected"]
     );
     assert_eq!(
@@ -239,14 +261,24 @@ fn events_are_published_when_reachability_changes() {
     let away = after(known(), &refused, at(60));
     assert!(events(&plan(&away, &refused, None, at(120), INTERVALS)).is_empty());
     assert_eq!(
-        events(&plan(&away, &answer(None), None, at(120), INTERVALS)),
+        events(&plan(
+            &away,
+            &successful_probe(None),
+            None,
+            at(120),
+            INTERVALS
+        )),
         ["Connected"]
     );
 }
 
 #[test]
 fn a_failed_inspection_keeps_the_old_facts_and_reports_the_error() {
-    let machine = after(known(), &answer(Some(Err("awk: not found"))), at(300));
+    let machine = after(
+        known(),
+        &successful_probe(Some(Err("awk: not found"))),
+        at(300),
+    );
     assert_eq!(machine.fact("os.id"), Some(&json!("nixos")));
     assert_eq!(reason(&machine, HARDWARE_INSPECTED), "InspectionFailed");
     assert_eq!(reason(&machine, READY), "InspectionFailed");
@@ -263,14 +295,14 @@ fn a_failed_inspection_keeps_the_old_facts_and_reports_the_error() {
 fn facts_are_written_before_the_condition_that_announces_them() {
     let plan = plan(
         &machine(),
-        &answer(Some(Ok("nixos"))),
+        &successful_probe(Some(Ok("nixos"))),
         None,
         at(0),
         INTERVALS,
     );
-    let place = |wanted: fn(&Action) -> bool| plan.actions.iter().position(wanted);
-    let facts = place(|action| matches!(action, Action::ApplyFacts(..)));
-    let status = place(|action| matches!(action, Action::ApplyStatus(_)));
+    let position = |predicate: fn(&Action) -> bool| plan.actions.iter().position(predicate);
+    let facts = position(|action| matches!(action, Action::ApplyFacts(..)));
+    let status = position(|action| matches!(action, Action::ApplyStatus(_)));
     assert!(facts.is_some() && facts < status);
 }
 
@@ -278,7 +310,7 @@ fn facts_are_written_before_the_condition_that_announces_them() {
 fn maintenance_and_a_forced_removal_make_a_machine_unready() {
     let mut machine = machine();
     machine.spec.maintenance = true;
-    let machine = after(machine, &answer(Some(Ok("nixos"))), at(0));
+    let machine = after(machine, &successful_probe(Some(Ok("nixos"))), at(0));
     assert_eq!(reason(&machine, READY), "Maintenance");
     assert!(machine.is_discoverable());
 
@@ -293,8 +325,14 @@ fn maintenance_and_a_forced_removal_make_a_machine_unready() {
         None,
         at(0),
     );
-    let status =
-        applied(&plan(&machine, &answer(None), None, at(60), INTERVALS)).expect("it changes");
+    let status = applied(&plan(
+        &machine,
+        &successful_probe(None),
+        None,
+        at(60),
+        INTERVALS,
+    ))
+    .expect("it changes");
     let ready = condition::find(&status.conditions, READY).expect("the summary");
     assert_eq!(ready.reason, "RemovalForced");
 }
@@ -316,7 +354,7 @@ fn fields_and_conditions_of_other_controllers_are_not_applied() {
         None,
         at(0),
     );
-    let refused = no_answer(MachineReason::ConnectionRefused);
+    let refused = failed_probe(MachineReason::ConnectionRefused);
     let status = applied(&plan(&machine, &refused, None, at(600), INTERVALS)).expect("it changes");
     assert_eq!(status.has_configuration, None);
     assert_eq!(status.applied_configuration, None);
@@ -329,11 +367,11 @@ fn fields_and_conditions_of_other_controllers_are_not_applied() {
 
 #[test]
 fn the_host_key_is_pinned_before_the_status_is_written_unless_the_spec_names_it() {
-    let first = plan(&machine(), &answer(None), None, at(0), INTERVALS);
+    let first = plan(&machine(), &successful_probe(None), None, at(0), INTERVALS);
     assert!(matches!(first.actions.first(), Some(Action::PinHostKey(_))));
     let mut machine = machine();
     machine.spec.ssh_host_keys = vec!["ssh-ed25519 AAAA".to_owned()];
-    let named = plan(&machine, &answer(None), None, at(0), INTERVALS);
+    let named = plan(&machine, &successful_probe(None), None, at(0), INTERVALS);
     assert!(
         !named
             .actions
@@ -344,33 +382,33 @@ fn the_host_key_is_pinned_before_the_status_is_written_unless_the_spec_names_it(
 
 #[test]
 fn facts_are_gathered_when_missing_stale_failed_or_requested() {
-    let facts = |machine: &Machine, changed, now| questions(machine, changed, now, INTERVALS).facts;
+    let facts = |machine: &Machine, changed, now| options(machine, changed, now, INTERVALS).facts;
     assert!(facts(&machine(), false, at(0)));
     assert!(!facts(&known(), false, at(60)));
     assert!(facts(&known(), false, at(300)));
     assert!(facts(&known(), true, at(60)));
-    let failed = after(known(), &answer(Some(Err("no"))), at(60));
+    let failed = after(known(), &successful_probe(Some(Err("no"))), at(60));
     assert!(facts(&failed, false, at(120)));
 }
 
 #[test]
 fn a_success_with_a_future_timestamp_is_ignored() {
     let year = 365 * 24 * 3600;
-    let from_the_future = after(machine(), &answer(Some(Ok("nixos"))), at(year));
-    let refused = no_answer(MachineReason::TimedOut);
+    let from_the_future = after(machine(), &successful_probe(Some(Ok("nixos"))), at(year));
+    let refused = failed_probe(MachineReason::TimedOut);
     assert!(!after(from_the_future.clone(), &refused, at(0)).is_discoverable());
-    assert!(questions(&from_the_future, false, at(0), INTERVALS).facts);
-    let corrected = after(from_the_future, &answer(None), at(0));
+    assert!(options(&from_the_future, false, at(0), INTERVALS).facts);
+    let corrected = after(from_the_future, &successful_probe(None), at(0));
     let seen = corrected.status.and_then(|status| status.last_seen_time);
     assert_eq!(seen, Some(Time(at(0))));
 }
 
 fn observations() -> impl Strategy<Value = Observed> {
     prop_oneof![
-        Just(()).prop_map(|()| answer(None)),
-        "[a-z]{1,4}".prop_map(|id| answer(Some(Ok(&id)))),
-        Just(()).prop_map(|()| answer(Some(Err("no")))),
-        proptest::sample::select(MachineReason::ALL).prop_map(no_answer),
+        Just(()).prop_map(|()| successful_probe(None)),
+        "[a-z]{1,4}".prop_map(|id| successful_probe(Some(Ok(&id)))),
+        Just(()).prop_map(|()| successful_probe(Some(Err("no")))),
+        proptest::sample::select(MachineReason::ALL).prop_map(failed_probe),
     ]
 }
 
@@ -400,7 +438,7 @@ proptest! {
             now += wait;
             machine = after(machine, observed, at(now));
         }
-        let machine = after(machine, &no_answer(MachineReason::TimedOut), at(now + silence));
+        let machine = after(machine, &failed_probe(MachineReason::TimedOut), at(now + silence));
         prop_assert!(!machine.is_discoverable());
     }
 }

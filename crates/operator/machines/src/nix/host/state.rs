@@ -54,14 +54,14 @@ pub struct Record {
     /// Whether the failed system was kept because the host is an etcd member.
     pub is_kept_for_etcd: bool,
     /// The output of the activation up to the failure.
-    pub said: String,
+    pub output: String,
 }
 
 /// The state of an activation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordState {
     /// The guard is activating the system, or was killed while doing so.
-    Underway,
+    InProgress,
     /// The new system is running and waiting for a confirmation.
     Waiting,
     /// The new system was kept, with warnings to report.
@@ -116,7 +116,7 @@ impl Record {
     /// Describes the cause of the failure, for messages.
     pub fn describe(&self) -> String {
         let status = self.status.unwrap_or_default();
-        let why = match self.cause {
+        let cause = match self.cause {
             Some(Cause::NotConfirmed) => {
                 "the activation was not confirmed over a new SSH connection in time; check \
                  whether the configuration changes the network, firewall, sshd or \
@@ -150,7 +150,7 @@ impl Record {
             }
             None => "the host did not report a cause".to_owned(),
         };
-        self.with_words(why)
+        self.with_output(cause)
     }
 
     /// Describes an activation that failed and was not rolled back.
@@ -193,22 +193,22 @@ impl Record {
             return Some(failing);
         };
         let separator = if failing.is_empty() { "" } else { "; " };
-        Some(self.with_words(format!("{failing}{separator}{rest}")))
+        Some(self.with_output(format!("{failing}{separator}{rest}")))
     }
 
-    fn with_words(&self, text: String) -> String {
-        if self.said.is_empty() {
+    fn with_output(&self, text: String) -> String {
+        if self.output.is_empty() {
             text
         } else {
-            format!("{text}:\n{}", self.said)
+            format!("{text}:\n{}", self.output)
         }
     }
 }
 
 /// Parses the script's output. Missing and malformed values are treated as absent.
-pub(super) fn read(answer: &str) -> HostState {
+pub(super) fn read(stdout: &str) -> HostState {
     let fact = |name: &str| {
-        answer
+        stdout
             .lines()
             .filter_map(|line| line.split_once('='))
             .find(|(key, _)| *key == name)
@@ -230,7 +230,7 @@ pub(super) fn read(answer: &str) -> HostState {
         is_booting: fact("booting").is_some(),
         has_failed: fact("failed").is_some(),
         record: fact("record.attempt").and_then(|attempt| {
-            let said = answer
+            let output = stdout
                 .lines()
                 .filter_map(|line| line.strip_prefix("record.said="));
             Some(Record {
@@ -241,21 +241,21 @@ pub(super) fn read(answer: &str) -> HostState {
                     Some("kept") => RecordState::Kept,
                     Some("rolled-back") => RecordState::RolledBack,
                     Some("failed") => RecordState::Failed,
-                    _ => RecordState::Underway,
+                    _ => RecordState::InProgress,
                 },
                 cause: fact("record.cause").and_then(Cause::parse),
                 status: fact("record.status").and_then(|status| status.parse().ok()),
                 is_deferred: fact("record.deferred").is_some(),
-                failing: words(fact("record.failing")),
-                broken: words(fact("record.broken")),
+                failing: split_words(fact("record.failing")),
+                broken: split_words(fact("record.broken")),
                 is_kept_for_etcd: fact("record.stays") == Some("etcd"),
-                said: said.collect::<Vec<_>>().join("\n"),
+                output: output.collect::<Vec<_>>().join("\n"),
             })
         }),
     }
 }
 
-fn words(text: Option<&str>) -> Vec<String> {
+fn split_words(text: Option<&str>) -> Vec<String> {
     let words = text.unwrap_or_default().split_whitespace();
     words.map(str::to_owned).collect()
 }
@@ -303,19 +303,19 @@ mod tests {
     #[test]
     fn missing_and_malformed_values_are_absent() {
         assert_eq!(read(""), HostState::default());
-        let said = read("profile=\ncurrent=/etc\ngeneration=x\nreboot=\nrecord.attempt=1\n");
-        assert_eq!(said, HostState::default());
+        let output = read("profile=\ncurrent=/etc\ngeneration=x\nreboot=\nrecord.attempt=1\n");
+        assert_eq!(output, HostState::default());
     }
 
     #[test]
     fn all_fields_are_parsed() {
-        let answer = format!(
+        let stdout = format!(
             "boot=b\nprofile={NEW}\ncurrent={OLD}\ngeneration=42\nreboot=yes\n\
              files=sets/uid.1\nguard=running\n\
              record.attempt=uid.1\nrecord.system={NEW}\nrecord.state=rolled-back\n\
              record.cause=switch\nrecord.status=4\nrecord.said=one\nrecord.said=\nrecord.said=x=y\n"
         );
-        let state = read(&answer);
+        let state = read(&stdout);
         assert_eq!(state.boot.as_deref(), Some("b"));
         assert_eq!(state.generation, Some(42));
         assert_eq!(state.reboot_required, Some(true));

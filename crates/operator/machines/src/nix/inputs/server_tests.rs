@@ -71,9 +71,9 @@ async fn credentials_are_used_only_for_inputs_on_the_same_server() {
     let error = evaluate(&own, &other).await.unwrap_err();
     assert_eq!(other.lookups(), 0);
     assert_eq!(error.category(), Category::Waiting);
-    let said = error.to_string();
-    assert!(said.contains("credentialsRef"), "{said}");
+    let message = error.to_string();
+    assert!(message.contains("credentialsRef"), "{message}");
     let named = other.url("");
-    assert!(said.contains(named.trim_end_matches('/')), "{said}");
-    assert!(!said.contains(LOGIN.1), "{said}");
+    assert!(message.contains(named.trim_end_matches('/')), "{message}");
+    assert!(!message.contains(LOGIN.1), "{message}");
 }

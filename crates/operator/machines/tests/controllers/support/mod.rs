@@ -37,7 +37,7 @@ pub fn git_is_missing() -> bool {
 }
 
 /// Timeout for every wait, long enough for a machine that is busy with other tests.
-const DEADLINE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The management cluster and the operator's directory.
 pub struct Cluster {
@@ -246,17 +246,17 @@ impl Cluster {
     }
 
     /// Waits until a Machine's `Reachable` condition has this reason, and returns the condition.
-    pub async fn reachable(&self, name: &str, reason: &str) -> Condition {
+    pub async fn wait_for_reachable(&self, name: &str, reason: &str) -> Condition {
         let of = |machine: &Machine| {
             let status = machine.status.as_ref()?;
             condition::find(&status.conditions, REACHABLE).cloned()
         };
-        let is_it = |machine: &Machine| of(machine).is_some_and(|it| it.reason == reason);
-        of(&eventually(&self.machines(), name, is_it).await).unwrap()
+        let has_reason = |machine: &Machine| of(machine).is_some_and(|it| it.reason == reason);
+        of(&eventually(&self.machines(), name, has_reason).await).unwrap()
     }
 
     /// Waits until a configuration's `Ready` condition has this reason at the current generation.
-    pub async fn reason(&self, name: &str, reason: &str) -> NixosConfiguration {
+    pub async fn wait_for_reason(&self, name: &str, reason: &str) -> NixosConfiguration {
         eventually(&self.configurations(), name, |configuration| {
             let status = configuration.status.as_ref();
             let ready = status.and_then(|status| condition::find(&status.conditions, READY));
@@ -269,7 +269,7 @@ impl Cluster {
     }
 
     /// Waits until a configuration has this commit applied.
-    pub async fn commit(&self, name: &str, commit: &str) -> NixosConfiguration {
+    pub async fn wait_for_commit(&self, name: &str, commit: &str) -> NixosConfiguration {
         eventually(&self.configurations(), name, |configuration| {
             let status = configuration.status.as_ref();
             status.is_some_and(|status| {
@@ -315,14 +315,14 @@ pub fn message(configuration: &NixosConfiguration, kind: &str) -> String {
 }
 
 /// Waits until an object satisfies a predicate. On timeout, panics with its last state.
-pub async fn eventually<K>(api: &Api<K>, name: &str, is_right: impl Fn(&K) -> bool) -> K
+pub async fn eventually<K>(api: &Api<K>, name: &str, predicate: impl Fn(&K) -> bool) -> K
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
     let what = format!("{name} reaches the expected state");
-    nico_testbed::eventually(DEADLINE, &what, async || {
+    nico_testbed::eventually(TIMEOUT, &what, async || {
         match api.get_opt(name).await.unwrap() {
-            Some(object) if is_right(&object) => Ok(object),
+            Some(object) if predicate(&object) => Ok(object),
             other => Err(other),
         }
     })
@@ -330,12 +330,12 @@ where
 }
 
 /// Waits until an object is gone.
-pub async fn gone<K>(api: &Api<K>, name: &str)
+pub async fn wait_until_deleted<K>(api: &Api<K>, name: &str)
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
     let what = format!("{name} is gone");
-    nico_testbed::eventually(DEADLINE, &what, async || {
+    nico_testbed::eventually(TIMEOUT, &what, async || {
         match api.get_opt(name).await.unwrap() {
             None => Ok(()),
             Some(object) => Err(object),
@@ -430,7 +430,7 @@ impl Repository {
 }
 
 /// Polls a condition outside the cluster, and returns whether it became true before the timeout.
-pub async fn came(holds: impl Fn() -> bool) -> bool {
-    let look = async || if holds() { Ok(()) } else { Err(()) };
-    nico_testbed::within(DEADLINE, look).await.is_ok()
+pub async fn eventually_true(holds: impl Fn() -> bool) -> bool {
+    let check = async || if holds() { Ok(()) } else { Err(()) };
+    nico_testbed::within(TIMEOUT, check).await.is_ok()
 }

@@ -5,8 +5,8 @@ use nico_api::reason::ConfigurationReason;
 
 /// Returns the reason for a host problem that appears in `stderr`. Such problems are retried
 /// indefinitely, so the configuration recovers once the host is fixed.
-pub(super) fn of_the_host(said: &str) -> Option<ConfigurationReason> {
-    const SIGNS: &[(&str, ConfigurationReason)] = &[
+pub(super) fn classify(stderr: &str) -> Option<ConfigurationReason> {
+    const PATTERNS: &[(&str, ConfigurationReason)] = &[
         ("no space left on device", ConfigurationReason::HostDiskFull),
         ("disk quota exceeded", ConfigurationReason::HostDiskFull),
         (
@@ -25,9 +25,11 @@ pub(super) fn of_the_host(said: &str) -> Option<ConfigurationReason> {
         ("readonly database", ConfigurationReason::HostReadOnly),
         ("sudo:", ConfigurationReason::RootRequired),
     ];
-    let said = said.to_lowercase();
-    let sign = SIGNS.iter().find(|(words, _)| said.contains(words));
-    sign.map(|(_, reason)| *reason)
+    let stderr = stderr.to_lowercase();
+    let matched = PATTERNS
+        .iter()
+        .find(|(pattern, _)| stderr.contains(pattern));
+    matched.map(|(_, reason)| *reason)
 }
 
 /// Returns instructions for fixing a host problem.
@@ -87,8 +89,8 @@ mod tests {
             ("sudo: a password is required", Some(RootRequired)),
             ("warning: the unit failed", None),
         ];
-        for (said, expected) in cases {
-            assert_eq!(of_the_host(said), expected, "{said}");
+        for (stderr, expected) in cases {
+            assert_eq!(classify(stderr), expected, "{stderr}");
             assert_eq!(expected.is_some(), expected.and_then(advice).is_some());
         }
     }

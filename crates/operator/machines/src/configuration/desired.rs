@@ -13,7 +13,7 @@ use nico_runtime::category::Category;
 
 use super::files::Files;
 use super::flake_url::{self, FlakeUrl};
-use super::install::repeat_wish;
+use super::install::repeat_annotation;
 use crate::git;
 use crate::hash::FieldHash;
 use crate::nix::Provenance;
@@ -50,7 +50,7 @@ pub(super) struct Request {
 
 /// The desired state of a host.
 #[derive(Clone, Debug)]
-pub(super) struct Wanted {
+pub(super) struct Desired {
     pub(super) request: Request,
     pub(super) credentials: Credentials,
     pub(super) commit: CommitId,
@@ -64,7 +64,7 @@ pub(super) struct Wanted {
 
 /// A problem that prevents an attempt from starting.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Obstacle {
+pub(super) struct Blocker {
     /// The step that is blocked, or `None` if the whole object is.
     pub(super) step: Option<Step>,
     pub(super) reason: ConfigurationReason,
@@ -74,7 +74,7 @@ pub(super) struct Obstacle {
     pub(super) retry_in: Option<Duration>,
 }
 
-impl Obstacle {
+impl Blocker {
     /// Creates a blocker that only a change to the spec can resolve.
     fn in_spec(reason: ConfigurationReason, message: impl Into<String>) -> Self {
         Self {
@@ -95,7 +95,7 @@ impl Request {
     pub(super) fn read(
         configuration: &NixosConfiguration,
         purpose: Purpose,
-    ) -> Result<Self, Obstacle> {
+    ) -> Result<Self, Blocker> {
         use ConfigurationReason::InvalidSpec;
         let spec = &configuration.spec;
         let activation = spec.activation();
@@ -106,12 +106,12 @@ impl Request {
         let reference = runs
             .filter(|_| purpose == Purpose::Remove && spec.hold)
             .unwrap_or(&spec.reference);
-        let own = || -> Result<(FlakeUrl, FlakeAttribute), Obstacle> {
+        let own = || -> Result<(FlakeUrl, FlakeAttribute), Blocker> {
             source(spec, "spec.flake", &spec.flake, || {
                 let repository = spec.git_repo.as_deref().unwrap_or_default().parse();
                 Ok(FlakeUrl {
                     repository: repository.map_err(|error| {
-                        Obstacle::in_spec(InvalidSpec, format!("spec.gitRepo: {error}"))
+                        Blocker::in_spec(InvalidSpec, format!("spec.gitRepo: {error}"))
                     })?,
                     reference: reference.clone(),
                     directory: None,
@@ -168,18 +168,18 @@ fn source(
     spec: &NixosConfigurationSpec,
     field: &str,
     flake: &str,
-    own: impl FnOnce() -> Result<FlakeUrl, Obstacle>,
-) -> Result<(FlakeUrl, FlakeAttribute), Obstacle> {
+    own: impl FnOnce() -> Result<FlakeUrl, Blocker>,
+) -> Result<(FlakeUrl, FlakeAttribute), Blocker> {
     use ConfigurationReason::{InvalidSpec, NotSupported};
     let subdirectory = spec.configuration_subdir.as_deref().unwrap_or_default();
     let read = flake
         .parse()
-        .map_err(|error| Obstacle::in_spec(InvalidSpec, format!("{field}: {error}")))?;
+        .map_err(|error| Blocker::in_spec(InvalidSpec, format!("{field}: {error}")))?;
     let (mut url, attribute) = match read {
         FlakeReference::Own(attribute) => (own()?, attribute),
         FlakeReference::Other { flake, attribute } => {
             let url = flake_url::read(&flake).map_err(|problem| {
-                Obstacle::in_spec(NotSupported, format!("{field}: {flake} {problem}"))
+                Blocker::in_spec(NotSupported, format!("{field}: {flake} {problem}"))
             })?;
             (url, attribute)
         }
@@ -192,13 +192,13 @@ fn source(
 }
 
 /// Validates and normalizes a directory: `./a//b/` becomes `a/b`.
-fn directory(field: &str, text: &str) -> Result<String, Obstacle> {
+fn directory(field: &str, text: &str) -> Result<String, Blocker> {
     let parts: Vec<&str> = text
         .split('/')
         .filter(|part| !matches!(*part, "" | "."))
         .collect();
     if text.starts_with('/') || parts.contains(&"..") {
-        return Err(Obstacle::in_spec(
+        return Err(Blocker::in_spec(
             ConfigurationReason::InvalidSpec,
             format!("{field} has the directory {text:?}; it must be a relative path without '..'"),
         ));
@@ -206,7 +206,7 @@ fn directory(field: &str, text: &str) -> Result<String, Obstacle> {
     Ok(parts.join("/"))
 }
 
-impl Wanted {
+impl Desired {
     /// Combines the resolved inputs and computes their hashes.
     pub(super) fn new(
         configuration: &NixosConfiguration,
@@ -230,7 +230,7 @@ impl Wanted {
             .field(commit.as_str())
             .field(format!("{:?}{}", request.confirm_timeout, request.rollback))
             .field(reconcile_at(configuration).unwrap_or_default())
-            .field(repeat_wish(configuration).unwrap_or_default())
+            .field(repeat_annotation(configuration).unwrap_or_default())
             .finish();
         Self {
             request,
@@ -244,7 +244,7 @@ impl Wanted {
     }
 }
 
-impl Wanted {
+impl Desired {
     /// Identifies the source of the tree that is evaluated. `revisions` is the commit's `revCount`.
     pub(super) fn provenance(&self, revisions: Option<u64>) -> Provenance {
         let sources = FieldHash::default()
@@ -413,14 +413,14 @@ mod tests {
         change(&mut configuration);
         let request = Request::read(&configuration, Purpose::Install).unwrap();
         let commit = commit.to_string().repeat(40).parse().unwrap();
-        let wanted = Wanted::new(
+        let desired = Desired::new(
             &configuration,
             request,
             Credentials::Anonymous,
             commit,
             Files::default(),
         );
-        (wanted.configuration_hash, wanted.input_hash)
+        (desired.configuration_hash, desired.input_hash)
     }
 
     #[test]
@@ -464,8 +464,8 @@ mod tests {
     #[test]
     fn the_reconcile_annotation_changes_the_input_hash() {
         let annotated = |configuration: &mut NixosConfiguration| {
-            let wish = (RECONCILE_AT.to_owned(), "now".to_owned());
-            configuration.metadata.annotations = Some([wish].into());
+            let annotation = (RECONCILE_AT.to_owned(), "now".to_owned());
+            configuration.metadata.annotations = Some([annotation].into());
         };
         let (configuration, input) = hashes(|_| {}, 'a');
         let (same, other_input) = hashes(annotated, 'a');

@@ -18,15 +18,15 @@ use tokio_util::sync::CancellationToken;
 use super::controller::Guarded;
 
 /// The probe tasks of this process, by Machine UID. `E` is a probe's error type.
-pub(super) struct UnderWay<E> {
+pub(super) struct ProbeTasks<E> {
     probes: Mutex<HashMap<String, Probe<E>>>,
-    ended: mpsc::UnboundedSender<ObjectRef<Guarded>>,
+    completions: mpsc::UnboundedSender<ObjectRef<Guarded>>,
     stop: CancellationToken,
 }
 
 /// The state of a probe task. A failure is kept until it is read.
 enum Probe<E> {
-    Runs,
+    Running,
     Failed(E),
     Panicked(Box<dyn Any + Send>),
 }
@@ -37,22 +37,22 @@ pub(super) enum State<E> {
     /// No probe is running.
     Idle,
     /// A probe is running. The Machine is requeued when it finishes.
-    Runs,
+    Running,
     /// A probe failed. Each failure is returned only once.
     Failed(E),
 }
 
-impl<E: Send + 'static> UnderWay<E> {
+impl<E: Send + 'static> ProbeTasks<E> {
     /// Creates an empty set of tasks and a stream of the Machines whose probes have finished.
     /// Canceling `stop` aborts all probes.
     pub(super) fn new(stop: CancellationToken) -> (Self, impl Stream<Item = ObjectRef<Guarded>>) {
-        let (ended, machines) = mpsc::unbounded();
-        let under_way = Self {
+        let (completions, machines) = mpsc::unbounded();
+        let probe_tasks = Self {
             probes: Mutex::default(),
-            ended,
+            completions,
             stop,
         };
-        (under_way, machines)
+        (probe_tasks, machines)
     }
 
     /// Returns the state of a machine's probe.
@@ -65,9 +65,9 @@ impl<E: Send + 'static> UnderWay<E> {
         match probes.remove(&key) {
             None => State::Idle,
             Some(Probe::Failed(error)) => State::Failed(error),
-            Some(Probe::Runs) => {
-                probes.insert(key, Probe::Runs);
-                State::Runs
+            Some(Probe::Running) => {
+                probes.insert(key, Probe::Running);
+                State::Running
             }
             Some(Probe::Panicked(panic)) => {
                 drop(probes);
@@ -77,27 +77,27 @@ impl<E: Send + 'static> UnderWay<E> {
     }
 
     /// Starts a probe. The machine must not have one running.
-    pub(super) fn begin(
+    pub(super) fn start(
         self: &Arc<Self>,
         machine: &Guarded,
         probe: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
         let (key, reference) = (key(machine), ObjectRef::from_obj(machine));
-        self.lock().insert(key.clone(), Probe::Runs);
-        let under_way = Arc::clone(self);
+        self.lock().insert(key.clone(), Probe::Running);
+        let probe_tasks = Arc::clone(self);
         tokio::spawn(async move {
             let probe = AssertUnwindSafe(probe).catch_unwind();
             let outcome = tokio::select! {
                 outcome = probe => outcome,
-                () = under_way.stop.cancelled() => return,
+                () = probe_tasks.stop.cancelled() => return,
             };
-            under_way.note(&key, outcome);
+            probe_tasks.record_outcome(&key, outcome);
             // Sending fails only if the controller has stopped.
-            let _ = under_way.ended.unbounded_send(reference);
+            let _ = probe_tasks.completions.unbounded_send(reference);
         });
     }
 
-    fn note(&self, key: &str, outcome: Result<Result<(), E>, Box<dyn Any + Send>>) {
+    fn record_outcome(&self, key: &str, outcome: Result<Result<(), E>, Box<dyn Any + Send>>) {
         let mut probes = self.lock();
         // Discard the result if the Machine was deleted in the meantime.
         let Some(probe) = probes.get_mut(key) else {
@@ -147,71 +147,71 @@ mod tests {
     }
 
     fn probes() -> (
-        Arc<UnderWay<&'static str>>,
+        Arc<ProbeTasks<&'static str>>,
         impl Stream<Item = ObjectRef<Guarded>>,
     ) {
-        let (under_way, ended) = UnderWay::new(CancellationToken::new());
-        (Arc::new(under_way), ended)
+        let (probe_tasks, completions) = ProbeTasks::new(CancellationToken::new());
+        (Arc::new(probe_tasks), completions)
     }
 
     #[tokio::test]
     async fn a_machine_is_requeued_when_its_probe_finishes() {
-        let (under_way, mut ended) = probes();
+        let (probe_tasks, mut completions) = probes();
         let machine = machine("one");
-        assert_eq!(under_way.state(&machine), State::Idle);
+        assert_eq!(probe_tasks.state(&machine), State::Idle);
         let (finish, finished) = oneshot::channel::<()>();
-        under_way.begin(&machine, async move {
+        probe_tasks.start(&machine, async move {
             finished.await.map_err(|_| "the sender was dropped")
         });
-        assert_eq!(under_way.state(&machine), State::Runs);
+        assert_eq!(probe_tasks.state(&machine), State::Running);
         finish.send(()).expect("the probe waits");
-        assert_eq!(ended.next().await.expect("the end").name, "one");
-        assert_eq!(under_way.state(&machine), State::Idle);
+        assert_eq!(completions.next().await.expect("the end").name, "one");
+        assert_eq!(probe_tasks.state(&machine), State::Idle);
     }
 
     #[tokio::test]
     async fn a_failure_is_returned_once() {
-        let (under_way, mut ended) = probes();
+        let (probe_tasks, mut completions) = probes();
         let machine = machine("one");
-        under_way.begin(&machine, async { Err("no answer") });
-        ended.next().await.expect("the end");
-        assert_eq!(under_way.state(&machine), State::Failed("no answer"));
-        assert_eq!(under_way.state(&machine), State::Idle);
+        probe_tasks.start(&machine, async { Err("no answer") });
+        completions.next().await.expect("the end");
+        assert_eq!(probe_tasks.state(&machine), State::Failed("no answer"));
+        assert_eq!(probe_tasks.state(&machine), State::Idle);
     }
 
     #[tokio::test]
     #[should_panic(expected = "a bug in a probe")]
     async fn a_panic_is_propagated() {
-        let (under_way, mut ended) = probes();
+        let (probe_tasks, mut completions) = probes();
         let machine = machine("one");
-        under_way.begin(&machine, async { panic!("a bug in a probe") });
-        ended.next().await.expect("the end");
-        under_way.state(&machine);
+        probe_tasks.start(&machine, async { panic!("a bug in a probe") });
+        completions.next().await.expect("the end");
+        probe_tasks.state(&machine);
     }
 
     #[tokio::test]
     async fn the_result_for_a_deleted_machine_is_discarded() {
-        let (under_way, mut ended) = probes();
+        let (probe_tasks, mut completions) = probes();
         let machine = machine("one");
         let (finish, finished) = oneshot::channel::<()>();
-        under_way.begin(
+        probe_tasks.start(
             &machine,
-            async move { finished.await.map_err(|_| "gave up") },
+            async move { finished.await.map_err(|_| "canceled") },
         );
-        under_way.forget(&machine);
+        probe_tasks.forget(&machine);
         drop(finish);
-        ended.next().await.expect("the end");
-        assert_eq!(under_way.state(&machine), State::Idle);
+        completions.next().await.expect("the end");
+        assert_eq!(probe_tasks.state(&machine), State::Idle);
     }
 
     #[tokio::test]
     async fn probes_are_canceled_with_the_controller() {
         let stop = CancellationToken::new();
-        let (under_way, _ended) = UnderWay::<&str>::new(stop.clone());
-        let under_way = Arc::new(under_way);
+        let (probe_tasks, _ended) = ProbeTasks::<&str>::new(stop.clone());
+        let probe_tasks = Arc::new(probe_tasks);
         let (finish, finished) = oneshot::channel::<()>();
-        under_way.begin(&machine("one"), async move {
-            finished.await.map_err(|_| "gave up")
+        probe_tasks.start(&machine("one"), async move {
+            finished.await.map_err(|_| "canceled")
         });
         stop.cancel();
         let mut finish = finish;

@@ -30,9 +30,9 @@ const NAMESPACE: &str = "default";
 const OPERATOR_NAMESPACE: &str = "kube-system";
 
 /// Timeout for every wait, long enough for a busy machine. Passing tests never reach it.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) struct World {
+pub(crate) struct Environment {
     pub(crate) client: Client,
     registry: Registry,
     settings: Settings,
@@ -41,13 +41,13 @@ pub(crate) struct World {
 }
 
 /// Expects a condition with this type and reason.
-pub(crate) struct Settled(pub(crate) &'static str, pub(crate) &'static str);
+pub(crate) struct HasReason(pub(crate) &'static str, pub(crate) &'static str);
 
 pub(crate) trait Expectation {
     fn holds(&self, machine: &Machine) -> bool;
 }
 
-impl Expectation for Settled {
+impl Expectation for HasReason {
     fn holds(&self, machine: &Machine) -> bool {
         condition_of(machine, self.0).is_some_and(|found| found.reason == self.1)
     }
@@ -59,7 +59,7 @@ impl<F: Fn(&Machine) -> bool> Expectation for F {
     }
 }
 
-impl World {
+impl Environment {
     /// Starts the environment with long intervals, so that only changes trigger probes.
     pub(crate) async fn start() -> Self {
         Self::start_with(|_| {}).await
@@ -76,15 +76,15 @@ impl World {
         settings.machines.discovery_interval = Duration::from_secs(3600);
         settings.machines.hardware_scan_interval = Duration::from_secs(3600);
         adjust(&mut settings.machines);
-        let mut world = Self {
+        let mut environment = Self {
             client,
             registry: Registry::default(),
             settings,
             _control_plane: control_plane,
             operator: None,
         };
-        world.start_operator();
-        world
+        environment.start_operator();
+        environment
     }
 
     pub(crate) fn start_operator(&mut self) {
@@ -105,7 +105,9 @@ impl World {
     pub(crate) async fn stop_operator(&mut self) {
         let (running, shutdown) = self.operator.take().expect("the operator runs");
         drop(shutdown);
-        let outcome = in_time(running).await.expect("the operator does not panic");
+        let outcome = with_timeout(running)
+            .await
+            .expect("the operator does not panic");
         outcome.expect("the operator shuts down cleanly");
     }
 
@@ -195,7 +197,7 @@ impl World {
     }
 
     /// Waits until the Machine meets the expectation, and returns it.
-    pub(crate) async fn settle(&self, name: &str, expected: impl Expectation) -> Machine {
+    pub(crate) async fn wait_for_machine(&self, name: &str, expected: impl Expectation) -> Machine {
         let config = watcher::Config::default().fields(&format!("metadata.name={name}"));
         let mut last = None;
         let found = wait_for(self.machines(), config, |machine| {
@@ -238,7 +240,7 @@ impl World {
                 tick.tick().await;
             }
         };
-        let outcome = tokio::time::timeout(PATIENCE, poll).await;
+        let outcome = tokio::time::timeout(TIMEOUT, poll).await;
         assert!(
             outcome.is_ok(),
             "metrics did not become as expected:\n{}",
@@ -300,7 +302,7 @@ where
         .filter_map(|object| std::future::ready(object.ok()))
         .filter(|object| std::future::ready(expected(object)));
     let mut found = std::pin::pin!(found);
-    tokio::time::timeout(PATIENCE, found.next())
+    tokio::time::timeout(TIMEOUT, found.next())
         .await
         .ok()
         .flatten()
@@ -315,8 +317,8 @@ pub(crate) fn reason_of<'a>(machine: &'a Machine, kind: &str) -> &'a str {
 }
 
 /// Awaits a future and panics on timeout.
-pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, future)
+pub(crate) async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(TIMEOUT, future)
         .await
         .expect("the future completes in time")
 }
@@ -331,5 +333,5 @@ pub(crate) async fn listen_again(address: SocketAddr, behaviour: Behaviour) -> T
             }
         }
     };
-    in_time(start).await
+    with_timeout(start).await
 }
