@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Api, Patch, PatchParams};
 use kube::{Client, Resource, ResourceExt};
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::labels::{CONFIGURATION_CONTROLLER, FULL_INSTALLATION_APPLIED};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::names::CommitId;
@@ -130,7 +130,7 @@ pub(crate) async fn release(
         condition::set(
             &mut conditions,
             NEEDS_CLEANUP,
-            Truth::True,
+            ConditionStatus::True,
             reason,
             message,
             machine.metadata.generation,
@@ -192,7 +192,7 @@ pub(crate) async fn update_leftovers(
         condition::set(
             &mut conditions,
             kind,
-            Truth::True,
+            ConditionStatus::True,
             reason,
             &message,
             generation,

@@ -1,12 +1,16 @@
-//! Controllers for single machines: probes, facts, configurations and their removal.
+//! The controllers that manage individual machines: they probe hosts, apply and remove NixOS
+//! configurations, and run operations such as reboots.
 //!
-//! - [`machine`]: the Machine controller: probes, facts, pinned host keys
+//! [`run`] starts all three controllers with [`Settings`] and [`Metrics`].
+//!
+//! - [`machine`]: the Machine controller, which probes hosts, gathers facts and pins host keys
 //! - [`configuration`]: the NixosConfiguration controller
-//! - `operation`: the MachineOperation controller; `host_lock` keeps it apart from activations
-//! - `claim`: the configuration that holds a machine; `facts`: hardware inventory
-//! - `departure`: Kubernetes on a machine that leaves a cluster
-//! - `git`, `nix`, `program`: the outside systems that it drives
-//! - [`run`] starts the controllers with [`Settings`] and [`Metrics`]
+//! - `operation`: the MachineOperation controller
+//! - `host_lock`: prevents concurrent activations and disruptive operations on one host
+//! - `claim`: records which configuration has claimed a Machine
+//! - `facts`: gathers the hardware and operating system inventory of a host
+//! - `departure`: stops Kubernetes on a machine that leaves a cluster
+//! - `git`, `nix`: wrappers for the external tools
 
 mod claim;
 pub mod configuration;
@@ -19,12 +23,11 @@ pub mod machine;
 mod metrics;
 mod nix;
 mod operation;
-use nico_process as program;
 mod settings;
 mod tree;
 
 pub use metrics::{Metrics, descriptions as metric_descriptions};
-pub use nix::{check_tools, check_version as look_at_nix_version};
+pub use nix::{check_tools, check_version as check_nix_version};
 pub use settings::Settings;
 
 use nico_runtime::context::Context;
@@ -33,24 +36,24 @@ use thiserror::Error;
 
 use host_lock::HostLocks;
 
-/// Why the machine layer ended.
+/// An error that stops one of the controllers.
 #[derive(Debug, Error)]
 pub enum Error {
-    /// The Machine controller ended.
+    /// The Machine controller stopped.
     #[error(transparent)]
     Machine(#[from] machine::Error),
-    /// The NixosConfiguration controller ended.
+    /// The NixosConfiguration controller stopped.
     #[error(transparent)]
     Configuration(#[from] configuration::Error),
-    /// The watch of the MachineOperation controller ended without a shutdown.
-    #[error("the MachineOperation controller ended by itself")]
+    /// The watch of the MachineOperation controller stopped without a shutdown request.
+    #[error("the MachineOperation controller stopped unexpectedly")]
     Operation,
 }
 
-/// Runs the controllers of the layer until the shutdown of `context`.
+/// Runs the controllers until `context` shuts down.
 ///
 /// # Errors
-/// When a controller ends by itself.
+/// Returns [`Error`](enum@Error) if a controller cannot start or stops unexpectedly.
 pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Result<(), Error> {
     let access = Access::new(
         context.client.clone(),
@@ -87,4 +90,10 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
         operations,
     )?;
     Ok(())
+}
+
+/// Former name of [`check_nix_version`].
+#[deprecated(note = "renamed to `check_nix_version`")]
+pub async fn look_at_nix_version() {
+    check_nix_version().await;
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use nico_api::NixosConfigurationStatus;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::conditions::{
     ACTIVATED, BUILT, COPIED, EVALUATED, READY, SOURCE_READY, STALLED,
@@ -101,19 +101,25 @@ impl Progress {
             ..Attempt::default()
         });
         for kind in [SOURCE_READY, EVALUATED, BUILT, COPIED] {
-            self.set(kind, Truth::Unknown, ConfigurationReason::Pending, "", now);
+            self.set(
+                kind,
+                ConditionStatus::Unknown,
+                ConfigurationReason::Pending,
+                "",
+                now,
+            );
         }
         if condition::find(&self.status.conditions, ACTIVATED).is_none() {
             self.set(
                 ACTIVATED,
-                Truth::Unknown,
+                ConditionStatus::Unknown,
                 ConfigurationReason::Pending,
                 "",
                 now,
             );
         }
         let reason = ConfigurationReason::InProgress;
-        self.set(STALLED, Truth::False, reason, "", now);
+        self.set(STALLED, ConditionStatus::False, reason, "", now);
         self.enter(Step::Source, now);
     }
 
@@ -124,12 +130,12 @@ impl Progress {
         }
         let kind = condition_of(step);
         for done in STEPS.into_iter().take_while(|before| *before != kind) {
-            self.set(done, Truth::True, success_reason(done), "", now);
+            self.set(done, ConditionStatus::True, success_reason(done), "", now);
         }
         let message = progress_message(step);
         self.set(
             kind,
-            Truth::Unknown,
+            ConditionStatus::Unknown,
             ConfigurationReason::InProgress,
             message,
             now,
@@ -138,7 +144,7 @@ impl Progress {
             Purpose::Install => ConfigurationReason::InProgress,
             Purpose::Remove => ConfigurationReason::Removing,
         };
-        self.set(READY, Truth::False, reason, message, now);
+        self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
     /// Adds files that are about to be delivered to the list of host files.
@@ -152,15 +158,15 @@ impl Progress {
     pub(super) fn waiting_for_operation(&mut self, operation: &str, now: Timestamp) {
         let message = format!("waiting for MachineOperation {operation} to finish");
         let reason = ConfigurationReason::InProgress;
-        self.set(READY, Truth::False, reason, &message, now);
+        self.set(READY, ConditionStatus::False, reason, &message, now);
     }
 
     /// Records that the attempt is waiting for the host to finish booting.
     pub(super) fn booting(&mut self, now: Timestamp) {
         let message = "waiting for the host to finish booting";
         let reason = ConfigurationReason::InProgress;
-        self.set(ACTIVATED, Truth::Unknown, reason, message, now);
-        self.set(READY, Truth::False, reason, message, now);
+        self.set(ACTIVATED, ConditionStatus::Unknown, reason, message, now);
+        self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
     /// Records that the host is rebooting into the confirmed system.
@@ -171,8 +177,8 @@ impl Progress {
             "rebooting the host into the new system"
         };
         let reason = ConfigurationReason::InProgress;
-        self.set(ACTIVATED, Truth::Unknown, reason, message, now);
-        self.set(READY, Truth::False, reason, message, now);
+        self.set(ACTIVATED, ConditionStatus::Unknown, reason, message, now);
+        self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
     /// Records that Kubernetes is stopped on the machine.
@@ -210,8 +216,8 @@ impl Progress {
         } else {
             condition_of(step)
         };
-        self.set(kind, Truth::False, failure.reason, &message, now);
-        self.set(READY, Truth::False, failure.reason, &message, now);
+        self.set(kind, ConditionStatus::False, failure.reason, &message, now);
+        self.set(READY, ConditionStatus::False, failure.reason, &message, now);
         self.set_stalled(failure.category, now);
     }
 
@@ -221,8 +227,8 @@ impl Progress {
         self.status.full_disk_install_completed = Some(false);
         let message = format!("installing NixOS on the machine: {machine}");
         let reason = ConfigurationReason::InProgress;
-        self.set(COPIED, Truth::Unknown, reason, &message, now);
-        self.set(READY, Truth::False, reason, &message, now);
+        self.set(COPIED, ConditionStatus::Unknown, reason, &message, now);
+        self.set(READY, ConditionStatus::False, reason, &message, now);
     }
 
     /// Records that the machine has booted the installed system.
@@ -257,7 +263,7 @@ impl Progress {
             Purpose::Install => self.ready(now),
             Purpose::Remove => {
                 for kind in STEPS {
-                    self.set(kind, Truth::True, success_reason(kind), "", now);
+                    self.set(kind, ConditionStatus::True, success_reason(kind), "", now);
                 }
             }
         }
@@ -278,7 +284,7 @@ impl Progress {
             attempt.failures = Some(0);
         }
         for kind in [SOURCE_READY, EVALUATED, BUILT, COPIED] {
-            self.set(kind, Truth::True, success_reason(kind), "", now);
+            self.set(kind, ConditionStatus::True, success_reason(kind), "", now);
         }
         self.status.staged = Some(staged);
         self.awaiting_activation(now);
@@ -287,7 +293,7 @@ impl Progress {
     /// Sets the conditions for a system that is staged and waiting for activation.
     pub(super) fn awaiting_activation(&mut self, now: Timestamp) {
         let reason = ConfigurationReason::Staged;
-        self.set(STALLED, Truth::False, reason, "", now);
+        self.set(STALLED, ConditionStatus::False, reason, "", now);
         let staged = self.status.staged.as_ref();
         let message = format!(
             "{} is staged on the host and will be activated when spec.hold is false",
@@ -295,13 +301,13 @@ impl Progress {
                 .map(|staged| staged.system_path.as_str())
                 .unwrap_or_default()
         );
-        self.set(READY, Truth::False, reason, &message, now);
+        self.set(READY, ConditionStatus::False, reason, &message, now);
     }
 
     /// Sets the conditions for a host that is up to date.
     pub(super) fn ready(&mut self, now: Timestamp) {
         for kind in STEPS {
-            self.set(kind, Truth::True, success_reason(kind), "", now);
+            self.set(kind, ConditionStatus::True, success_reason(kind), "", now);
         }
         let system = self.status.system_path.clone().unwrap_or_default();
         let mut message = match &self.status.running_system_path {
@@ -315,19 +321,19 @@ impl Progress {
         };
         if let Some(remark) = self.status.remark.clone() {
             let reason = ConfigurationReason::Activated;
-            self.set(ACTIVATED, Truth::True, reason, &remark, now);
+            self.set(ACTIVATED, ConditionStatus::True, reason, &remark, now);
             message = format!("{message}; {remark}");
         }
         let reason = ConfigurationReason::Applied;
-        self.set(STALLED, Truth::False, reason, "", now);
-        self.set(READY, Truth::True, reason, &message, now);
+        self.set(STALLED, ConditionStatus::False, reason, "", now);
+        self.set(READY, ConditionStatus::True, reason, &message, now);
     }
 
     /// Records that the host no longer runs the applied system.
     pub(super) fn drifted(&mut self, message: &str, now: Timestamp) {
         let reason = ConfigurationReason::Drifted;
-        self.set(ACTIVATED, Truth::False, reason, message, now);
-        self.set(READY, Truth::False, reason, message, now);
+        self.set(ACTIVATED, ConditionStatus::False, reason, message, now);
+        self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
     /// Records that the host has rebooted into the applied system and kernel.
@@ -349,11 +355,11 @@ impl Progress {
         let message = self.with_advice(&blocker.message);
         if let Some(step) = blocker.step {
             let kind = condition_of(step);
-            self.set(kind, Truth::False, blocker.reason, &message, now);
+            self.set(kind, ConditionStatus::False, blocker.reason, &message, now);
         }
         // A transient error, such as a Git server outage, does not make an up-to-date host unready.
         if blocker.category != Category::Transient || !self.was_ready_for_this_spec() {
-            self.set(READY, Truth::False, blocker.reason, &message, now);
+            self.set(READY, ConditionStatus::False, blocker.reason, &message, now);
         }
         self.set_stalled(blocker.category, now);
     }
@@ -374,20 +380,20 @@ impl Progress {
     }
 
     fn set_stalled(&mut self, category: Category, now: Timestamp) {
-        let (truth, reason, message) = match category {
+        let (condition_status, reason, message) = match category {
             Category::InvalidInput => (
-                Truth::True,
+                ConditionStatus::True,
                 ConfigurationReason::WaitingForChange,
                 "retries are suspended until the spec, the commit, a Secret or the annotation \
                  nio.homystack.com/reconcile-at changes",
             ),
             Category::Transient | Category::Waiting | Category::Conflict | Category::Bug => (
-                Truth::False,
+                ConditionStatus::False,
                 ConfigurationReason::Retrying,
                 "retrying automatically",
             ),
         };
-        self.set(STALLED, truth, reason, message, now);
+        self.set(STALLED, condition_status, reason, message, now);
     }
 
     /// Appends instructions for forcing a removal that is blocked.
@@ -404,7 +410,7 @@ impl Progress {
     fn set(
         &mut self,
         kind: &str,
-        truth: Truth,
+        condition_status: ConditionStatus,
         reason: ConfigurationReason,
         message: &str,
         now: Timestamp,
@@ -413,7 +419,7 @@ impl Progress {
         condition::set(
             &mut self.status.conditions,
             kind,
-            truth,
+            condition_status,
             reason,
             message,
             generation,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
-use nico_api::condition::{self, Truth};
+use nico_api::condition::{self, ConditionStatus};
 use nico_api::machine::conditions::{HARDWARE_INSPECTED, NEEDS_CLEANUP, REACHABLE, READY};
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, MachineStatus};
@@ -175,7 +175,7 @@ impl Draft<'_> {
         self.status.discoverable = Some(true);
         self.set(
             REACHABLE,
-            Truth::True,
+            ConditionStatus::True,
             MachineReason::Connected,
             "the machine is reachable over SSH",
         );
@@ -183,7 +183,7 @@ impl Draft<'_> {
             Some(Ok(_)) => {
                 self.set(
                     HARDWARE_INSPECTED,
-                    Truth::True,
+                    ConditionStatus::True,
                     MachineReason::Inspected,
                     "facts were gathered",
                 );
@@ -191,7 +191,7 @@ impl Draft<'_> {
             Some(Err(message)) => {
                 self.set(
                     HARDWARE_INSPECTED,
-                    Truth::False,
+                    ConditionStatus::False,
                     MachineReason::InspectionFailed,
                     message,
                 );
@@ -206,12 +206,17 @@ impl Draft<'_> {
         let was_discoverable = self.status.discoverable == Some(true);
         self.status.discoverable =
             Some(was_discoverable && in_grace_period && is_transient(failure.reason));
-        self.set(REACHABLE, Truth::False, failure.reason, &failure.message);
+        self.set(
+            REACHABLE,
+            ConditionStatus::False,
+            failure.reason,
+            &failure.message,
+        );
         if condition::find(&self.status.conditions, HARDWARE_INSPECTED).is_none() {
             let message = "the machine has not been reached yet";
             self.set(
                 HARDWARE_INSPECTED,
-                Truth::Unknown,
+                ConditionStatus::Unknown,
                 MachineReason::NotReachable,
                 message,
             );
@@ -225,16 +230,20 @@ impl Draft<'_> {
         let elsewhere = status
             .map(|status| status.conditions.as_slice())
             .unwrap_or_default();
-        let (truth, reason, message) = if self.status.discoverable != Some(true) {
+        let (condition_status, reason, message) = if self.status.discoverable != Some(true) {
             let reachable = condition::find(&self.status.conditions, REACHABLE);
             let message = reachable
                 .map(|reachable| reachable.message.clone())
                 .unwrap_or_default();
-            (Truth::False, MachineReason::NotReachable, message)
+            (ConditionStatus::False, MachineReason::NotReachable, message)
         } else if claim::has_leftovers(self.machine) {
             let cleanup = condition::find(elsewhere, NEEDS_CLEANUP);
             let message = cleanup.map(|it| it.message.clone()).unwrap_or_default();
-            (Truth::False, MachineReason::ClusterRemains, message)
+            (
+                ConditionStatus::False,
+                MachineReason::ClusterRemains,
+                message,
+            )
         } else if condition::is_true(elsewhere, NEEDS_CLEANUP) {
             let name = self.machine.metadata.name.as_deref().unwrap_or_default();
             let message = format!(
@@ -243,29 +252,47 @@ impl Draft<'_> {
                  the condition: kubectl patch machine {name} --subresource=status --type=merge \
                  -p '{{\"status\":{{\"conditions\":[]}}}}'"
             );
-            (Truth::False, MachineReason::RemovalForced, message)
+            (
+                ConditionStatus::False,
+                MachineReason::RemovalForced,
+                message,
+            )
         } else if self.machine.spec.maintenance {
             let message = "spec.maintenance is set: NICO does not select or change this machine";
-            (Truth::False, MachineReason::Maintenance, message.to_owned())
+            (
+                ConditionStatus::False,
+                MachineReason::Maintenance,
+                message.to_owned(),
+            )
         } else if !condition::is_true(&self.status.conditions, HARDWARE_INSPECTED) {
             let inspected = condition::find(&self.status.conditions, HARDWARE_INSPECTED);
             let message = inspected
                 .map(|inspected| inspected.message.clone())
                 .unwrap_or_default();
-            (Truth::False, MachineReason::InspectionFailed, message)
+            (
+                ConditionStatus::False,
+                MachineReason::InspectionFailed,
+                message,
+            )
         } else {
             let message = "the machine is reachable and inspected".to_owned();
-            (Truth::True, MachineReason::Available, message)
+            (ConditionStatus::True, MachineReason::Available, message)
         };
-        self.set(READY, truth, reason, &message);
+        self.set(READY, condition_status, reason, &message);
     }
 
-    fn set(&mut self, kind: &str, truth: Truth, reason: MachineReason, message: &str) {
+    fn set(
+        &mut self,
+        kind: &str,
+        condition_status: ConditionStatus,
+        reason: MachineReason,
+        message: &str,
+    ) {
         let generation = self.machine.metadata.generation;
         condition::set(
             &mut self.status.conditions,
             kind,
-            truth,
+            condition_status,
             reason,
             message,
             generation,

@@ -443,7 +443,7 @@ async fn an_invalid_machine_does_not_block_others() {
     environment.create("w-01", at(server.address())).await;
     environment.wait_for_machine("w-01", is_ready).await;
     let reported = environment.wait_for_event("broken", "InvalidSpec").await;
-    assert!(reported.contains("passed over"), "{reported}");
+    assert!(reported.contains("is skipped until"), "{reported}");
 }
 
 #[tokio::test]

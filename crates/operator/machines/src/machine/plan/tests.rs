@@ -319,7 +319,7 @@ fn maintenance_and_a_forced_removal_make_a_machine_unready() {
     condition::set(
         conditions,
         NEEDS_CLEANUP,
-        Truth::True,
+        ConditionStatus::True,
         MachineReason::RemovalForced,
         "",
         None,
@@ -348,7 +348,7 @@ fn fields_and_conditions_of_other_controllers_are_not_applied() {
     condition::set(
         &mut status.conditions,
         NEEDS_CLEANUP,
-        Truth::False,
+        ConditionStatus::False,
         "Other",
         "",
         None,
