@@ -47,10 +47,10 @@ pub enum LocalEtcd {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
     /// A line is missing: the script did not finish.
-    #[error("the inspection of the host has no line {0:?}")]
+    #[error("the host inspection output is missing the line {0:?}")]
     Missing(&'static str),
     /// A line has an unexpected value.
-    #[error("the inspection of the host has an invalid line {0:?}")]
+    #[error("the host inspection output has an invalid line {0:?}")]
     Invalid(&'static str),
 }
 

@@ -111,7 +111,10 @@ fn held_by(pod: &Pod, budgets: &[PodDisruptionBudget]) -> Option<String> {
         [budget] => (!allows(budget, pod)).then(|| budget.name_any()),
         [..] => {
             let names: Vec<String> = covering.iter().map(|budget| budget.name_any()).collect();
-            Some(format!("{} (a Pod may have one only)", names.join(" and ")))
+            Some(format!(
+                "{} (a Pod cannot be evicted while several budgets select it)",
+                names.join(" and ")
+            ))
         }
     }
 }

@@ -48,7 +48,7 @@ impl Remaining {
         for pod in pods {
             let name = format!("{}/{}", pod.namespace, pod.name);
             if pod.is_leaving {
-                remaining.waiting.push(format!("{name} is ending"));
+                remaining.waiting.push(format!("{name} is terminating"));
             } else if let Some(obstacle) = obstacle(pod, policy) {
                 remaining.is_blocked = true;
                 remaining.waiting.push(format!("{name} {obstacle}"));
@@ -68,14 +68,14 @@ impl Remaining {
 fn obstacle(pod: &DrainedPod, policy: Policy) -> Option<String> {
     match (policy.force, policy.delete_empty_dir_data) {
         ((false, setting), _) if !pod.has_controller => Some(format!(
-            "would be gone for good, as no controller owns it: delete it, or set {setting}"
+            "has no controller and would not be recreated; delete it, or set {setting}"
         )),
-        (_, (false, setting)) if pod.has_empty_dir => {
-            Some(format!("has emptyDir volumes, whose data {setting} keeps"))
-        }
+        (_, (false, setting)) if pod.has_empty_dir => Some(format!(
+            "has emptyDir volumes, whose data is protected by the setting {setting}"
+        )),
         _ => {
             let budget = pod.held_by.as_ref()?;
-            Some(format!("is held by PodDisruptionBudget {budget}"))
+            Some(format!("is blocked by PodDisruptionBudget {budget}"))
         }
     }
 }

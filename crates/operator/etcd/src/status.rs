@@ -84,7 +84,7 @@ impl fmt::Display for Health {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Healthy => write!(formatter, "is healthy"),
-            Self::NoAnswer => write!(formatter, "does not answer"),
+            Self::NoAnswer => write!(formatter, "does not respond"),
             Self::NoLeader => write!(formatter, "has no leader"),
             Self::Alarm(name) => write!(formatter, "has the alarm {name}"),
             Self::Lagging(lag) => write!(formatter, "is {lag} entries behind the leader"),

@@ -18,7 +18,8 @@ pub enum AccessError {
     },
     /// The spec names no Secret.
     #[error(
-        "Machine {machine} names no credentials; set spec.sshKeySecretRef or spec.sshPasswordSecretRef"
+        "Machine {machine} has no credentials; set spec.sshKeySecretRef or \
+         spec.sshPasswordSecretRef"
     )]
     NoCredentials {
         /// The Machine.
@@ -26,7 +27,9 @@ pub enum AccessError {
     },
     /// The Secret is in another namespace.
     #[error(
-        "Machine {machine} refers to Secret {secret} of another namespace, which the operator does not allow; copy the Secret, or run the operator with NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true"
+        "Machine {machine} refers to Secret {secret} in another namespace, which the operator \
+         does not allow; copy the Secret, or run the operator with \
+         NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true"
     )]
     CrossNamespace {
         /// The Machine.
@@ -36,7 +39,8 @@ pub enum AccessError {
     },
     /// There is no such Secret.
     #[error(
-        "cannot read key \"{key}\" of Secret {secret}: there is no such Secret; create it, or correct spec.{field}"
+        "cannot read key \"{key}\" of Secret {secret}: the Secret does not exist; create it, or \
+         fix spec.{field}"
     )]
     SecretNotFound {
         /// The Secret.
@@ -47,7 +51,7 @@ pub enum AccessError {
         field: &'static str,
     },
     /// The Secret lacks the key.
-    #[error("cannot read key \"{key}\" of Secret {secret}: {}; add the key, or correct spec.{field}", describe_keys(.present))]
+    #[error("cannot read key \"{key}\" of Secret {secret}: {}; add the key, or fix spec.{field}", describe_keys(.present))]
     KeyNotFound {
         /// The Secret.
         secret: String,
@@ -60,7 +64,8 @@ pub enum AccessError {
     },
     /// The value is no UTF-8 text, or empty.
     #[error(
-        "cannot use key \"{key}\" of Secret {secret}: it is empty or no text; store the value as it is, without encoding it twice"
+        "cannot use key \"{key}\" of Secret {secret}: the value is empty or not text; store it as \
+         is, without encoding it twice"
     )]
     NotText {
         /// The Secret.
@@ -81,7 +86,8 @@ pub enum AccessError {
     },
     /// What the spec lists as a host key is no public key.
     #[error(
-        "spec.{field} of Machine {machine} is no public key in OpenSSH form (such as \"ssh-ed25519 AAAA…\", as in /etc/ssh/ssh_host_ed25519_key.pub)"
+        "spec.{field} of Machine {machine} is not a public key in OpenSSH format (such as \
+         \"ssh-ed25519 AAAA…\", as in /etc/ssh/ssh_host_ed25519_key.pub)"
     )]
     InvalidHostKey {
         /// The Machine.
@@ -94,7 +100,8 @@ pub enum AccessError {
     },
     /// What is stored as a pinned key is none.
     #[error(
-        "key \"{key}\" of Secret {secret} holds no list of public keys in OpenSSH form; correct it, or remove it to trust the next key that is seen"
+        "key \"{key}\" of Secret {secret} is not a list of public keys in OpenSSH format; fix it, \
+         or remove it to trust the next key that the host presents"
     )]
     DamagedPin {
         /// The Secret.
@@ -107,7 +114,8 @@ pub enum AccessError {
     },
     /// Another key was pinned meanwhile.
     #[error(
-        "the host key {seen} cannot be pinned under key \"{key}\" of Secret {secret}: {pinned} was pinned before"
+        "cannot pin the host key {seen} under key \"{key}\" of Secret {secret}: {pinned} is \
+         already pinned"
     )]
     PinnedOtherwise {
         /// The Secret.
@@ -172,7 +180,7 @@ mod tests {
         assert_eq!(
             error.to_string(),
             "cannot read key \"ssh-privatekey\" of Secret default/ssh: the Secret has the keys \
-             \"id_rsa\", \"id_rsa.pub\"; add the key, or correct spec.sshKeySecretRef"
+             \"id_rsa\", \"id_rsa.pub\"; add the key, or fix spec.sshKeySecretRef"
         );
     }
 }

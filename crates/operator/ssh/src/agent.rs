@@ -34,13 +34,12 @@ pub struct Agent {
 #[derive(Debug, Error)]
 pub enum AgentError {
     /// There is no private key that it could hold.
-    #[error(
-        "there is no private key for an SSH agent; programs such as nix and git cannot use a password"
-    )]
+    #[error("there is no private key for the SSH agent; nix and git cannot use a password")]
     NoKey,
     /// The socket could not be made.
     #[error(
-        "cannot make the socket of the SSH agent in a private directory under {directory}; set TMPDIR to a directory that can be written"
+        "cannot create the SSH agent's socket in a private directory under {directory}; set \
+         TMPDIR to a writable directory"
     )]
     Socket {
         /// The directory for temporary files.
@@ -50,7 +49,7 @@ pub enum AgentError {
         source: io::Error,
     },
     /// The agent did not take the key.
-    #[error("the SSH agent does not take the key")]
+    #[error("the SSH agent rejected the key")]
     AddKey(#[source] russh::keys::Error),
 }
 

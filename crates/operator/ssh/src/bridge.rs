@@ -51,10 +51,10 @@ pub enum BridgeError {
     #[error(transparent)]
     Agent(#[from] AgentError),
     /// No key could be made.
-    #[error("cannot make a key for the way to the machine")]
+    #[error("cannot generate a key for the SSH tunnel to the machine")]
     Key(#[source] russh::keys::ssh_key::Error),
     /// Loopback cannot be listened on.
-    #[error("cannot listen on 127.0.0.1 for programs that copy to the machine")]
+    #[error("cannot listen on 127.0.0.1 for the SSH tunnel that copies to the machine")]
     Listen(#[source] io::Error),
 }
 
@@ -307,7 +307,7 @@ async fn pass_on(near: Channel<Msg>, behind: Target, reply: ChannelOpenHandle) {
         Ok(Wire::Direct(_)) => {}
         Err(error) => {
             let error = nico_runtime::causes::chain(&error);
-            tracing::warn!(%error, "no way through the jump host");
+            tracing::warn!(%error, "cannot connect through the jump host");
             reply.reject(ChannelOpenFailure::ConnectFailed).await;
         }
     }

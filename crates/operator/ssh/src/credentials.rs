@@ -24,7 +24,8 @@ pub struct Credentials {
 pub enum KeyError {
     /// The key is encrypted; nobody could type the passphrase.
     #[error(
-        "the private key is protected by a passphrase, which nobody can type here; store the key without one (ssh-keygen -p -N '')"
+        "the private key is protected by a passphrase, which is not supported; store the key \
+         without one (ssh-keygen -p -N '')"
     )]
     Passphrase,
     /// A public key was stored instead of the private one.
@@ -32,12 +33,14 @@ pub enum KeyError {
     PublicKey,
     /// There is no PEM block of a private key.
     #[error(
-        "there is no private key in it; it must begin with -----BEGIN OPENSSH PRIVATE KEY----- or another PEM header of a private key"
+        "no private key found; it must begin with -----BEGIN OPENSSH PRIVATE KEY----- or another \
+         PEM private key header"
     )]
     NotAPrivateKey,
     /// The key is damaged or of a kind that is not supported.
     #[error(
-        "the private key is damaged or of an unsupported kind ({reason}); use an Ed25519, ECDSA or RSA key"
+        "the private key is corrupt or of an unsupported type ({reason}); use an Ed25519, ECDSA \
+         or RSA key"
     )]
     Unsupported {
         /// What the decoder says.

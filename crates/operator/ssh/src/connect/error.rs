@@ -22,7 +22,7 @@ pub enum ConnectError {
     JumpHost(#[from] JumpHostError),
     /// The host name has no address.
     #[error(
-        "cannot resolve the host name {host}; correct spec.hostname, set spec.ipAddress, or repair DNS"
+        "cannot resolve the host name {host}; fix spec.hostname, set spec.ipAddress, or check DNS"
     )]
     DnsFailure {
         /// The name.
@@ -32,13 +32,13 @@ pub enum ConnectError {
         source: io::Error,
     },
     /// The address answers, but nothing listens on the port.
-    #[error("{endpoint} refused the connection; start sshd there, or correct spec.sshPort")]
+    #[error("{endpoint} refused the connection; start sshd on the host, or fix spec.sshPort")]
     ConnectionRefused {
         /// Address and port.
         endpoint: String,
     },
     /// There is no way to the address.
-    #[error("cannot reach {endpoint}; look at the address, the cable and the routes between")]
+    #[error("cannot reach {endpoint}; check the address, cabling and routing")]
     Unreachable {
         /// Address and port.
         endpoint: String,
@@ -57,7 +57,7 @@ pub enum ConnectError {
         after: Duration,
     },
     /// The connection broke, or the other side does not speak SSH.
-    #[error("{endpoint} broke off {phase}; look at the log of its sshd")]
+    #[error("{endpoint} closed the connection during {phase}; check its sshd log")]
     ConnectionFailed {
         /// Address and port.
         endpoint: String,
@@ -69,7 +69,8 @@ pub enum ConnectError {
     },
     /// The server shows another key than the one that is trusted.
     #[error(
-        "{endpoint} shows the host key {}, but {} is trusted; nothing was sent to it", fingerprint(.seen), .trusted.iter().map(fingerprint).collect::<Vec<_>>().join(" or ")
+        "{endpoint} presented the host key {}, but the trusted key is {}; nothing was sent to the \
+         host", fingerprint(.seen), .trusted.iter().map(fingerprint).collect::<Vec<_>>().join(" or ")
     )]
     HostKeyChanged {
         /// Address and port.
@@ -91,7 +92,8 @@ pub enum ConnectError {
     },
     /// The server accepts neither the key nor the password.
     #[error(
-        "{endpoint} does not let {user} in with {tried} (it accepts: {accepted}); add the public key to the user's authorized_keys, or correct spec.sshUser or the Secret"
+        "{endpoint} rejected the login as {user} with {tried} (accepted methods: {accepted}); add \
+         the public key to the user's authorized_keys, or fix spec.sshUser or the Secret"
     )]
     AuthenticationFailed {
         /// Address and port.
@@ -138,10 +140,10 @@ pub enum Phase {
 impl fmt::Display for Phase {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Self::NameResolution => "the name resolution",
+            Self::NameResolution => "name resolution",
             Self::Connection => "the TCP connection",
             Self::KeyExchange => "the SSH key exchange",
-            Self::Authentication => "the authentication",
+            Self::Authentication => "authentication",
         })
     }
 }

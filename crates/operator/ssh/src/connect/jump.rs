@@ -64,7 +64,8 @@ impl fmt::Display for JumpHostError {
             Self::NoForwarding { jump, endpoint } => {
                 return write!(
                     formatter,
-                    "the jump host {jump} does not pass connections on to {endpoint}; set AllowTcpForwarding in its sshd_config, and look at PermitOpen"
+                    "the jump host {jump} does not forward connections to {endpoint}; set \
+                     AllowTcpForwarding in its sshd_config, and check PermitOpen"
                 );
             }
             Self::NoSession(cause) => cause,
@@ -72,15 +73,16 @@ impl fmt::Display for JumpHostError {
         match &**cause {
             ConnectError::DnsFailure { host, .. } => write!(
                 formatter,
-                "cannot resolve {host}, the name of the jump host; correct spec.proxyJump, or repair DNS"
+                "cannot resolve the jump host {host}; fix spec.proxyJump, or check DNS"
             ),
             ConnectError::ConnectionRefused { endpoint } => write!(
                 formatter,
-                "the jump host {endpoint} refused the connection; start sshd there, or correct spec.proxyJump"
+                "the jump host {endpoint} refused the connection; start sshd on it, or fix \
+                 spec.proxyJump"
             ),
             ConnectError::Unreachable { endpoint, .. } => write!(
                 formatter,
-                "cannot reach the jump host {endpoint}; look at the address, the cable and the routes between"
+                "cannot reach the jump host {endpoint}; check the address, cabling and routing"
             ),
             ConnectError::TimedOut {
                 endpoint,
@@ -95,11 +97,13 @@ impl fmt::Display for JumpHostError {
                 endpoint, phase, ..
             } => write!(
                 formatter,
-                "the jump host {endpoint} broke off {phase}; look at the log of its sshd"
+                "the jump host {endpoint} closed the connection during {phase}; check its sshd log"
             ),
             ConnectError::HostKeyChanged { endpoint, seen, .. } => write!(
                 formatter,
-                "the jump host {endpoint} shows the host key {}, which is not the one that is trusted; nothing was sent to it. If the key is right, put it into sshHostKeys of the jump host in spec.proxyJump",
+                "the jump host {endpoint} presented the untrusted host key {}; nothing was sent \
+                 to it. If the key is correct, add it to sshHostKeys of the jump host in \
+                 spec.proxyJump",
                 fingerprint(seen)
             ),
             ConnectError::MissingCredentials { endpoint, user } => write!(
@@ -113,7 +117,9 @@ impl fmt::Display for JumpHostError {
                 accepted,
             } => write!(
                 formatter,
-                "the jump host {endpoint} does not let {user} in with {tried} (it accepts: {accepted}); add the public key to the user's authorized_keys there, or correct sshUser or the Secret in spec.proxyJump"
+                "the jump host {endpoint} rejected the login as {user} with {tried} (accepted \
+                 methods: {accepted}); add the public key to the user's authorized_keys on the \
+                 jump host, or fix sshUser or the Secret in spec.proxyJump"
             ),
             ConnectError::Access(_) | ConnectError::JumpHost(_) => cause.fmt(formatter),
         }

@@ -70,14 +70,15 @@ impl Output {
 pub enum RunError {
     /// The server does not run the command.
     #[error(
-        "the SSH server does not run the command `{command}`; look whether the user's shell works and commands are not forced"
+        "the SSH server refused to run the command `{command}`; check that the user has a working \
+         shell and no forced command"
     )]
     Refused {
         /// The command, shortened.
         command: String,
     },
     /// The command took longer than it may. It may still be running on the host.
-    #[error("the command `{command}` did not end within {}", seconds(.after))]
+    #[error("the command `{command}` did not finish within {}", seconds(.after))]
     TimedOut {
         /// The command, shortened.
         command: String,
@@ -85,7 +86,7 @@ pub enum RunError {
         after: Duration,
     },
     /// The connection ended before the command did.
-    #[error("the connection was lost while the command `{command}` ran")]
+    #[error("the connection was lost while the command `{command}` was running")]
     ConnectionLost {
         /// The command, shortened.
         command: String,
@@ -94,7 +95,7 @@ pub enum RunError {
         source: russh::Error,
     },
     /// A signal ended the command.
-    #[error("the command `{command}` was ended by the signal {signal}")]
+    #[error("the command `{command}` was killed by signal {signal}")]
     Signalled {
         /// The command, shortened.
         command: String,

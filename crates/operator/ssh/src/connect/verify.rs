@@ -97,7 +97,7 @@ impl client::Handler for Verifier {
                 russh::Error::UnknownKey
             }
             DisconnectReason::ReceivedDisconnect(info) => russh::Error::IO(io::Error::other(
-                format!("the server says: {}", info.message),
+                format!("message from the server: {}", info.message),
             )),
         };
         self.observer.lock().end = Some(end);

@@ -124,7 +124,9 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, ConnectError> {
         .map_err(failure)?
         .collect();
     if addresses.is_empty() {
-        return Err(failure(io::Error::other("the name has no address")));
+        return Err(failure(io::Error::other(
+            "the name does not resolve to an address",
+        )));
     }
     Ok(addresses)
 }
@@ -133,7 +135,7 @@ async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, ConnectError> {
 async fn open_one_of(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut waiting = addresses.iter();
     let mut attempts = FuturesUnordered::new();
-    let mut last = io::Error::other("the name has no address");
+    let mut last = io::Error::other("the name does not resolve to an address");
     loop {
         attempts.extend(waiting.next().map(TcpStream::connect));
         let has_more = !waiting.as_slice().is_empty();

@@ -129,13 +129,13 @@ async fn what_is_wrong_with_the_jump_host_is_said_of_the_jump_host() {
         (
             target(stranger.address(), JUMP, None),
             DEADLINES,
-            "authorized_keys there",
+            "authorized_keys on the jump host",
             Category::InvalidInput,
         ),
         (
             target(jump.address(), OTHER, None),
             DEADLINES,
-            "shows the host key",
+            "presented the untrusted host key",
             Category::InvalidInput,
         ),
         (
