@@ -33,7 +33,7 @@ pub fn of(world: &World) -> Vec<Ongoing> {
         Some(Ongoing {
             object: node.reference(),
             layer: Layer::Nodes,
-            message: "NICO empties it, for its machine is changed next".to_owned(),
+            message: "NICO is draining it before updating its machine".to_owned(),
             since: since.parse().ok(),
         })
     });
@@ -42,7 +42,7 @@ pub fn of(world: &World) -> Vec<Ongoing> {
     let machines = machines.map(|machine| Ongoing {
         object: machine.reference(),
         layer: Layer::Nico,
-        message: "is in maintenance: NICO leaves it alone".to_owned(),
+        message: "is in maintenance: NICO does not change it".to_owned(),
         since: None,
     });
     let applied = all_flux(world).filter_map(applied);
@@ -70,14 +70,17 @@ fn cluster(cluster: &Cluster) -> Option<Ongoing> {
         (Some(rolling), Some(rollout)) => {
             let what = rollout.message.as_deref().unwrap_or(rolling.words());
             let (updated, total) = (rollout.updated, rollout.total);
-            let message = format!("a rollout runs, {updated} of {total} machines are done: {what}");
+            let message =
+                format!("rollout in progress, {updated} of {total} machines updated: {what}");
             (message, rollout.started_at.or(rolling.last_transition_time))
         }
         (Some(rolling), None) => (
-            format!("a rollout runs: {}", rolling.words()),
+            format!("rollout in progress: {}", rolling.words()),
             rolling.last_transition_time,
         ),
-        (None, _) if cluster.spec.paused => ("is paused: nothing new is begun".to_owned(), None),
+        (None, _) if cluster.spec.paused => {
+            ("is paused: no new updates are started".to_owned(), None)
+        }
         (None, _) => return None,
     };
     Some(Ongoing {
@@ -172,11 +175,11 @@ mod tests {
             .map(|one| format!("{}: {}", one.object, one.message))
             .collect();
         let expected = [
-            "KubernetesCluster default/paused: is paused: nothing new is begun",
-            "KubernetesCluster default/rolling: a rollout runs, 2 of 5 machines are done: \
+            "KubernetesCluster default/paused: is paused: no new updates are started",
+            "KubernetesCluster default/rolling: rollout in progress, 2 of 5 machines updated: \
              w-01 is drained",
-            "Node w-01: NICO empties it, for its machine is changed next",
-            "Machine default/resting: is in maintenance: NICO leaves it alone",
+            "Node w-01: NICO is draining it before updating its machine",
+            "Machine default/resting: is in maintenance: NICO does not change it",
             "Kustomization flux-system/new: Flux is applying it: runs health checks",
         ];
         assert_eq!(told, expected);

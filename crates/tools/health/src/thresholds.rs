@@ -71,7 +71,7 @@ pub struct Span(pub SignedDuration);
 
 /// A file with thresholds cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("its section `health` cannot be understood: {0}")]
+#[error("cannot parse its `health` section: {0}")]
 pub struct ThresholdsError(String);
 
 /// The file; other sections belong to others.

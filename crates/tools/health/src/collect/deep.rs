@@ -35,7 +35,7 @@ pub(super) async fn look(client: &Client, question: &Question, world: &World) ->
             Err(error) => failed.push((node.to_owned(), error)),
         }
     }
-    let what = "how full volumes are on Nodes";
+    let what = "volume usage on Nodes";
     facts.unread.extend(unread(Layer::Storage, what, &failed));
 
     let asked = tunnel_pods(world)
@@ -51,7 +51,7 @@ pub(super) async fn look(client: &Client, question: &Question, world: &World) ->
             Err(error) => failed.push((reference.name, error)),
         }
     }
-    let what = "the log of the tunnel's Pods";
+    let what = "logs of the tunnel Pods";
     facts.unread.extend(unread(Layer::Platform, what, &failed));
     facts
 }

@@ -65,13 +65,13 @@ pub(crate) enum AskError {
     #[error("{message}")]
     Refused { code: StatusCode, message: String },
     /// There was no answer in time.
-    #[error("no answer within {} s", .0.as_secs())]
+    #[error("no response within {} s", .0.as_secs())]
     TimedOut(Duration),
     /// There is no way to the API server.
     #[error("{0}")]
     Broken(String),
     /// The answer is no list.
-    #[error("the answer cannot be understood: {0}")]
+    #[error("cannot parse the response: {0}")]
     NotUnderstood(#[from] serde_json::Error),
 }
 
@@ -274,7 +274,7 @@ impl AskError {
                 Outcome::Forbidden(refusal(message))
             }
             Self::Refused { code, .. } if *code == StatusCode::GATEWAY_TIMEOUT => {
-                Outcome::TimedOut("the API server gave up".to_owned())
+                Outcome::TimedOut("the API server timed out".to_owned())
             }
             Self::TimedOut(_) => Outcome::TimedOut(self.to_string()),
             Self::Refused { code, message } => Outcome::Failed(format!("{code}: {message}")),
@@ -287,8 +287,8 @@ impl AskError {
 fn refusal(message: &str) -> String {
     let (_, after) = message.split_once("User \"").unwrap_or_default();
     match after.split_once("\" cannot list resource ") {
-        Some((user, _)) => format!("{user} has no right to list them"),
-        None => format!("may not be read: {message}"),
+        Some((user, _)) => format!("{user} is not allowed to list them"),
+        None => format!("access denied: {message}"),
     }
 }
 
@@ -296,7 +296,7 @@ fn refusal(message: &str) -> String {
 fn unreached(chain: &str) -> String {
     let why = chain.rsplit("client error (Connect): ").next();
     let why = why.unwrap_or(chain).trim_start_matches("ServiceError: ");
-    format!("the API server cannot be reached: {why}")
+    format!("the API server is unreachable: {why}")
 }
 
 /// An error with its causes, each said once.
@@ -353,16 +353,16 @@ mod tests {
     #[test]
     fn a_missing_right_is_told_in_the_same_words_for_all_kinds() {
         let of_kubernetes = r#"jobs.batch is forbidden: User "rita" cannot list resource "jobs" in API group "batch" at the cluster scope"#;
-        assert_eq!(refusal(of_kubernetes), "rita has no right to list them");
-        assert_eq!(refusal("Unauthorized"), "may not be read: Unauthorized");
+        assert_eq!(refusal(of_kubernetes), "rita is not allowed to list them");
+        assert_eq!(refusal("Unauthorized"), "access denied: Unauthorized");
     }
 
     #[test]
     fn a_server_that_is_away_is_told_without_the_layers_of_the_client() {
         let refused = "ServiceError: client error (Connect): tcp connect error: Connection refused";
-        let told = "the API server cannot be reached: tcp connect error: Connection refused";
+        let told = "the API server is unreachable: tcp connect error: Connection refused";
         assert_eq!(unreached(refused), told);
-        let told = "the API server cannot be reached: no token";
+        let told = "the API server is unreachable: no token";
         assert_eq!(unreached("ServiceError: no token"), told);
     }
 }

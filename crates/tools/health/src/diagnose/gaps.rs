@@ -21,14 +21,14 @@ pub(super) fn of(world: &World, layers: &[Layer]) -> BTreeMap<Layer, Vec<Gap>> {
         gaps.entry(layer).or_default().push(gap);
     };
     if let Some(Err(why)) = &world.checks {
-        let what = "the API server's own checks".to_owned();
+        let what = "API server readiness checks".to_owned();
         add(Layer::ApiServer, what, why.clone(), false);
     }
     if let Some(namespace) = missing_namespace(world) {
         let workloads = layers.iter().find(|layer| **layer == Layer::Workloads);
         if let Some(layer) = workloads.or(layers.first()) {
             let what = format!("namespace {namespace}");
-            add(*layer, what, "is not there".to_owned(), false);
+            add(*layer, what, "does not exist".to_owned(), false);
         }
     }
     for (kind, outcome, _) in world.outcomes() {
@@ -46,7 +46,7 @@ pub(super) fn of(world: &World, layers: &[Layer]) -> BTreeMap<Layer, Vec<Gap>> {
             for object in malformed {
                 let name = object.split(": ").next().unwrap_or_default();
                 let what = format!("{} {name}", kind.name);
-                add(kind.layer, what, "cannot be understood".to_owned(), false);
+                add(kind.layer, what, "cannot be parsed".to_owned(), false);
             }
         }
     }

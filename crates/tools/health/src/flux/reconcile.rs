@@ -38,7 +38,8 @@ pub struct Reconciled {
 pub enum ReconcileError {
     /// Flux has no such kind.
     #[error(
-        "{0} is no kind that Flux reconciles; there are GitRepository, OCIRepository, HelmRepository, HelmChart, Bucket, Kustomization, HelmRelease"
+        "{0} is not a kind that Flux reconciles; use GitRepository, OCIRepository, \
+         HelmRepository, HelmChart, Bucket, Kustomization or HelmRelease"
     )]
     UnknownKind(String),
     /// The API server says no, or nothing.
@@ -52,10 +53,10 @@ pub enum ReconcileError {
         why: String,
     },
     /// It would not be looked at.
-    #[error("{0} is suspended and would not be looked at; `flux resume` it first")]
+    #[error("{0} is suspended and would not be reconciled; run `flux resume` first")]
     Suspended(ObjectRef),
     /// Flux did not get to it.
-    #[error("{object} was asked for and is not done after {} s: {last}", .waited.as_secs())]
+    #[error("{object} did not finish reconciling within {} s: {last}", .waited.as_secs())]
     TimedOut {
         /// Which object.
         object: ObjectRef,
@@ -163,7 +164,7 @@ pub async fn reconcile(
             object: object.clone(),
             message: facts.message,
         }),
-        None => Err(failed("find")("it was deleted meanwhile".to_owned())),
+        None => Err(failed("find")("it was deleted in the meantime".to_owned())),
     }
 }
 
@@ -203,7 +204,7 @@ async fn api(client: &Client, object: &ObjectRef) -> Result<Api<DynamicObject>, 
         other => return Err(ReconcileError::UnknownKind(other.to_owned())),
     };
     let failed = |why: String| ReconcileError::Api {
-        what: "find the API of",
+        what: "discover the API of",
         object: object.clone(),
         why,
     };
@@ -269,7 +270,7 @@ impl Facts {
             is_settled: ready.is_some_and(|ready| !is_under_way(ready)),
             is_ready: ready.is_some_and(Condition::is_true),
             message: ready
-                .map_or("it says nothing yet", |ready| ready.words())
+                .map_or("no status reported yet", |ready| ready.words())
                 .to_owned(),
         }
     }

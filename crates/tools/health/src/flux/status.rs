@@ -204,9 +204,13 @@ impl FluxReport {
             .map(|row| branch(row, self.timestamp))
             .collect();
         let mut lines = match (rows.is_empty(), self.status) {
-            (true, Status::Absent) => list("", &[Span::from("This cluster has no Flux.")], width),
+            (true, Status::Absent) => list(
+                "",
+                &[Span::from("Flux is not installed in this cluster.")],
+                width,
+            ),
             (true, Status::Unknown) => vec![],
-            (true, _) => list("", &[Span::from("There is nothing to show.")], width),
+            (true, _) => list("", &[Span::from("No resources found.")], width),
             (false, _) => set(&["OBJECT", "STATE", "REVISION", "SINCE"], &rows, width),
         };
         let unread: Vec<Span> = self

@@ -348,13 +348,13 @@ impl<'a> Walk<'a> {
     /// What is worth to be told of something with which nothing is wrong.
     fn good(&self, object: &ObjectRef) -> String {
         let Some(found) = self.context.index.flux(object) else {
-            return "all right".to_owned();
+            return "healthy".to_owned();
         };
         if found.is_suspended() {
             return "suspended".to_owned();
         }
         let ready = condition(&found.status().conditions, "Ready");
-        ready.map_or("all right", |ready| ready.words()).to_owned()
+        ready.map_or("healthy", |ready| ready.words()).to_owned()
     }
 }
 

@@ -28,7 +28,7 @@ pub fn between(before: Option<&Report>, after: &Report) -> Vec<String> {
     let gone = known
         .keys()
         .filter(|object| is_whole && !now.contains_key(*object));
-    let gone = gone.map(|object| format!("gone {object}"));
+    let gone = gone.map(|object| format!("resolved {object}"));
     let mut lines: Vec<String> = told.chain(gone).collect();
     if before.is_none_or(|before| before.summary.unknown != after.summary.unknown) {
         lines.extend(not_checked(after));
@@ -110,7 +110,7 @@ mod tests {
         assert_eq!(between(Some(&before), &before), [""; 0]);
 
         let better = report(Status::Critical, &["b"], &[]);
-        assert_eq!(between(Some(&before), &better), ["gone Node a"]);
+        assert_eq!(between(Some(&before), &better), ["resolved Node a"]);
 
         let dark = report(Status::Unknown, &[], &["Node objects", "Pod objects"]);
         let told = [

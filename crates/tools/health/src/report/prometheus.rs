@@ -17,19 +17,19 @@ pub fn of(report: &Report) -> String {
     let whole = [(String::new(), healthy)];
     family(
         "nico_health_healthy",
-        "1 when all was checked and nothing is wrong.",
+        "1 if all checks ran and found no issues.",
         &whole,
     );
     let checked = f64::from(u8::from(report.summary.unknown == 0));
     family(
         "nico_health_checked",
-        "1 when all could be checked.",
+        "1 if all checks could be run.",
         &[(String::new(), checked)],
     );
     let seconds = report.timestamp.as_second() as f64;
     family(
         "nico_health_timestamp_seconds",
-        "When the cluster was read.",
+        "Time at which the cluster was read.",
         &[(String::new(), seconds)],
     );
     let objects: Vec<(String, f64)> = report
@@ -51,7 +51,7 @@ pub fn of(report: &Report) -> String {
         .collect();
     family(
         "nico_health_objects",
-        "Objects by layer and status.",
+        "Number of objects by layer and status.",
         &objects,
     );
     let issues: Vec<(String, f64)> = report
@@ -71,7 +71,7 @@ pub fn of(report: &Report) -> String {
         .collect();
     family(
         "nico_health_issue",
-        "Root causes; the value is the number of issues that one stands for.",
+        "Root causes; the value is the number of issues that the root cause accounts for.",
         &issues,
     );
     text

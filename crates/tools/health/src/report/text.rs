@@ -30,7 +30,7 @@ fn body(report: &Report, width: usize) -> Vec<Line> {
     let mut lines = vec![];
     if let Some(why) = nothing_read(report) {
         lines.push(Line::default());
-        let told = format!("Nothing could be read: {why}");
+        let told = format!("Cannot read the cluster: {why}");
         lines.extend(list("", &[Span::new(Tone::Busy, told)], width));
         return lines;
     }
@@ -59,7 +59,7 @@ fn ongoing(report: &Report, width: usize) -> Vec<Line> {
         return vec![];
     }
     let mut lines = vec![Line::default()];
-    lines.extend(list("", &[Span::new(Tone::Strong, "Under way:")], width));
+    lines.extend(list("", &[Span::new(Tone::Strong, "In progress:")], width));
     for one in report.ongoing.iter().take(NAMED) {
         let title = format!("{}{}", one.object, since(report, one.since));
         lines.extend(list("○ ", &[Span::new(Tone::Busy, title)], width));
@@ -98,7 +98,7 @@ fn headline(report: &Report) -> Line {
         parts.push(format!("{} not checked", report.summary.unknown));
     }
     let because = match parts.is_empty() {
-        true => format!("{} objects looked at", report.summary.total),
+        true => format!("{} objects checked", report.summary.total),
         false => parts.join(", "),
     };
     Line(vec![
@@ -140,7 +140,7 @@ fn explained(report: &Report, root: &ReportedIssue) -> String {
         more => format!(" and {more} more"),
     };
     format!(
-        "explains {}: {}{more}",
+        "causes {}: {}{more}",
         count(root.explains, "other issue"),
         names.join(", ")
     )
@@ -267,8 +267,8 @@ fn count(number: usize, noun: &str) -> String {
 /// What is new since the last look, for a report that is drawn again.
 pub fn news(now: &str, changes: &[String], width: usize) -> Vec<Line> {
     let title = match changes.is_empty() {
-        true => format!("{now}  nothing changed since the last look"),
-        false => format!("{now}  since the last look:"),
+        true => format!("{now}  no changes since the last check"),
+        false => format!("{now}  changes since the last check:"),
     };
     let changes: Vec<Span> = changes
         .iter()

@@ -66,7 +66,7 @@ fn work_in_progress_never_hides_an_outage() {
     ] {
         let (severity, message) = verdict(cluster).expect("an issue");
         assert_eq!(severity, expected, "{message}");
-        assert!(message.starts_with("its API does not answer"), "{message}");
+        assert!(message.starts_with("its API does not respond"), "{message}");
     }
 }
 
@@ -129,8 +129,8 @@ fn a_lost_quorum_names_the_unreachable_control_planes_and_the_guide() {
     let issue = &case.judge(&case.world(), &[]).issues[0];
     assert_eq!(
         issue.message,
-        "etcd has lost its quorum: 1 of 3 voting members are healthy; \
-         unreachable control planes: cp-2 (TimedOut), cp-3 (TimedOut)"
+        "etcd has lost quorum: 1 of 3 voting members are healthy; unreachable control plane \
+         nodes: cp-2 (TimedOut), cp-3 (TimedOut)"
     );
     assert!(
         issue

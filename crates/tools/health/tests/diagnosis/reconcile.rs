@@ -96,8 +96,8 @@ async fn what_is_not_there_is_said_in_plain_words() -> Result<()> {
     let refused = refused.err().context("there is no Flux")?.to_string();
     assert_eq!(
         refused,
-        "cannot find the API of Kustomization flux-system/apps: \
-         this cluster does not serve kustomize.toolkit.fluxcd.io"
+        "cannot discover the API of Kustomization flux-system/apps: this cluster does not serve \
+         kustomize.toolkit.fluxcd.io"
     );
     let cluster = cluster.with_flux().await?;
     let refused = reconcile::plan(&cluster.user, &object, false).await;

@@ -164,7 +164,7 @@ async fn what_is_not_answered_in_time_is_unknown_and_not_healthy() -> Result<()>
         .find(|layer| layer.layer == Layer::Nodes)
         .context("nodes")?;
     assert!(
-        nodes.gaps[0].why.contains("no answer within 5 s"),
+        nodes.gaps[0].why.contains("no response within 5 s"),
         "{:?}",
         nodes.gaps
     );
@@ -187,7 +187,7 @@ async fn an_api_server_that_is_away_is_unknown_and_not_healthy() -> Result<()> {
     assert!(collected.requests <= 2);
     let told: Vec<String> = text::of(&report, 80).iter().map(Line::plain).collect();
     assert!(told.len() < 6, "the reason is told once: {told:#?}");
-    let is_reason = |line: &String| line.starts_with("Nothing could be read: ");
+    let is_reason = |line: &String| line.starts_with("Cannot read the cluster: ");
     assert!(told.iter().any(is_reason), "{told:#?}");
     Ok(())
 }
@@ -229,6 +229,6 @@ async fn a_namespace_that_is_not_there_is_not_healthy() -> Result<()> {
     assert_eq!(report.exit_code(Severity::Warning), 3);
     let mut gaps = report.layers.iter().flat_map(|layer| &layer.gaps);
     let gap = gaps.find(|gap| gap.what == "namespace defualt");
-    assert_eq!(gap.context("it is told")?.why, "is not there");
+    assert_eq!(gap.context("it is told")?.why, "does not exist");
     Ok(())
 }

@@ -58,7 +58,7 @@ async fn the_troubles_of_talos_are_named_also_when_kubernetes_is_down() -> Resul
 
     let reader = Talosconfig::Found(context(&cluster.talosconfig("os:reader")));
     let report = look(&reader, before.clone()).await.expect("it is asked");
-    let gap = "staged changes: only os:admin may read them, and the talosconfig has os:reader";
+    let gap = "staged changes: reading them requires the role os:admin, but the talosconfig has os:reader";
     assert_eq!(
         (report.status, gaps(&report)),
         (Status::Healthy, vec![gap.to_owned()])
@@ -148,13 +148,13 @@ async fn a_default_talosconfig_of_another_cluster_is_neither_reported_nor_dialle
     for (talosconfig, gap) in [
         (
             Talosconfig::Named(context(&before_rebuild)?),
-            "that of another cluster",
+            "belongs to another cluster",
         ),
         (
             Talosconfig::Found(context(&broken(&own))),
             "`crt` is not base64",
         ),
-        (Talosconfig::Found(context("[")), "is not YAML"),
+        (Talosconfig::Found(context("[")), "invalid YAML"),
     ] {
         let report = look(&talosconfig, world.clone()).await.expect("it is told");
         let is_named = matches!(talosconfig, Talosconfig::Named(_));

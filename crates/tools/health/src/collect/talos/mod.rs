@@ -82,12 +82,12 @@ async fn ask(
         add_nodes(&dialer, &mut dials, &nodes).await;
     }
     if is_another_cluster(&dials, world) {
-        let why = format!("the context {:?} is that of another cluster", context.name);
+        let why = format!("the context {:?} belongs to another cluster", context.name);
         return matches!(talosconfig, Talosconfig::Named(_)).then(|| nothing_read(why));
     }
     if dials.iter().all(|dial| dial.dialled.client().is_none()) {
         return Some(nothing_read(match dials.first() {
-            Some(first) => format!("none can be asked; {}", unasked(first)),
+            Some(first) => format!("no endpoint can be queried; {}", unasked(first)),
             None => format!("the context {:?} has no endpoints", context.name),
         }));
     }
@@ -113,13 +113,14 @@ async fn read(context: &Context, dials: Vec<Dial>, world: &World) -> TalosFacts 
     }
     let answers: Vec<_> = stream::iter(asked).buffered(AT_ONCE).collect().await;
     for (machine, failure) in answers {
-        let what = format!("a part of {}", machine.reference());
+        let what = format!("some details of {}", machine.reference());
         facts.unread.extend(failure.map(|why| unread(what, why)));
         facts.machines.push(machine);
     }
     if !is_admin {
         let roles = context.credentials.roles().join(", ");
-        let why = format!("only os:admin may read them, and the talosconfig has {roles}");
+        let why =
+            format!("reading them requires the role os:admin, but the talosconfig has {roles}");
         facts.unread.push(unread("staged changes".to_owned(), why));
     }
     facts
@@ -247,6 +248,6 @@ fn nothing_read(why: String) -> TalosFacts {
     TalosFacts {
         is_unasked: false,
         machines: Vec::new(),
-        unread: vec![unread("the machines of Talos".to_owned(), why)],
+        unread: vec![unread("Talos machines".to_owned(), why)],
     }
 }

@@ -7,9 +7,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "api-service-unavailable",
     layer: Layer::ApiServer,
-    finds: "An APIService says that it is not available: its part of the API is away, and namespaces cannot be removed.",
+    finds: "An APIService is unavailable: its API group is not served, and namespaces cannot be \
+         deleted.",
     severity: "critical",
-    fix: "bring back what serves it, or remove the APIService if nothing is to serve it any more",
+    fix: "restore the Service behind it, or delete the APIService if it is no longer needed",
     detect,
 };
 
@@ -26,7 +27,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         found
             .critical(
                 service.reference(),
-                format!("this part of the API is away: {}", available.words()),
+                format!("this API is unavailable: {}", available.words()),
             )
             .since(available.last_transition_time)
             .suspects(behind);

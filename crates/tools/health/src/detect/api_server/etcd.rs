@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "etcd-quorum",
     layer: Layer::ApiServer,
-    finds: "Members of etcd that run as Pods are not ready.",
-    severity: "warning while the quorum holds, critical without it",
-    fix: "bring the member back before another one goes; never remove members of a cluster without quorum",
+    finds: "etcd members that run as Pods are not ready.",
+    severity: "warning while etcd has quorum, otherwise critical",
+    fix: "restore the member before another one fails; never remove members from a cluster without \
+         quorum",
     detect,
 };
 
@@ -32,7 +33,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     };
     let object = ObjectRef::new("Etcd", "kube-system", "etcd");
     let message = format!(
-        "{ready} of {} members of etcd are ready, {} are needed",
+        "{ready} of {} etcd members are ready, {} are needed for quorum",
         quorum.voters,
         quorum.majority()
     );

@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "api-server-not-ready",
     layer: Layer::ApiServer,
-    finds: "The API server's own checks (`/readyz`) fail, etcd's among them.",
+    finds: "The API server's readiness checks (`/readyz`), which include etcd, are failing.",
     severity: "critical",
-    fix: "look at the API server's log, and for etcd at its members, disk and alarms",
+    fix: "check the API server's log; for etcd, check its members, disk and alarms",
     detect,
 };
 

@@ -6,9 +6,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "stuck-terminating",
     layer: Layer::ApiServer,
-    finds: "A Namespace or CustomResourceDefinition is being deleted for long.",
+    finds: "A Namespace or CustomResourceDefinition is stuck terminating.",
     severity: "warning",
-    fix: "find the objects with the finalizers that are named and let their controllers finish; take a finalizer away only when its controller is gone",
+    fix: "find the objects with the listed finalizers and let their controllers finish; remove a \
+         finalizer only if its controller no longer exists",
     detect,
 };
 
@@ -26,7 +27,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .iter()
             .filter(|one| one.is_true());
         let why: Vec<&str> = holding.map(crate::facts::meta::Condition::words).collect();
-        let message = format!("is being deleted: {}", or_unknown(&why.join("; ")));
+        let message = format!("is stuck terminating: {}", or_unknown(&why.join("; ")));
         let unavailable = context
             .world
             .api_services
@@ -46,8 +47,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
         let finalizers = definition.metadata.finalizers.join(", ");
         let message = match finalizers.as_str() {
-            "" => "is being deleted: it is not said what holds it".to_owned(),
-            finalizers => format!("is being deleted, held by {finalizers}"),
+            "" => "is stuck terminating: no reason reported".to_owned(),
+            finalizers => format!("is stuck terminating, blocked by {finalizers}"),
         };
         let object = ObjectRef::new("CustomResourceDefinition", "", &definition.metadata.name);
         found.warning(object, message).since(Some(since));
@@ -56,7 +57,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
 
 fn or_unknown(text: &str) -> &str {
     match text {
-        "" => "it is not said what holds it",
+        "" => "no reason reported",
         text => text,
     }
 }

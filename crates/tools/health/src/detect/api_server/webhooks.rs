@@ -6,9 +6,11 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "webhook-without-backend",
     layer: Layer::ApiServer,
-    finds: "A webhook with failurePolicy Fail is served by a Service without ready endpoints: what it is asked about cannot be written.",
+    finds: "The Service of a webhook with failurePolicy Fail has no ready endpoints, so the \
+         resources that the webhook matches cannot be written.",
     severity: "critical",
-    fix: "bring back what serves the webhook; only if it is gone for good, delete the configuration",
+    fix: "restore the webhook's backend; delete the webhook configuration only if the backend was \
+         removed permanently",
     detect,
 };
 
@@ -32,7 +34,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             let object = ObjectRef::new(configuration.kind, "", &metadata.name);
             let (namespace, name) = (&service.namespace, &service.name);
             let message = format!(
-                "webhook {} must answer before anything is written, and nothing is behind its Service {namespace}/{name}",
+                "webhook {} blocks writes because its Service {namespace}/{name} has no ready \
+                 endpoints",
                 webhook.name
             );
             let service = ObjectRef::new("Service", namespace, name);

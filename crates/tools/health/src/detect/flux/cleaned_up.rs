@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "helm-rights-lost",
     layer: Layer::Flux,
-    finds: "A HelmRelease is forbidden to do what it did before, after an upgrade failed: the clean-up took its RBAC.",
+    finds: "A HelmRelease lost its permissions because the cleanup after a failed upgrade deleted \
+         its RBAC objects.",
     severity: "critical",
-    fix: "roll back to the last good release, or apply its RBAC again, then retry",
+    fix: "roll back to the last working release, or apply its RBAC objects again, then retry",
     detect,
 };
 
@@ -18,7 +19,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         failure.tell(
             context,
             found,
-            "may no longer do what it did before an upgrade failed",
+            "lost its permissions after a failed upgrade",
         );
     }
 }

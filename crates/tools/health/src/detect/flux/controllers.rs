@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "flux-controller-down",
     layer: Layer::Flux,
-    finds: "A controller of Flux (or the Flux operator) has no available Pod: what it keeps is not kept.",
+    finds: "A Flux controller (or the Flux Operator) has no available Pod, so its resources are not \
+         reconciled.",
     severity: "critical",
-    fix: "look at its Pod; nothing that it keeps is applied until it runs",
+    fix: "check its Pod; its resources are not reconciled until it runs",
     detect,
 };
 
@@ -26,7 +27,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
         let pods: Vec<_> = pods.iter().map(|pod| Object::reference(*pod)).collect();
         found
-            .critical(reference, "this controller of Flux does not run")
+            .critical(reference, "this Flux controller is not running")
             .since(since)
             .suspects(pods);
     }

@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "decryption-failed",
     layer: Layer::Flux,
-    finds: "A Kustomization cannot decrypt its files: all that it keeps is frozen.",
+    finds: "A Kustomization cannot decrypt its files, so none of its resources are updated.",
     severity: "critical",
-    fix: "put the key that the files are encrypted for into the Secret of spec.decryption, or encrypt them anew; never force",
+    fix: "add the decryption key to the Secret in spec.decryption, or re-encrypt the files; do not \
+         force the apply",
     detect,
 };
 

@@ -6,9 +6,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "kustomization-deleted",
     layer: Layer::Flux,
-    finds: "A Kustomization with prune is being deleted: everything that it applied goes with it.",
+    finds: "A Kustomization with prune enabled is being deleted, which deletes everything that it \
+         applied.",
     severity: "critical",
-    fix: "if that is not meant: suspend what is below it at once (`flux suspend`), and restore the Kustomization",
+    fix: "if this is unintended, suspend the resources that it manages immediately (`flux \
+         suspend`) and restore the Kustomization",
     detect,
 };
 
@@ -22,7 +24,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         let count = kustomization.applied().count();
-        let message = format!("is being deleted with all that it applied ({count} objects)");
+        let message = format!("is being deleted with everything that it applied ({count} objects)");
         found
             .critical(kustomization.reference(), message)
             .since(Some(since));

@@ -11,9 +11,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "dependency-not-ready",
     layer: Layer::Flux,
-    finds: "A Kustomization or HelmRelease waits for one that is not ready. While that is being applied, waiting is healthy.",
+    finds: "A Kustomization or HelmRelease is waiting for a dependency that is not ready. Waiting \
+         counts as healthy while the dependency is being applied.",
     severity: "critical",
-    fix: "put right what it waits for",
+    fix: "fix the dependency",
     detect,
 };
 
@@ -25,9 +26,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let suspects = waits_for(context, failure.object);
         let message = match suspects.first() {
             Some(first) if context.index.flux(first).is_none() && is_read(context, first) => {
-                format!("waits for {first}, which does not exist")
+                format!("is waiting for {first}, which does not exist")
             }
-            Some(first) => format!("waits for {first}"),
+            Some(first) => format!("is waiting for {first}"),
             None => failure.story.clone(),
         };
         found

@@ -7,9 +7,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "helm-hook-stuck",
     layer: Layer::Flux,
-    finds: "A HelmRelease waits for a hook Job, or for Pods whose init containers wait for that Job.",
+    finds: "A HelmRelease is waiting for a hook Job, or for Pods whose init containers wait for that \
+         Job.",
     severity: "critical",
-    fix: "run the Job outside of hooks (many charts have useHelmHooks or the like), then retry",
+    fix: "run the Job as a regular resource instead of a hook (many charts have a value such as \
+         useHelmHooks), then retry",
     detect,
 };
 
@@ -17,7 +19,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     for failure in
         failures(context).filter(|failure| failure.is_of_a_release() && is_stuck(context, failure))
     {
-        failure.tell(context, found, "a hook of the chart does not end");
+        failure.tell(context, found, "a chart hook does not finish");
     }
 }
 

@@ -7,15 +7,16 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "immutable-field",
     layer: Layer::Flux,
-    finds: "A change is refused because a field cannot be changed (Job, selector, volume claim template).",
+    finds: "A change is rejected because a field is immutable (Job, selector, volume claim template).",
     severity: "critical",
-    fix: "delete the object that is named so that it is made anew, if its data bears that; or take the change back",
+    fix: "delete the object so that it is recreated, if that is safe for its data; otherwise \
+         revert the change",
     detect,
 };
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     for failure in failures(context).filter(|failure| is_immutable(&failure.story)) {
-        failure.tell(context, found, "changes what cannot be changed");
+        failure.tell(context, found, "changes an immutable field");
     }
 }
 

@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "missing-kind",
     layer: Layer::Flux,
-    finds: "A Kustomization or HelmRelease applies objects of a kind whose definition is not installed, or not yet.",
+    finds: "A Kustomization or HelmRelease applies objects whose CRD is not installed, or not \
+         installed yet.",
     severity: "critical",
-    fix: "install the definitions first: make this depend on what brings them",
+    fix: "install the CRDs first: add a dependency on the resource that installs them",
     detect,
 };
 
@@ -18,7 +19,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         if failure.story.contains("no matches for kind") {
             // What brings definitions is often something that this depends on, or that fails itself.
             failure
-                .issue(found, "applies a kind that the cluster does not know")
+                .issue(found, "applies a kind that is not installed in the cluster")
                 .suspects(failure.object.dependencies())
                 .suspects(failure.suspects(context));
         }

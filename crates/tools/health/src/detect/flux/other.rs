@@ -7,9 +7,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "flux-not-applied",
     layer: Layer::Flux,
-    finds: "A Kustomization or HelmRelease fails in another way.",
+    finds: "A Kustomization or HelmRelease fails for any other reason.",
     severity: "critical",
-    fix: "correct in the repository what Flux complains about",
+    fix: "fix the error that Flux reports in the repository",
     detect,
 };
 
@@ -17,7 +17,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     for failure in failures(context) {
         // Both have a detector of their own.
         if !failure.is_of_a_source() && !failure.is_of_a_dependency() {
-            failure.tell(context, found, "is not applied");
+            failure.tell(context, found, "cannot be applied");
         }
     }
 }

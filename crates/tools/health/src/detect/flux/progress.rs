@@ -11,9 +11,10 @@ use crate::thresholds::Span;
 pub(super) static DETECTOR: Detector = Detector {
     id: "flux-not-progressing",
     layer: Layer::Flux,
-    finds: "An object of Flux has been neither ready nor failed for long, or its controller does not look at it.",
+    finds: "A Flux resource has been neither ready nor failed for a long time, or its controller \
+         does not reconcile it.",
     severity: "warning",
-    fix: "see that its controller runs and reaches the API server",
+    fix: "check that its controller is running and can reach the API server",
     detect,
 };
 
@@ -44,13 +45,16 @@ pub(super) fn standstill(
     let (since, what) = match condition(&object.status().conditions, "Ready") {
         Some(ready) if !object.is_current(ready) => (
             object.changed_at(),
-            "its controller has not looked at its newest spec",
+            "its controller has not reconciled the latest spec",
         ),
         Some(ready) if is_under_way(ready) => {
             (ready.last_transition_time, "is neither ready nor failed")
         }
         Some(_) => return None,
-        None => (object.changed_at(), "its controller has never looked at it"),
+        None => (
+            object.changed_at(),
+            "its controller has never reconciled it",
+        ),
     };
     let threshold = context.thresholds.flux_progressing.0;
     let threshold = threshold.saturating_add(object.timeout());

@@ -8,16 +8,18 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "helm-retries-exhausted",
     layer: Layer::Flux,
-    finds: "A HelmRelease has been tried as often as it may be. A new commit alone may not help.",
+    finds: "A HelmRelease has exhausted its retries. A new commit alone may not trigger another \
+         attempt.",
     severity: "critical",
-    fix: "correct the values or the chart, then `nico flux reconcile` it; with --force a chart of the same version is tried again",
+    fix: "fix the values or the chart, then run `nico flux reconcile`; --force retries the same \
+         chart version",
     detect,
 };
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     for failure in failures(context).filter(is_given_up) {
         failure
-            .issue(found, "is not tried again by itself")
+            .issue(found, "has exhausted its retries")
             .suspects(super::installed(context, &failure.object.reference()))
             .suspects(failure.suspects(context));
     }

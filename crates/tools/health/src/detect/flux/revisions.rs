@@ -6,9 +6,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "stale-revision",
     layer: Layer::Flux,
-    finds: "A Kustomization is Ready with an older revision than its source has, for longer than its interval and timeout.",
+    finds: "A Kustomization is Ready but has been behind its source's revision for longer than its \
+         interval and timeout.",
     severity: "warning",
-    fix: "`nico flux reconcile kustomization NS/NAME --with-source`, and see whether the webhook receiver works",
+    fix: "run `nico flux reconcile kustomization NS/NAME --with-source`, and check that the \
+         webhook receiver works",
     detect,
 };
 
@@ -38,7 +40,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         };
         let message = format!(
-            "has {applied} applied, and {source} has {}",
+            "has applied {applied}, but {source} is at {}",
             artifact.revision,
         );
         let suspects = super::controller_of(context.world, "Kustomization");

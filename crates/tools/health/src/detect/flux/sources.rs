@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "source-not-ready",
     layer: Layer::Flux,
-    finds: "A GitRepository, OCIRepository, HelmRepository, HelmChart or Bucket cannot be fetched. What was fetched before stays applied.",
+    finds: "A GitRepository, OCIRepository, HelmRepository, HelmChart or Bucket cannot be fetched. \
+         The last fetched revision stays applied.",
     severity: "critical",
-    fix: "look at the source's URL, reference and credentials",
+    fix: "check the source's URL, reference and credentials",
     detect,
 };
 
@@ -35,7 +36,7 @@ fn fix(story: &str) -> Option<&'static str> {
                 "403",
                 "denied",
             ],
-            "renew the credentials in the Secret that the source names",
+            "update the credentials in the source's Secret",
         ),
         (
             &[
@@ -46,15 +47,15 @@ fn fix(story: &str) -> Option<&'static str> {
                 "404",
                 "no match found for semver",
             ],
-            "name a version, tag or path that exists",
+            "use a version, tag or path that exists",
         ),
         (
             &["x509", "certificate"],
-            "trust the server's authority (spec.certSecretRef), or renew the server's certificate",
+            "trust the server's CA (spec.certSecretRef), or renew the server's certificate",
         ),
         (
             &["no such host", ":53"],
-            "see that the cluster can resolve the name",
+            "check that the cluster can resolve the host name",
         ),
     ];
     let known = KNOWN

@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "suspended-for-long",
     layer: Layer::Flux,
-    finds: "An object of Flux has been suspended for long. Younger ones, and those of unknown age, are healthy.",
+    finds: "A Flux resource has been suspended for a long time. Recent suspensions and those of \
+         unknown age count as healthy.",
     severity: "warning",
-    fix: "`flux resume` it, or take it out of the repository",
+    fix: "resume it with `flux resume`, or remove it from the repository",
     detect,
 };
 

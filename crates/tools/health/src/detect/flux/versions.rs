@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "flux-version-skew",
     layer: Layer::Flux,
-    finds: "Controllers of Flux carry different versions.",
+    finds: "The Flux controllers run different versions.",
     severity: "warning",
-    fix: "finish the upgrade of Flux",
+    fix: "finish the Flux upgrade",
     detect,
 };
 
@@ -37,6 +37,6 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     let object = ObjectRef::new("Flux", "", "controllers");
     found.warning(
         object,
-        format!("the controllers differ: {}", told.join(", ")),
+        format!("controller versions differ: {}", told.join(", ")),
     );
 }

@@ -7,9 +7,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "webhook-call-failed",
     layer: Layer::Flux,
-    finds: "A Kustomization or HelmRelease is not applied because a webhook does not answer.",
+    finds: "A Kustomization or HelmRelease cannot be applied because a webhook does not respond.",
     severity: "critical",
-    fix: "bring back what serves the webhook",
+    fix: "restore the webhook's backend",
     detect,
 };
 
@@ -17,6 +17,6 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     for failure in
         failures(context).filter(|failure| failure.story.contains("failed calling webhook"))
     {
-        failure.tell(context, found, "a webhook does not answer");
+        failure.tell(context, found, "a webhook does not respond");
     }
 }

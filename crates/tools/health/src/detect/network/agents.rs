@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "network-agent-down",
     layer: Layer::Network,
-    finds: "A network agent (Cilium, Calico, Flannel, Multus, kube-proxy and the like) is missing on Nodes.",
-    severity: "warning; critical when none is left",
-    fix: "look at its Pods on the Nodes that are named; new Pods there get no network",
+    finds: "A network agent (such as Cilium, Calico, Flannel, Multus or kube-proxy) is not ready on \
+         some Nodes.",
+    severity: "warning; critical if no Pod is ready",
+    fix: "check its Pods on the listed Nodes; new Pods on those Nodes have no network",
     detect,
 };
 

@@ -6,9 +6,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "network-not-attached",
     layer: Layer::Network,
-    finds: "A Pod asks for networks of Multus and its status does not name them.",
+    finds: "A Pod requests Multus networks that its status does not list.",
     severity: "critical",
-    fix: "delete the Pod so that it is made anew, after the network agent is ready on its Node",
+    fix: "once the network agent is ready on the Node, delete the Pod so that it is recreated",
     detect,
 };
 
@@ -33,7 +33,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .filter(|name| !given.contains(name))
             .collect();
         if !missing.is_empty() {
-            let message = format!("runs without the network {}", missing.join(", "));
+            let message = format!("is running without the network {}", missing.join(", "));
             found
                 .critical(pod.reference(), message)
                 .since(pod.status.start_time);

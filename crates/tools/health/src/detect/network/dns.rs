@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "dns-degraded",
     layer: Layer::Network,
-    finds: "Fewer than two Pods of the cluster's DNS are ready, or none.",
-    severity: "warning for one of several, critical for none",
-    fix: "look at the Pods with the label k8s-app=kube-dns in kube-system",
+    finds: "Only one cluster DNS Pod is ready, or none.",
+    severity: "warning if one of several is ready, critical if none is",
+    fix: "check the Pods with the label k8s-app=kube-dns in kube-system",
     detect,
 };
 
@@ -42,11 +42,11 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     let issue = match ready {
         0 => found.critical(
             object,
-            "no server of the cluster's DNS is ready: names cannot be resolved",
+            "no cluster DNS server is ready: names cannot be resolved",
         ),
         1 if pods.len() > 1 => found.warning(
             object,
-            format!("1 of {} servers of the cluster's DNS is ready", pods.len()),
+            format!("1 of {} cluster DNS servers is ready", pods.len()),
         ),
         _ => return,
     };

@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "service-without-endpoints",
     layer: Layer::Network,
-    finds: "A Service selects Pods and none of them takes requests, though the workload behind it should run.",
+    finds: "A Service selects Pods but has no ready endpoints, although its workload should be \
+         running.",
     severity: "warning",
-    fix: "make the Pods behind it ready, or correct the selector of the Service",
+    fix: "fix the Pods so that they become ready, or fix the Service's selector",
     detect,
 };
 
@@ -51,7 +52,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .map(|pod| pod.reference())
             .chain(workloads.into_iter().map(Object::reference))
             .collect();
-        let message = format!("no Pod behind it takes requests ({} selected)", pods.len());
+        let message = format!("has no ready endpoints ({} Pods selected)", pods.len());
         found
             .warning(service.reference(), message)
             .suspects(suspects);

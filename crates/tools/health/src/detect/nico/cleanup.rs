@@ -9,9 +9,11 @@ use crate::issue::{Layer, Severity};
 pub(super) static DETECTOR: Detector = Detector {
     id: "machine-needs-cleanup",
     layer: Layer::Nico,
-    finds: "A Machine still has containers or data of a cluster that it left, or a configuration that was removed by force.",
-    severity: "critical when it belongs to a cluster or carries a configuration, otherwise a warning",
-    fix: "remove the remains, by hand or with the flake's output `minimal` (docs/guide/replace-machines.md)",
+    finds: "A Machine still has containers or data from a cluster that it left, or a configuration \
+         that was force-removed.",
+    severity: "critical if it belongs to a cluster or has a configuration, otherwise warning",
+    fix: "remove the leftovers manually or with the reset configuration, the flake output \
+         `minimal` (docs/guide/replace-machines.md)",
     detect,
 };
 
@@ -34,7 +36,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         issue.since(ready.last_transition_time);
         if ready.has_reason(&[Reason::RemovalForced]) {
             issue.fix(
-                "apply another configuration, or clean the machine by hand and clear the condition",
+                "apply another configuration, or clean up the machine manually and clear the \
+                 condition",
             );
         }
     }

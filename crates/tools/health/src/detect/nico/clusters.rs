@@ -13,9 +13,12 @@ use nico_api::reason::ClusterReason as Reason;
 pub(super) static DETECTOR: Detector = Detector {
     id: "cluster-not-ready",
     layer: Layer::Nico,
-    finds: "The API of a KubernetesCluster does not answer, one of its API servers or etcd members is unhealthy, it is not Ready for long, or its rollout stopped or waits. A rollout or a pause is no issue by itself.",
-    severity: "critical when the API is down, a rollout stopped or the cluster is not Ready; otherwise a warning",
-    fix: "`nico status` shows the machines, `nico plan` what would be done next",
+    finds: "A KubernetesCluster's API is unreachable, one of its API servers or etcd members is \
+         unhealthy, it has not been Ready for a long time, or its rollout is stopped or waiting. \
+         A running or paused rollout is not an issue by itself.",
+    severity: "critical if the API is down, the rollout has stopped or the cluster is not Ready; \
+         otherwise warning",
+    fix: "run `nico status` to see the machines and `nico plan` to see the next steps",
     detect,
 };
 
@@ -75,8 +78,8 @@ fn progress<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'
     let wait = rolling.filter(|one| one.has_reason(WAITING));
     let is_rolling = rolling.is_some_and(Condition::is_true);
     let (severity, condition, summary) = match (stop, wait, ready) {
-        (Some(stop), _, _) => (Severity::Critical, stop, "the rollout stopped"),
-        (_, Some(wait), _) => (Severity::Warning, wait, "the rollout waits"),
+        (Some(stop), _, _) => (Severity::Critical, stop, "the rollout has stopped"),
+        (_, Some(wait), _) => (Severity::Warning, wait, "the rollout is waiting"),
         (_, _, Some(ready)) if !is_rolling && !cluster.spec.paused => {
             (Severity::Critical, ready, "is not Ready")
         }

@@ -7,9 +7,12 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "configuration-failed",
     layer: Layer::Nico,
-    finds: "A NixosConfiguration failed. What is under way, staged, or waits for a machine in maintenance is healthy.",
-    severity: "critical when nothing more is tried or a rollout failed on it, a warning while it is tried again",
-    fix: "correct it and push: a new commit starts anew, as does a new value of the annotation nio.homystack.com/reconcile-at",
+    finds: "A NixosConfiguration has failed. One that is in progress, staged or waiting for a \
+         machine in maintenance counts as healthy.",
+    severity: "critical if it is no longer retried or it failed a rollout, warning while it is being \
+         retried",
+    fix: "fix the configuration and push; a new commit triggers another attempt, as does a new \
+         value of the annotation nio.homystack.com/reconcile-at",
     detect,
 };
 
@@ -31,7 +34,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         );
         let (name, reason) = (&machine.name, &ready.reason);
         let why = gist(ready.words());
-        let message = format!("machine {name} does not get what it should have ({reason}): {why}");
+        let message = format!("cannot apply the configuration to machine {name} ({reason}): {why}");
         let issue = match configuration.is_given_up() {
             true => found.critical(configuration.reference(), message),
             false => found.warning(configuration.reference(), message),

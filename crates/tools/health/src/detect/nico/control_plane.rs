@@ -37,7 +37,7 @@ pub(super) fn unreachable<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Op
             true => Severity::Critical,
             false => Severity::Warning,
         },
-        summary: "its API does not answer",
+        summary: "its API does not respond",
         condition,
         suspects: suspects(context, cluster, control_planes.map(|it| &it.metadata.name)),
     })

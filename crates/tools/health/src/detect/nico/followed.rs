@@ -6,9 +6,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "nico-not-followed",
     layer: Layer::Nico,
-    finds: "The operator has not looked at the newest spec of an object of NICO for long.",
+    finds: "The operator has not reconciled the latest spec of a NICO resource for a long time.",
     severity: "critical",
-    fix: "see that the operator runs, leads, and may read the object",
+    fix: "check that the operator is running, is the leader and is allowed to read the resource",
     detect,
 };
 
@@ -41,7 +41,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         found
-            .critical(object, "the operator has not looked at its newest spec")
+            .critical(object, "the operator has not reconciled the latest spec")
             .since(changed);
     }
 }

@@ -10,9 +10,12 @@ use crate::issue::{Layer, Severity};
 pub(super) static DETECTOR: Detector = Detector {
     id: "machine-not-reachable",
     layer: Layer::Nico,
-    finds: "A Machine is not Ready, or did not answer when NICO looked last. One in maintenance is healthy.",
-    severity: "critical when it belongs to a cluster or carries a configuration; a warning for others, while NICO changes the machine, and until it has been silent for some looks",
-    fix: "see that the machine is on and reachable; if its host key changed on purpose, trust the new one (docs/guide/troubleshooting.md)",
+    finds: "A Machine is not Ready, or did not respond to the last probe. A Machine in maintenance \
+         counts as healthy.",
+    severity: "critical if it belongs to a cluster or has a configuration; warning for other Machines, \
+         while NICO is updating it, and until several probes have failed",
+    fix: "check that the machine is powered on and reachable; if its host key was changed on \
+         purpose, trust the new key (docs/guide/troubleshooting.md)",
     detect,
 };
 
@@ -45,12 +48,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             false => Severity::Warning,
         };
         let what = match (silent, ready) {
-            (Some(_), Some(_)) => "is not reached",
-            (Some(_), None) => "did not answer when NICO looked last",
+            (Some(_), Some(_)) => "is unreachable",
+            (Some(_), None) => "did not respond to the last probe",
             (None, _) => "is not ready",
         };
         let in_hand = match is_changed {
-            true => "; NICO is changing this machine now",
+            true => "; NICO is updating this machine",
             false => "",
         };
         let (reason, words) = (&why.reason, gist(why.words()));
@@ -63,13 +66,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .since(why.last_transition_time)
             .suspects(without_quorum.map(Cluster::reference));
         if is_changed {
-            issue.fix("wait for the rollout; `nico status` shows where it is");
+            issue.fix("wait for the rollout; `nico status` shows its progress");
         } else if why.has_reason(LOGIN) {
-            issue.fix(
-                "correct the Secret that the Machine names, or authorize its key on the machine",
-            );
+            issue
+                .fix("fix the Secret that the Machine refers to, or authorize its key on the host");
         } else if why.has_reason(&[Reason::InvalidSpec]) {
-            issue.fix("fix the spec of the Machine");
+            issue.fix("fix the Machine's spec");
         }
     }
 }

@@ -9,7 +9,8 @@ use crate::world::World;
 pub(super) static DETECTOR: Detector = Detector {
     id: "operator-not-running",
     layer: Layer::Nico,
-    finds: "No operator has renewed its Lease for a minute, none ever started, or it is held after a restore. Needs the right to list Leases.",
+    finds: "No operator has renewed the Lease for a minute, none has ever started, or the operator \
+         is paused after a restore. Requires permission to list Leases.",
     severity: "critical",
     fix: "start `nico operator` or `nico server`; after a restore, run `nico server resume`",
     detect,

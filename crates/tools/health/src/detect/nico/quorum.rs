@@ -7,14 +7,16 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "cluster-etcd-quorum-lost",
     layer: Layer::Nico,
-    finds: "The etcd of a KubernetesCluster has lost its quorum. Its unreachable control planes are folded into this issue.",
-    severity: "critical, also during a rollout or a pause",
-    fix: "bring the control planes back with their data; otherwise see \"Lost etcd quorum\" in docs/guide/troubleshooting.md",
+    finds: "A KubernetesCluster has lost etcd quorum. Its unreachable control plane nodes are \
+         reported as part of this issue.",
+    severity: "critical, even during a rollout or while paused",
+    fix: "bring the control plane nodes back with their data; otherwise see \"Lost etcd quorum\" \
+         in docs/guide/troubleshooting.md",
     detect,
 };
 
 /// The operator's message usually begins with the same words.
-const SUMMARY: &str = "etcd has lost its quorum: ";
+const SUMMARY: &str = "etcd has lost quorum: ";
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     for cluster in &context.world.clusters {
@@ -34,7 +36,10 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let cause = etcd.words().trim_start_matches(SUMMARY);
         let mut message = format!("{SUMMARY}{}", gist(cause));
         if !unreachable.is_empty() {
-            message += &format!("; unreachable control planes: {}", unreachable.join(", "));
+            message += &format!(
+                "; unreachable control plane nodes: {}",
+                unreachable.join(", ")
+            );
         }
         found
             .critical(cluster.reference(), message)

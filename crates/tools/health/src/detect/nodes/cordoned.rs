@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "node-cordoned",
     layer: Layer::Nodes,
-    finds: "A Node is cordoned for long, and neither NICO drains it nor its Machine is in maintenance.",
+    finds: "A Node has been cordoned for a long time, although NICO is not draining it and its \
+         Machine is not in maintenance.",
     severity: "warning",
-    fix: "`kubectl uncordon` it, or set `spec.maintenance` of its Machine if that is on purpose",
+    fix: "run `kubectl uncordon`, or set `spec.maintenance` on its Machine if this is intended",
     detect,
 };
 
@@ -29,7 +30,10 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         found
-            .warning(node.reference(), "is cordoned: no new Pod is put on it")
+            .warning(
+                node.reference(),
+                "is cordoned: no new Pods are scheduled on it",
+            )
             .since(since);
     }
 }

@@ -7,9 +7,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "drain-blocked",
     layer: Layer::Nodes,
-    finds: "A cordoned Node still has Pods whose PodDisruptionBudget lets none go.",
+    finds: "A cordoned Node still has Pods whose PodDisruptionBudget allows no evictions.",
     severity: "warning",
-    fix: "give the workload one more replica, or loosen its PodDisruptionBudget until the Node is empty",
+    fix: "add a replica to the workload, or relax its PodDisruptionBudget until the Node is drained",
     detect,
 };
 
@@ -42,7 +42,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         };
         let message = format!(
-            "is cordoned, and {} may not go: {} allows no disruption",
+            "is cordoned, but {} cannot be evicted: {} allows no disruptions",
             pod.reference(),
             budget.reference(),
         );

@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "node-pressure",
     layer: Layer::Nodes,
-    finds: "A Node has another condition that holds: memory, disk or PID pressure, no network, or what a problem detector says.",
+    finds: "A Node reports memory, disk or PID pressure, an unavailable network, or a condition set \
+         by a problem detector.",
     severity: "warning; critical for NetworkUnavailable and DiskPressure",
-    fix: "free what the Node is short of, or empty the Node",
+    fix: "free up the resource that the Node is short of, or drain the Node",
     detect,
 };
 

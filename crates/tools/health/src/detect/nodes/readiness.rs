@@ -10,9 +10,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "node-not-ready",
     layer: Layer::Nodes,
-    finds: "A Node is not Ready, or its kubelet is silent.",
-    severity: "critical; a warning while NICO changes the machine",
-    fix: "reach the machine: is it on, is its network there, does its kubelet run?",
+    finds: "A Node is not Ready, or its kubelet has stopped reporting.",
+    severity: "critical; warning while NICO is updating the machine",
+    fix: "check that the machine is powered on, its network is up and its kubelet is running",
     detect,
 };
 
@@ -24,13 +24,13 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
         let since = ready.and_then(|ready| ready.last_transition_time);
         let what = match ready.map(|ready| ready.status.as_str()) {
-            Some("Unknown") => "its kubelet is silent",
+            Some("Unknown") => "its kubelet has stopped reporting",
             Some(_) => "is not Ready",
-            None => "has never said that it is Ready",
+            None => "has never reported Ready",
         };
         let is_changed = is_in_hand(context, node);
         let in_hand = match is_changed {
-            true => "; NICO is changing this machine now",
+            true => "; NICO is updating this machine",
             false => "",
         };
         let message = match ready.map_or("", |ready| ready.words()) {
@@ -46,7 +46,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .suspects([talos::Machine::named(&node.metadata.name)])
             .suspects(machines(context, &node.metadata.name));
         if is_changed {
-            issue.fix("wait for the rollout; `nico status` shows where it is");
+            issue.fix("wait for the rollout; `nico status` shows its progress");
         }
     }
 }

@@ -7,9 +7,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "nodes-restarted-together",
     layer: Layer::Nodes,
-    finds: "Two or more Nodes that are not new became Ready within minutes of each other lately.",
+    finds: "Two or more existing Nodes recently became Ready within minutes of each other.",
     severity: "warning",
-    fix: "look for what they share: power, a switch, a hypervisor, an upgrade of all at once",
+    fix: "look for a common cause: power, a switch, a hypervisor, or a simultaneous upgrade",
     detect,
 };
 

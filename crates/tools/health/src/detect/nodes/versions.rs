@@ -8,7 +8,8 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "node-version-skew",
     layer: Layer::Nodes,
-    finds: "Kubelets or operating systems of Nodes differ for longer than an upgrade takes.",
+    finds: "Nodes have run different kubelet or operating system versions for longer than an upgrade \
+         takes.",
     severity: "warning",
     fix: "finish the upgrade",
     detect,
@@ -83,7 +84,7 @@ fn differ(
     found
         .warning(
             object,
-            format!("versions of the {what} differ: {}", counts.join(", ")),
+            format!("{what} versions differ: {}", counts.join(", ")),
         )
         .since(last)
         .suspects(suspect);

@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "acme-step-stuck",
     layer: Layer::Platform,
-    finds: "An Order or Challenge of cert-manager failed, or is pending for long.",
+    finds: "A cert-manager Order or Challenge has failed, or has been pending for a long time.",
     severity: "warning",
-    fix: "see that the domain's records, or the path for the proof, can be reached from outside",
+    fix: "check that the domain's DNS records, or the HTTP challenge path, are reachable from \
+         outside",
     detect,
 };
 

@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef, Severity};
 pub(super) static DETECTOR: Detector = Detector {
     id: "certificate-not-valid",
     layer: Layer::Platform,
-    finds: "A Certificate is not Ready for long, has run out, or should have been renewed and has not.",
-    severity: "critical within the critical days or when it has run out, otherwise a warning; not Ready is critical",
-    fix: "look at its CertificateRequest and at its issuer",
+    finds: "A Certificate has not been Ready for a long time, has expired, or is overdue for renewal.",
+    severity: "critical if it is not Ready, has expired or expires within the critical threshold; \
+         otherwise warning",
+    fix: "check its CertificateRequest and its issuer",
     detect,
 };
 
@@ -35,13 +36,13 @@ fn problem(context: &Context<'_>, certificate: &Certificate) -> Option<Problem> 
         let left = end.duration_since(context.now);
         let days = left.as_hours() / 24;
         if left.is_negative() {
-            return Some((Severity::Critical, "has run out".to_owned(), Some(end)));
+            return Some((Severity::Critical, "has expired".to_owned(), Some(end)));
         }
         // One that lives for days only is renewed days before its end: that is not late.
         let is_late = status.renewal_time.is_none_or(|renewal| {
             context.age(renewal) > context.thresholds.certificate_not_ready.0
         });
-        let message = format!("runs out in {} and has not been renewed", words(left));
+        let message = format!("expires in {} and has not been renewed", words(left));
         if is_late && days <= context.thresholds.certificate_critical_days {
             return Some((Severity::Critical, message, status.renewal_time));
         }
@@ -57,8 +58,12 @@ fn problem(context: &Context<'_>, certificate: &Certificate) -> Option<Problem> 
     if is_ready || !context.lasts(since, context.thresholds.certificate_not_ready) {
         return None;
     }
-    let why = ready.map_or("cert-manager has not looked at it", |ready| ready.words());
-    Some((Severity::Critical, format!("is not issued: {why}"), since))
+    let why = ready.map_or("cert-manager has not reconciled it", |ready| ready.words());
+    Some((
+        Severity::Critical,
+        format!("has not been issued: {why}"),
+        since,
+    ))
 }
 
 fn suspects(context: &Context<'_>, certificate: &Certificate) -> Vec<ObjectRef> {

@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "external-secret-not-synced",
     layer: Layer::Platform,
-    finds: "An ExternalSecret is not Ready, was never looked at, or was read longer ago than twice its interval.",
-    severity: "critical when not Ready, a warning when old or never looked at",
-    fix: "see that its store is ready and has the key",
+    finds: "An ExternalSecret is not Ready, was never reconciled, or has not been refreshed for \
+         twice its interval.",
+    severity: "critical if not Ready, warning if stale or never reconciled",
+    fix: "check that its store is ready and contains the key",
     detect,
 };
 
@@ -18,7 +19,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     for secret in &context.world.external_secrets {
         let ready = condition(&secret.status.conditions, "Ready");
         if let Some(ready) = ready.filter(|ready| ready.is_false()) {
-            let message = format!("is not read: {}", ready.words());
+            let message = format!("cannot be synced: {}", ready.words());
             found
                 .critical(secret.reference(), message)
                 .since(ready.last_transition_time)
@@ -30,11 +31,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let (since, message) = match secret.status.refresh_time {
             Some(read) if !interval.is_zero() && context.age(read) > interval.saturating_mul(2) => {
                 let interval = words(interval);
-                let message = format!("was not read, though it is to be read every {interval}");
+                let message =
+                    format!("has not been refreshed, although its refresh interval is {interval}");
                 (Some(read), message)
             }
             None if ready.is_none() && context.lasts(made, context.thresholds.starting) => {
-                (made, "nobody has looked at it".to_owned())
+                (made, "has never been reconciled".to_owned())
             }
             _ => continue,
         };

@@ -10,7 +10,8 @@ pub(super) static DETECTOR: Detector = Detector {
     layer: Layer::Platform,
     finds: "A Gateway is not accepted or not programmed, or a listener cannot resolve its references.",
     severity: "critical",
-    fix: "see that the listener's Secret exists, that no other Gateway has its port, and that its controller runs",
+    fix: "check that the listener's Secret exists, that no other Gateway uses its port, and that \
+         its controller is running",
     detect,
 };
 
@@ -42,12 +43,12 @@ fn problem(gateway: &Gateway) -> Option<(String, Option<jiff::Timestamp>)> {
                     one.last_transition_time,
                 ));
             }
-            None => return Some((format!("nobody says that it is {kind}"), None)),
+            None => return Some((format!("no controller has reported it as {kind}"), None)),
         }
     }
     status.listeners.iter().find_map(|listener| {
         let one = condition(&listener.conditions, "ResolvedRefs").filter(|one| one.is_false())?;
-        let message = format!("listener {} does not serve: {}", listener.name, one.words());
+        let message = format!("listener {} is not working: {}", listener.name, one.words());
         Some((message, one.last_transition_time))
     })
 }

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 pub(super) static DETECTOR: Detector = Detector {
     id: "ingress-without-address",
     layer: Layer::Platform,
-    finds: "An Ingress has no address, though others of its class have one.",
+    finds: "An Ingress has no address, although other Ingresses of its class have one.",
     severity: "warning",
-    fix: "see what its controller says of it",
+    fix: "check its Events and the log of its controller",
     detect,
 };
 
@@ -32,7 +32,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let since = ingress.metadata.creation_timestamp;
         let class = ingress.spec.ingress_class_name.as_str();
         if served.contains(class) && context.lasts(since, context.thresholds.starting) {
-            let message = format!("has no address, though others of class {class} have one");
+            let message =
+                format!("has no address, although other Ingresses of class {class} have one");
             found.warning(ingress.reference(), message).since(since);
         }
     }

@@ -7,9 +7,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "issuer-not-ready",
     layer: Layer::Platform,
-    finds: "An Issuer or ClusterIssuer of cert-manager is not Ready.",
+    finds: "A cert-manager Issuer or ClusterIssuer is not Ready.",
     severity: "critical",
-    fix: "look at its account, its credentials, and the way to it",
+    fix: "check its account, its credentials and the network connection to it",
     detect,
 };
 
@@ -20,7 +20,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let Some((since, why)) = unready(context, made, &issuer.status.conditions) else {
             continue;
         };
-        let message = format!("issues no certificates: {why}");
+        let message = format!("cannot issue certificates: {why}");
         found.critical(issuer.reference(), message).since(since);
     }
 }

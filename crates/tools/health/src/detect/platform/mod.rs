@@ -44,6 +44,6 @@ fn unready<'a>(
         Some(ready) => Some((ready.last_transition_time, ready.words())),
         None => context
             .lasts(made, context.thresholds.starting)
-            .then_some((made, "nobody has looked at it")),
+            .then_some((made, "has never been reconciled")),
     }
 }

@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "route-not-accepted",
     layer: Layer::Platform,
-    finds: "An HTTPRoute is not accepted by a Gateway, no Gateway looks at it, or it names something that is not there.",
+    finds: "An HTTPRoute is not accepted by a Gateway, has no status from any Gateway, or refers to \
+         something that does not exist.",
     severity: "critical",
-    fix: "correct the route's parent, host name or backend",
+    fix: "fix the route's parent, host name or backend",
     detect,
 };
 
@@ -30,7 +31,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         };
         let home = parent.parent_ref.namespace.as_ref().unwrap_or(namespace);
         let gateway = ObjectRef::new("Gateway", home, &parent.parent_ref.name);
-        let message = format!("does not work on {gateway}: {}", condition.words());
+        let message = format!("has failed on {gateway}: {}", condition.words());
         found
             .critical(route.reference(), message)
             .since(condition.last_transition_time)
@@ -56,7 +57,7 @@ fn left_alone(context: &Context<'_>, route: &HttpRoute, found: &mut Found) {
         })
         .collect();
     let names: Vec<String> = parents.iter().map(ToString::to_string).collect();
-    let message = format!("nothing has been said to it by {}", names.join(", "));
+    let message = format!("has no status from {}", names.join(", "));
     found
         .critical(route.reference(), message)
         .since(made)

@@ -5,9 +5,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "secret-reads-over-budget",
     layer: Layer::Platform,
-    finds: "The ExternalSecrets of a store that counts reads (1Password) add up to more in a day than it allows.",
+    finds: "The ExternalSecrets of a rate-limited store (1Password) add up to more reads per day \
+         than the store allows.",
     severity: "warning",
-    fix: "refresh less often, or read several keys at once",
+    fix: "increase the refresh interval, or read several keys in one request",
     detect,
 };
 
@@ -37,7 +38,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
         let allowed = context.thresholds.secret_reads_per_day;
         if sum > allowed {
-            let message = format!("is read {sum} times a day, and {allowed} are allowed");
+            let message = format!("is read {sum} times a day, but the limit is {allowed}");
             found.warning(store.reference(), message);
         }
     }

@@ -7,9 +7,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "secret-store-not-ready",
     layer: Layer::Platform,
-    finds: "A SecretStore or ClusterSecretStore is not Ready: Secrets keep their old values, and nothing looks broken.",
+    finds: "A SecretStore or ClusterSecretStore is not Ready. Secrets keep their old values, so the \
+         failure is easy to miss.",
     severity: "critical",
-    fix: "look at its credentials, its quota, and the way to it",
+    fix: "check its credentials, its quota and the network connection to it",
     detect,
 };
 

@@ -6,9 +6,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "tunnel-without-connection",
     layer: Layer::Platform,
-    finds: "With `--deep`: the Pods of a tunnel (cloudflared) are ready, and the log of each says that all its connections are down.",
+    finds: "With `--deep`: the Pods of a tunnel (cloudflared) are ready, but their logs show that \
+         all connections are down.",
     severity: "critical",
-    fix: "see whether UDP 7844 gets out (else use the protocol http2), and whether the tunnel's token is still valid",
+    fix: "check that outbound UDP port 7844 is open (otherwise use the http2 protocol) and that \
+         the tunnel token is still valid",
     detect,
 };
 
@@ -22,7 +24,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .map(|has_connection| has_connection.unwrap_or(true))
             .collect();
         if !known.is_empty() && known.iter().all(|has_connection| !has_connection) {
-            let message = "its Pods are ready and none has a connection: nothing comes in";
+            let message = "its Pods are ready, but none is connected: inbound traffic is down";
             found.critical(reference, message);
         }
     }

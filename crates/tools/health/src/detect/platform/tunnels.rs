@@ -8,7 +8,8 @@ pub(super) static DETECTOR: Detector = Detector {
     layer: Layer::Platform,
     finds: "No Pod of a tunnel (cloudflared) is ready.",
     severity: "critical",
-    fix: "look at its log: token, and whether UDP 7844 gets out (else use the protocol http2)",
+    fix: "check its log, its token, and that outbound UDP port 7844 is open (otherwise use the \
+         http2 protocol)",
     detect,
 };
 
@@ -24,7 +25,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         if context.lasts(since, context.thresholds.crash_loop) {
             let pods: Vec<_> = pods.iter().map(|pod| pod.reference()).collect();
             found
-                .critical(reference, "no Pod of the tunnel is ready: nothing comes in")
+                .critical(reference, "no tunnel Pod is ready: inbound traffic is down")
                 .since(since)
                 .suspects(pods);
         }

@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "volume-in-use-elsewhere",
     layer: Layer::Storage,
-    finds: "A Pod waits for a volume that is attached to another Node (Multi-Attach).",
+    finds: "A Pod is waiting for a volume that is attached to another Node (Multi-Attach).",
     severity: "critical",
-    fix: "set the strategy of the workload to Recreate; if the other Node is dead, take it out of the cluster",
+    fix: "set the workload's strategy to Recreate; if the other Node is dead, remove it from the \
+         cluster",
     detect,
 };
 

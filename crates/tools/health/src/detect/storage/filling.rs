@@ -7,9 +7,9 @@ use crate::issue::{Layer, Severity};
 pub(super) static DETECTOR: Detector = Detector {
     id: "volume-filling",
     layer: Layer::Storage,
-    finds: "With `--deep`: the volume of a claim is nearly full, in bytes or in inodes.",
-    severity: "a warning from `volumeWarningPercent`, critical from `volumeCriticalPercent`",
-    fix: "make the claim larger if its class allows that, or remove what is not needed",
+    finds: "With `--deep`: the volume of a PersistentVolumeClaim is nearly out of space or inodes.",
+    severity: "warning from `volumeWarningPercent`, critical from `volumeCriticalPercent`",
+    fix: "expand the claim if its StorageClass allows it, or delete data that is not needed",
     detect,
 };
 

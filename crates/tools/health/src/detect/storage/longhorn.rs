@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "longhorn-volume",
     layer: Layer::Storage,
-    finds: "A volume of Longhorn is faulted, degraded or attaching for long.",
-    severity: "critical for faulted, otherwise a warning",
-    fix: "look at the volume's replicas and the Nodes and instance managers that hold them",
+    finds: "A Longhorn volume is faulted, or has been degraded or attaching for a long time.",
+    severity: "critical if faulted, otherwise warning",
+    fix: "check the volume's replicas, and the Nodes and instance managers that host them",
     detect,
 };
 
@@ -32,7 +32,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
                 found
                     .critical(
                         object,
-                        format!("the volume{of_claim} has no usable copy left"),
+                        format!("the volume{of_claim} has no usable replica left"),
                     )
                     .since(changed);
             }
@@ -40,16 +40,13 @@ fn detect(context: &Context<'_>, found: &mut Found) {
                 found
                     .warning(
                         object,
-                        format!("the volume{of_claim} has fewer copies than wanted"),
+                        format!("the volume{of_claim} has fewer replicas than desired"),
                     )
                     .since(degraded);
             }
             (_, "attaching") if context.lasts(changed, context.thresholds.volume_attaching) => {
                 found
-                    .warning(
-                        object,
-                        format!("the volume{of_claim} is being attached and does not get there"),
-                    )
+                    .warning(object, format!("the volume{of_claim} is stuck attaching"))
                     .since(changed);
             }
             _ => {}

@@ -6,7 +6,7 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "claim-lost",
     layer: Layer::Storage,
-    finds: "A PersistentVolumeClaim is Lost: its volume is gone.",
+    finds: "A PersistentVolumeClaim is Lost: its volume no longer exists.",
     severity: "critical",
     fix: "restore the volume from a backup under the same name, or delete the claim and restore the data",
     detect,
@@ -19,6 +19,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         .iter()
         .filter(|claim| claim.status.phase == "Lost")
     {
-        found.critical(claim.reference(), "the volume of this claim is gone");
+        found.critical(
+            claim.reference(),
+            "the volume of this claim no longer exists",
+        );
     }
 }

@@ -6,9 +6,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "claim-pending",
     layer: Layer::Storage,
-    finds: "A PersistentVolumeClaim is Pending, its class is missing, or provisioning fails. One that waits for its first Pod is healthy.",
+    finds: "A PersistentVolumeClaim is Pending, its StorageClass is missing, or provisioning fails. \
+         A claim that is waiting for its first consumer counts as healthy.",
     severity: "critical",
-    fix: "name a StorageClass that exists, or look at its provisioner",
+    fix: "use a StorageClass that exists, or check its provisioner",
     detect,
 };
 
@@ -52,12 +53,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let waits = waits.is_some_and(|one| one.volume_binding_mode == "WaitForFirstConsumer");
         let message = match (class, failure) {
             (Some(class), _) if found_class.is_none() && classes.is_known() => {
-                format!("there is no StorageClass {class}")
+                format!("StorageClass {class} does not exist")
             }
             (None, _) if !has_default && classes.is_known() => {
-                "names no StorageClass, and the cluster has no default one".to_owned()
+                "specifies no StorageClass, and the cluster has no default".to_owned()
             }
-            (_, Some(event)) => format!("no volume can be made: {}", event.message),
+            (_, Some(event)) => format!("provisioning failed: {}", event.message),
             _ if waits && !is_used => continue,
             _ => "has no volume".to_owned(),
         };

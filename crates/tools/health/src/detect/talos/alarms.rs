@@ -8,9 +8,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-etcd-alarm",
     layer: Layer::Talos,
-    finds: "Talos' etcd has an alarm, NOSPACE or CORRUPT, and takes no writes.",
+    finds: "etcd on Talos has a NOSPACE or CORRUPT alarm and rejects writes.",
     severity: "critical",
-    fix: "for NOSPACE, `talosctl etcd defrag` on one member after the other; for CORRUPT, replace the member; then `talosctl etcd alarm disarm`",
+    fix: "for NOSPACE, run `talosctl etcd defrag` on one member at a time; for CORRUPT, replace \
+         the member; then run `talosctl etcd alarm disarm`",
     detect,
 };
 
@@ -31,7 +32,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             "CORRUPT" => "differs from that of the other members",
             _ => "has an alarm",
         };
-        let message = format!("etcd takes no writes: the database of {names} {what}");
+        let message = format!("etcd rejects writes: the database of {names} {what}");
         found.critical(super::alarm(alarm), message);
     }
 }

@@ -6,9 +6,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-diagnostic",
     layer: Layer::Talos,
-    finds: "Talos has found a mistake by itself, such as addresses that overlap with those of Pods.",
+    finds: "Talos reports a diagnostic warning, such as host addresses that overlap with the Pod \
+         subnet.",
     severity: "warning",
-    fix: "do what the diagnostic's page at talos.dev says",
+    fix: "follow the instructions on the diagnostic's page at talos.dev",
     detect,
 };
 

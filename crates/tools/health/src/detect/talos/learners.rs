@@ -7,9 +7,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-etcd-learner",
     layer: Layer::Talos,
-    finds: "A member of Talos' etcd stays a learner: it does not vote, and no other control plane can join.",
+    finds: "An etcd member on Talos is stuck as a learner: it does not vote, and no other control \
+         plane node can join.",
     severity: "warning",
-    fix: "see that it reaches the others on port 2380; Talos tries to promote it for ten minutes, and again after a reboot",
+    fix: "check that it can reach the other members on port 2380; Talos tries to promote it for \
+         ten minutes, and again after a reboot",
     detect,
 };
 

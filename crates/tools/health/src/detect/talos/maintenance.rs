@@ -8,8 +8,9 @@ pub(super) static DETECTOR: Detector = Detector {
     id: "talos-maintenance-mode",
     layer: Layer::Talos,
     finds: "A machine is in maintenance mode: it was reset, lost its disk, or booted from other media.",
-    severity: "critical; a warning for an address that only the talosconfig has",
-    fix: "give it its configuration, or boot it from its own disk; until then anybody on its network can configure it",
+    severity: "critical; warning if the address appears only in the talosconfig",
+    fix: "apply its configuration, or boot it from its own disk; until then, anyone on its network \
+         can configure it",
     detect,
 };
 

@@ -9,9 +9,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-etcd-quorum",
     layer: Layer::Talos,
-    finds: "Voting members of Talos' etcd do not work, or etcd was never bootstrapped.",
-    severity: "warning while the quorum holds, critical without it",
-    fix: "bring the member back before another one goes; remove it (`talosctl etcd remove-member`) only if its machine is gone for good",
+    finds: "Voting etcd members on Talos are unhealthy, or etcd was never bootstrapped.",
+    severity: "warning while etcd has quorum, otherwise critical",
+    fix: "restore the member before another one fails; remove it (`talosctl etcd remove-member`) \
+         only if its machine is permanently lost",
     detect,
 };
 
@@ -24,8 +25,10 @@ struct Votes<'a> {
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     if waits_for_bootstrap(context) {
-        let message = "etcd is Preparing on every control plane, as it is before the bootstrap";
-        let fix = "if it stays so, bootstrap one of them, once; from a snapshot if there was data";
+        let message =
+            "etcd is Preparing on every control plane node, so it may not have been bootstrapped";
+        let fix = "if this persists, bootstrap exactly one of them, from a snapshot if the cluster had \
+             data";
         found.critical(super::etcd(), message).fix(fix);
         return;
     }
@@ -39,15 +42,16 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         true => {
             let quorum = votes.quorum();
             let (working, all, needed) = (quorum.healthy, quorum.voters, quorum.majority());
-            format!("{working} of {all} members of etcd work, {needed} are needed")
+            format!("{working} of {all} etcd members are healthy, {needed} are needed for quorum")
         }
-        false => "no member of etcd can list the others".to_owned(),
+        false => "no etcd member can list the other members".to_owned(),
     };
-    let message = format!("{count}; not working: {}", names.join(", "));
+    let message = format!("{count}; unhealthy: {}", names.join(", "));
     let issue = match votes.quorum().holds() {
         true => found.warning(super::etcd(), message),
         false => found.critical(super::etcd(), message).fix(
-            "bring members back with their data; if that is impossible, recover etcd from a snapshot",
+            "bring the members back with their data; if that is impossible, recover etcd from a \
+             snapshot",
         ),
     };
     let lost = votes.lost.iter().filter_map(|(_, machine)| *machine);

@@ -8,9 +8,11 @@ use crate::issue::{Layer, Severity};
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-not-ready",
     layer: Layer::Talos,
-    finds: "A machine is in another stage than `running`, or does not meet a condition of Talos: time, network, services, static Pods.",
-    severity: "critical; a warning while its Node is Ready, and while it reboots, is installed, upgraded or reset",
-    fix: "`talosctl services` and `talosctl dmesg` on this node say why",
+    finds: "A machine is not in the `running` stage, or has an unmet Talos condition: time, network, \
+         services or static Pods.",
+    severity: "critical; warning while its Node is Ready, or while it is rebooting, installing, \
+         upgrading or resetting",
+    fix: "run `talosctl services` and `talosctl dmesg` on this node to find the cause",
     detect,
 };
 
@@ -23,10 +25,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             None if unmet.is_empty() => continue,
             None | Some("unknown") => "is not ready",
             Some("booting") => "is booting",
-            Some("maintenance") => "waits for a whole configuration",
+            Some("maintenance") => "is waiting for a complete configuration",
             Some(stage) => {
                 let issue = found.warning(machine.reference(), format!("is {stage}"));
-                issue.fix("wait for it; if it stays so, `talosctl dmesg` on this node says why");
+                issue.fix(
+                    "wait; if this persists, run `talosctl dmesg` on this node to find the cause",
+                );
                 continue;
             }
         };

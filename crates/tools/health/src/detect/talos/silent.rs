@@ -7,15 +7,19 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-not-answering",
     layer: Layer::Talos,
-    finds: "A machine does not answer while others do, and its kubelet is not heard either.",
-    severity: "critical; a warning for an address that only the talosconfig has",
-    fix: "see that it is on and that its network is there; its console shows why it does not boot",
+    finds: "A machine does not respond while others do, and its kubelet has stopped reporting too.",
+    severity: "critical; warning if the address appears only in the talosconfig",
+    fix: "check that it is powered on and its network is up; if it does not boot, its console \
+         shows why",
     detect,
 };
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     for (machine, severity) in super::reached(context, Reach::Silent) {
-        let message = format!("does not answer at {}: {}", machine.address, machine.reason);
+        let message = format!(
+            "does not respond at {}: {}",
+            machine.address, machine.reason
+        );
         found.add(severity, machine.reference(), message);
     }
 }

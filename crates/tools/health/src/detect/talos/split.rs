@@ -7,9 +7,11 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "talos-etcd-split",
     layer: Layer::Talos,
-    finds: "Control planes are in different etcd clusters, as after a second bootstrap.",
+    finds: "Control plane nodes belong to different etcd clusters, for example after a second \
+         bootstrap.",
     severity: "critical",
-    fix: "take a snapshot of each, choose the one to keep, and wipe EPHEMERAL on the control planes of the other, which then join it",
+    fix: "take a snapshot of each cluster, choose the one to keep, and wipe EPHEMERAL on the \
+         other's control plane nodes so that they join it",
     detect,
 };
 
@@ -28,11 +30,11 @@ fn detect(context: &Context<'_>, found: &mut Found) {
     }
     let names = |members: &&Vec<EtcdMember>| {
         let names: Vec<String> = members.iter().map(EtcdMember::title).collect();
-        format!("one of {}", names.join(", "))
+        format!("one with {}", names.join(", "))
     };
     let names: Vec<String> = clusters.iter().map(names).collect();
     let message = format!(
-        "there are {} clusters of etcd: {}",
+        "there are {} etcd clusters: {}",
         names.len(),
         names.join("; ")
     );

@@ -10,7 +10,8 @@ pub(super) static DETECTOR: Detector = Detector {
     layer: Layer::Talos,
     finds: "Machines run different versions of Talos.",
     severity: "warning",
-    fix: "finish the upgrade; a machine that has fallen back to its old version could not boot the new one",
+    fix: "finish the upgrade; a machine that fell back to its old version could not boot the new \
+         one",
     detect,
 };
 
@@ -32,8 +33,5 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         count => format!("{version} on {count} machines"),
     });
     let told = told.collect::<Vec<_>>().join("; ");
-    found.warning(
-        super::versions(),
-        format!("versions of Talos differ: {told}"),
-    );
+    found.warning(super::versions(), format!("Talos versions differ: {told}"));
 }

@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-config-missing",
     layer: Layer::Workloads,
-    finds: "A Pod does not start because a Secret or ConfigMap, or a key of it, is missing.",
+    finds: "A Pod cannot start because a Secret, a ConfigMap or one of their keys is missing.",
     severity: "critical",
-    fix: "make the Secret or ConfigMap that is named",
+    fix: "create the missing Secret or ConfigMap",
     detect,
 };
 
@@ -35,7 +35,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .filter(|secret| why.contains(&format!("\"{}\"", secret.secret())))
             .map(crate::facts::meta::Object::reference)
             .collect();
-        let message = format!("does not start: {why}");
+        let message = format!("cannot start: {why}");
         found
             .critical(pod.reference(), message)
             .since(since)

@@ -11,9 +11,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-crash-looping",
     layer: Layer::Workloads,
-    finds: "A container keeps crashing or cannot be started, init containers and sidecars among them.",
+    finds: "A container, including an init container or sidecar, keeps crashing or cannot be started.",
     severity: "critical",
-    fix: "look at the log of its last run: `kubectl logs --previous`",
+    fix: "check the log of its previous run: `kubectl logs --previous`",
     detect,
 };
 
@@ -48,13 +48,12 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         let how = last_termination(container).map_or(String::new(), |end| {
-            format!(", last with exit code {} ({})", end.exit_code, end.reason)
+            format!(", last exit code {} ({})", end.exit_code, end.reason)
         });
         let probes = context.index.events(&pod.reference());
         let probe = probes.iter().find(|event| event.reason == "Unhealthy");
         let probe = probe.map_or(String::new(), |event| format!("; {}", event.message));
-        let message =
-            format!("container {name} ends again and again: {restarts} restarts{how}{probe}");
+        let message = format!("container {name} keeps crashing: {restarts} restarts{how}{probe}");
         found.critical(pod.reference(), message).since(since);
     }
 }

@@ -7,9 +7,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-failed",
     layer: Layer::Workloads,
-    finds: "A Pod failed by itself. Pods of Jobs, evicted Pods and those of lost Nodes are not counted.",
+    finds: "A Pod has failed. Pods of Jobs, evicted Pods and Pods of lost Nodes are not counted.",
     severity: "warning",
-    fix: "look at its log, then delete it",
+    fix: "check its log, then delete it",
     detect,
 };
 
@@ -24,7 +24,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         let why = match (pod.status.reason.as_str(), pod.status.message.as_str()) {
-            ("", "") => "it does not say why".to_owned(),
+            ("", "") => "no reason reported".to_owned(),
             (reason, message) => format!("{reason} {message}").trim().to_owned(),
         };
         let since =

@@ -6,9 +6,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-image-pull",
     layer: Layer::Workloads,
-    finds: "An image cannot be fetched, or its name is wrong.",
+    finds: "An image cannot be pulled, or its name is invalid.",
     severity: "critical",
-    fix: "correct the image's name or tag, or the credentials of its registry",
+    fix: "fix the image name or tag, or the registry credentials",
     detect,
 };
 
@@ -31,10 +31,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             "" => &waiting.reason,
             message => message,
         };
-        let message = format!(
-            "container {}: its image cannot be fetched: {why}",
-            container.name
-        );
+        let message = format!("container {}: cannot pull the image: {why}", container.name);
         found
             .critical(pod.reference(), message)
             .since(since)

@@ -7,9 +7,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "job-failed",
     layer: Layer::Workloads,
-    finds: "A Job failed lately, and no later one of its CronJob was done.",
+    finds: "A Job failed recently, and no later Job of its CronJob has succeeded.",
     severity: "warning",
-    fix: "look at the log of its Pods",
+    fix: "check the logs of its Pods",
     detect,
 };
 

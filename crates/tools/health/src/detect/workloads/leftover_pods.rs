@@ -6,7 +6,7 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "failed-pods-left",
     layer: Layer::Workloads,
-    finds: "Many Pods that were evicted or lost with their Node were left behind. They are no outage.",
+    finds: "Many Pods remain that were evicted or lost with their Node. This is not an outage.",
     severity: "warning",
     fix: "delete them: `kubectl delete pods -A --field-selector status.phase=Failed`",
     detect,
@@ -23,7 +23,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let object = ObjectRef::new("Pods", "", "failed");
         found.warning(
             object,
-            format!("{left} Pods that were evicted or lost are left behind"),
+            format!("{left} evicted or lost Pods have not been cleaned up"),
         );
     }
 }

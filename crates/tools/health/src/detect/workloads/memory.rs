@@ -6,9 +6,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-out-of-memory",
     layer: Layer::Workloads,
-    finds: "A container was ended for want of memory lately.",
-    severity: "critical while it is not running again or is in a crash loop, otherwise a warning",
-    fix: "raise the limit, or find what needs the memory",
+    finds: "A container recently ran out of memory and was killed (OOMKilled).",
+    severity: "critical until it is running again or while it is in a crash loop, otherwise warning",
+    fix: "raise the memory limit, or find out what uses the memory",
     detect,
 };
 
@@ -30,7 +30,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             continue;
         }
         let message = format!(
-            "container {} was ended for want of memory ({} restarts)",
+            "container {} ran out of memory and was killed ({} restarts)",
             container.name, container.restart_count
         );
         let issue = match is_down {

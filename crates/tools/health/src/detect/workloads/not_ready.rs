@@ -7,9 +7,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-not-ready",
     layer: Layer::Workloads,
-    finds: "A Pod runs and is not ready for long.",
+    finds: "A Pod is running but has not been ready for a long time.",
     severity: "critical",
-    fix: "look at its readiness probe and its log",
+    fix: "check its readiness probe and its log",
     detect,
 };
 
@@ -30,8 +30,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .map(|event| event.message.as_str())
             .or(ready.map(crate::facts::meta::Condition::words));
         let message = format!(
-            "runs and does not serve: {}",
-            why.unwrap_or("it does not say why")
+            "is running but not ready: {}",
+            why.unwrap_or("no reason reported")
         );
         let node = ObjectRef::new("Node", "", &pod.spec.node_name);
         found

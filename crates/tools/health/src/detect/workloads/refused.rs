@@ -8,9 +8,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "replicas-refused",
     layer: Layer::Workloads,
-    finds: "Pods of a workload are refused when they are made: Pod security, quota, a missing ServiceAccount, a webhook.",
+    finds: "A workload's Pods are rejected at creation because of Pod security, a quota, a missing \
+         ServiceAccount or a webhook.",
     severity: "critical",
-    fix: "change the Pod template, or the policy or webhook that the message names",
+    fix: "change the Pod template, or the policy or webhook named in the message",
     detect,
 };
 
@@ -27,13 +28,14 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         };
         let issue = found.critical(
             workload.reference(),
-            format!("its Pods may not be made: {why}"),
+            format!("its Pods cannot be created: {why}"),
         );
         issue.since(since);
         let namespace = &workload.metadata.namespace;
         if why.contains("violates PodSecurity") {
             issue.fix(format!(
-                "let the Pods need less, or label namespace {namespace} with pod-security.kubernetes.io/enforce: privileged"
+                "reduce the Pods' privileges, or label namespace {namespace} with \
+                 pod-security.kubernetes.io/enforce: privileged"
             ));
         } else if why.contains("error looking up service account") {
             issue.fix(format!(
@@ -41,7 +43,8 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             ));
         } else if why.contains("exceeded quota") || why.contains("failed quota") {
             issue.fix(format!(
-                "fit the Pods' requests and limits to the ResourceQuota of namespace {namespace}, or raise it"
+                "fit the Pods' requests and limits to the ResourceQuota of namespace {namespace}, \
+                 or raise the quota"
             ));
         }
         let services = super::called(&why);

@@ -6,9 +6,9 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-restarting",
     layer: Layer::Workloads,
-    finds: "Containers of a Pod were started often, and lately.",
+    finds: "A Pod's containers have restarted many times, including recently.",
     severity: "warning",
-    fix: "look at the log of its last run: `kubectl logs --previous`",
+    fix: "check the log of its previous run: `kubectl logs --previous`",
     detect,
 };
 

@@ -6,9 +6,10 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "replicas-on-one-node",
     layer: Layer::Workloads,
-    finds: "All Pods of a workload in a critical namespace are on one Node, though there are others.",
+    finds: "All Pods of a workload in a critical namespace run on one Node, although the cluster has \
+         other Nodes.",
     severity: "warning",
-    fix: "spread them: topologySpreadConstraints or anti-affinity",
+    fix: "spread the Pods with topologySpreadConstraints or anti-affinity",
     detect,
 };
 

@@ -6,9 +6,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-not-starting",
     layer: Layer::Workloads,
-    finds: "A Pod is on a Node and does not get to run: network, volumes, init containers.",
+    finds: "A Pod is scheduled but does not start, because of its network, volumes or init \
+         containers.",
     severity: "critical",
-    fix: "look at the events of the Pod and at the kubelet of its Node",
+    fix: "check the Pod's Events and the kubelet on its Node",
     detect,
 };
 
@@ -30,7 +31,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         ) {
             (Some(event), _) => event.message.clone(),
             (None, Some(waiting)) => format!("{} {}", waiting.reason, waiting.message),
-            (None, None) => "its init containers do not end".to_owned(),
+            (None, None) => "its init containers do not finish".to_owned(),
         };
         let mut suspects = vec![ObjectRef::new("Node", "", &pod.spec.node_name)];
         let agents = context
@@ -44,7 +45,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             pod.claims()
                 .map(|claim| ObjectRef::new("PersistentVolumeClaim", namespace, claim)),
         );
-        let message = format!("does not start: {}", why.trim());
+        let message = format!("cannot start: {}", why.trim());
         found
             .critical(reference, message)
             .since(since)

@@ -6,9 +6,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-stuck-terminating",
     layer: Layer::Workloads,
-    finds: "A Pod is being deleted for longer than its grace period and a while.",
+    finds: "A Pod is still terminating well after its grace period.",
     severity: "warning",
-    fix: "see whether its Node answers and which finalizers it has; delete it by force only when its Node is surely off",
+    fix: "check its finalizers and whether its Node responds; force-delete it only if you are sure \
+         that the Node is powered off",
     detect,
 };
 
@@ -23,9 +24,9 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         }
         let held = match pod.metadata.finalizers.join(", ").as_str() {
             "" => String::new(),
-            finalizers => format!(", held by {finalizers}"),
+            finalizers => format!(", blocked by {finalizers}"),
         };
-        let message = format!("should be gone{held}");
+        let message = format!("is stuck terminating{held}");
         let node = ObjectRef::new("Node", "", &pod.spec.node_name);
         found
             .warning(pod.reference(), message)

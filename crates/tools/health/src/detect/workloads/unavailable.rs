@@ -8,9 +8,10 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "workload-unavailable",
     layer: Layer::Workloads,
-    finds: "A Deployment, StatefulSet or DaemonSet has fewer Pods that serve than it should, for long.",
-    severity: "critical when none serves, otherwise a warning",
-    fix: "look at its Pods",
+    finds: "A Deployment, StatefulSet or DaemonSet has had fewer available Pods than desired for a \
+         long time.",
+    severity: "critical if no Pod is available, otherwise warning",
+    fix: "check its Pods",
     detect,
 };
 
@@ -35,7 +36,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             .filter(|pod| !pod.is_ready() && !pod.spec.node_name.is_empty())
             .map(|pod| ObjectRef::new("Node", "", &pod.spec.node_name))
             .collect();
-        let message = format!("{serving} of {wanted} Pods serve{why}");
+        let message = format!("{serving} of {wanted} Pods are available{why}");
         let issue = match serving {
             0 => found.critical(reference, message),
             _ => found.warning(reference, message),

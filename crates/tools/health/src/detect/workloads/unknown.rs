@@ -6,9 +6,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-unknown",
     layer: Layer::Workloads,
-    finds: "A Pod is in phase Unknown: its Node does not answer.",
+    finds: "A Pod is in phase Unknown: its Node does not respond.",
     severity: "warning, critical after the longer threshold",
-    fix: "bring the Node back, or delete the Pod once the Node is surely off",
+    fix: "bring the Node back, or delete the Pod once you are sure that the Node is powered off",
     detect,
 };
 
@@ -23,7 +23,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         if !context.lasts(since, context.thresholds.unknown_warning) {
             continue;
         }
-        let message = "nothing is heard of it; it may be gone, and is counted as if it ran";
+        let message = "its state is unknown; it may have stopped, but still counts as running";
         let issue = match context.lasts(since, context.thresholds.unknown_critical) {
             true => found.critical(pod.reference(), message),
             false => found.warning(pod.reference(), message),

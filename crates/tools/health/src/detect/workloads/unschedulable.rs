@@ -11,9 +11,9 @@ use crate::issue::{Layer, ObjectRef};
 pub(super) static DETECTOR: Detector = Detector {
     id: "pod-unschedulable",
     layer: Layer::Workloads,
-    finds: "A Pod is Pending because no Node takes it.",
+    finds: "A Pod is Pending because it cannot be scheduled on any Node.",
     severity: "critical",
-    fix: "look at what the scheduler says: resources, taints, affinity, volumes",
+    fix: "check the scheduler's message: resources, taints, affinity, volumes",
     detect,
 };
 
@@ -39,7 +39,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
             });
             suspects.extend(nodes.map(Node::reference));
         }
-        let message = format!("no Node takes it: {said}");
+        let message = format!("cannot be scheduled: {said}");
         found
             .critical(pod.reference(), message)
             .since(refused.last_transition_time)
