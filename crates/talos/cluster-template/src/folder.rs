@@ -53,8 +53,9 @@ impl Folder {
         let Some(bytes) = self.bytes(name)? else {
             return Ok(None);
         };
-        let text = nico_yaml::decode(bytes)
-            .ok_or_else(|| Mistake::new(name, 0, "", "this is not text; save it as UTF-8"))?;
+        let text = nico_yaml::decode(bytes).ok_or_else(|| {
+            Mistake::new(name, 0, "", "the file is not valid text; save it as UTF-8")
+        })?;
         Ok(Some(text.replace("\r\n", "\n")))
     }
 
@@ -100,7 +101,7 @@ impl Folder {
         match parts.find(|part| *part != Path::new("") && self.0.join(part).is_symlink()) {
             None => Ok(()),
             Some(link) => Err(Error::Refused(format!(
-                "cannot write {name}: {} is a symbolic link; put what it points to in its place",
+                "cannot write {name}: {} is a symbolic link; replace it with its target",
                 link.display()
             ))),
         }
@@ -112,7 +113,8 @@ impl Folder {
         let lock = lock.map_err(|error| Error::io("open", &self.0, error))?;
         // Some network file systems have no locks; they are written to without one.
         if let Err(TryLockError::WouldBlock) = lock.try_lock() {
-            let message = "another `nico bootstrap` is writing to this folder; let it end first";
+            let message =
+                "another `nico bootstrap` is writing to this directory; wait for it to finish";
             return Err(Error::Refused(message.to_owned()));
         }
         if self.has(PARTIAL) {

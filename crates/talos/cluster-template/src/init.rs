@@ -72,7 +72,7 @@ pub fn init(root: &Path) -> Result<Initialised, Error> {
         if !folder.has(input) {
             let lost = || {
                 Error::Refused(format!(
-                    "{input} is missing, and so is its sample; restore one of them"
+                    "{input} and its sample file are both missing; restore one of them"
                 ))
             };
             missing.push(Missing::new(
@@ -185,8 +185,9 @@ fn refuse_encrypted(folder: &Folder) -> Result<(), Error> {
                     .contains("ENC[AES256_GCM,")
             {
                 return Err(Error::Refused(format!(
-                    "{AGE_KEY} is missing, and {name} is encrypted already: a new key could not read it. \
-                     Copy {AGE_KEY} here from where this repository was set up"
+                    "{AGE_KEY} is missing, but {name} is already encrypted and a new key could \
+                     not decrypt it. Copy {AGE_KEY} from the machine where this repository was \
+                     set up"
                 )));
             }
         }
@@ -200,7 +201,7 @@ fn deploy_key(folder: &Folder, name: &str) -> Result<Vec<Missing>, Error> {
     let mut missing = Vec::new();
     let unusable = || {
         Error::Refused(format!(
-            "{public} is missing; make it with `ssh-keygen -y -f {name} > {public}`"
+            "{public} is missing; create it with `ssh-keygen -y -f {name} > {public}`"
         ))
     };
     if folder.has(name) && folder.has(&public) {
@@ -214,7 +215,8 @@ fn deploy_key(folder: &Folder, name: &str) -> Result<Vec<Missing>, Error> {
                 Some(text) => text + "\n",
                 None if folder.has(&public) => {
                     return Err(Error::Refused(format!(
-                        "{public} is there without {name}; copy that here, or remove this to get a new pair"
+                        "{public} exists without {name}; copy the private key here, or remove the \
+                         public key to generate a new pair"
                     )));
                 }
                 None => new_deploy_key(),

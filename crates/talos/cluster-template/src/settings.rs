@@ -51,7 +51,8 @@ impl Settings {
         let reads = |name| data.iter().any(|file| file == name);
         let generation = match file.get("nico").and_then(|nico| nico.get("starter")) {
             Some(version) if version.text() != Some("1") => {
-                let message = "this starter is of a newer NICO; update `nico`";
+                let message =
+                    "this starter template is from a newer version of NICO; update `nico`";
                 return Err(tree::mistake(version, "nico.starter", message).into());
             }
             Some(_) => Generation::Starter,
@@ -64,7 +65,8 @@ impl Settings {
         if !generation.inputs().iter().all(|name| reads(name)) {
             reader.refuse(
                 "data",
-                "NICO knows templates that read cluster.toml, or cluster.yaml and nodes.yaml",
+                "NICO supports only templates that read cluster.toml, or cluster.yaml and \
+                 nodes.yaml",
             );
         }
         let undefined = match reader.text("undefined", "default").as_str() {
@@ -74,7 +76,7 @@ impl Settings {
                 if other != "default" {
                     reader.refuse(
                         "undefined",
-                        "NICO does \"default\", \"chainable\" and \"strict\"",
+                        "NICO supports only \"default\", \"chainable\" and \"strict\"",
                     );
                 }
                 UndefinedBehavior::Lenient
@@ -95,10 +97,10 @@ impl Settings {
             data,
         };
         if settings.inputs.is_empty() {
-            reader.refuse("inputs", "name the folders of the templates");
+            reader.refuse("inputs", "list the template directories");
         }
         if !settings.suffix.starts_with('.') {
-            reader.refuse("jinja_suffix", "write a suffix such as \".j2\"");
+            reader.refuse("jinja_suffix", "expected a suffix such as \".j2\"");
         }
         for name in ["loaders", "plugins"] {
             if reader
@@ -108,7 +110,7 @@ impl Settings {
             {
                 reader.refuse(
                     name,
-                    "NICO runs no Python, and stands in for \"plugin:Plugin\" alone",
+                    "NICO does not run Python, and emulates only \"plugin:Plugin\"",
                 );
             }
         }
@@ -186,7 +188,7 @@ impl<'a> Reader<'a> {
     fn flag(&mut self, name: &str, default: bool) -> bool {
         match self.take(name).map(|node| &node.value) {
             Some(Value::Bool(flag)) => return *flag,
-            Some(_) => self.refuse(name, "write true or false"),
+            Some(_) => self.refuse(name, "expected true or false"),
             None => {}
         }
         default
@@ -207,7 +209,7 @@ impl<'a> Reader<'a> {
             .iter()
             .all(|item| matches!(item.value, Value::Text(_)))
         {
-            self.refuse(name, "write text in quotes");
+            self.refuse(name, "expected a quoted string");
         }
         items
             .iter()
@@ -226,7 +228,7 @@ impl<'a> Reader<'a> {
             if path.starts_with('/') || parts.contains(&"..") {
                 self.refuse(
                     name,
-                    "NICO stays inside the repository: write a relative path without `..`",
+                    "the path must be inside the repository; use a relative path without `..`",
                 );
             }
             paths.push(parts.join("/"));
@@ -247,7 +249,7 @@ impl<'a> Reader<'a> {
                 .build()
             {
                 Ok(glob) => patterns.push(glob.compile_matcher()),
-                Err(error) => self.refuse(name, &format!("this is no pattern: {}", error.kind())),
+                Err(error) => self.refuse(name, &format!("invalid pattern: {}", error.kind())),
             }
         }
         patterns
@@ -283,7 +285,8 @@ impl<'a> Reader<'a> {
         for (name, value, is_taken) in &self.settings {
             let is_default = ONLY_DEFAULT.contains(&(name, &value.to_json().to_string()));
             if !is_taken && !is_default && !IGNORED.contains(&name.as_str()) {
-                let message = "NICO does not do this setting: remove it, or render with makejinja";
+                let message =
+                    "NICO does not support this setting; remove it, or render with makejinja";
                 self.mistakes.push(tree::mistake(value, name, message));
             }
         }

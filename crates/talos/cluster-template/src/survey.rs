@@ -41,8 +41,8 @@ pub fn survey(root: &Path) -> Result<State, Error> {
     match others.first() {
         None => Ok(State::Empty),
         Some(name) => Err(Error::Refused(format!(
-            "{} has {name}, but neither a template ({}) nor talos/ or kubernetes/: \
-             name an empty folder, or the root of a cluster's repository",
+            "{} contains {name}, but neither a template ({}) nor talos/ or kubernetes/; use an \
+             empty directory, or the root of a cluster repository",
             root.display(),
             settings::FILE,
         ))),
@@ -62,8 +62,8 @@ pub(crate) fn template(folder: &Folder) -> Result<Option<Settings>, Error> {
     match all.find(|name| !own.contains(name) && folder.has(name)) {
         None => Ok(Some(settings)),
         Some(other) => Err(Error::Refused(format!(
-            "{other} is an input of another generation of the template; this one reads {}. \
-             Move its values there, and remove it",
+            "{other} is an input file for a different version of the template; this version reads \
+             {}. Move its values there, then remove it",
             own.join(" and ")
         ))),
     }

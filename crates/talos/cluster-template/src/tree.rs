@@ -16,7 +16,7 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Node, Mistake> {
                 file,
                 text,
                 line,
-                format!("this is not TOML: {}", error.message()),
+                format!("invalid TOML: {}", error.message()),
             )
         })?;
         return Ok(placed(source.table(table.get_ref()), file, 0));
@@ -31,7 +31,7 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Node, Mistake> {
             return Err(mistake(
                 document,
                 "",
-                "write this as `field: value`, one on each line",
+                "expected `field: value`, one per line",
             ));
         }
         fields.retain(|(name, _)| document.get(name).is_none());
@@ -46,13 +46,13 @@ fn unreadable(file: &str, text: &str, line: usize, message: impl Into<String>) -
     for (written, line) in near {
         let written = written.split('#').next().unwrap_or_default();
         let cause = if written.contains('\u{a0}') {
-            "a no-break space; type a plain one"
+            "a non-breaking space; replace it with a normal space"
         } else if written.contains(['“', '”', '„', '‘', '’']) {
-            "a typographic quote; type a plain one"
+            "a typographic quote; replace it with a straight quote"
         } else {
             continue;
         };
-        return Mistake::new(file, line, "", format!("this line has {cause}"));
+        return Mistake::new(file, line, "", format!("this line contains {cause}"));
     }
     Mistake::new(file, line, "", message)
 }

@@ -28,7 +28,7 @@ enum Host {
 
 /// A text is no address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no address of a node: {problem}")]
+#[error("{text:?} is not a valid node address: {problem}")]
 pub struct AddressError {
     text: String,
     problem: &'static str,
@@ -115,13 +115,15 @@ impl FromStr for Address {
         let host = match bare.unwrap_or(host).parse() {
             Ok(ip) => Host::Ip(ip),
             Err(_) if DnsName::try_from(host).is_ok() => Host::Name(host.to_ascii_lowercase()),
-            Err(_) if host.contains('/') => return Err(wrong("leave out the slash and the rest")),
+            Err(_) if host.contains('/') => {
+                return Err(wrong("remove the slash and everything after it"));
+            }
             Err(_) => return Err(wrong("it is neither an IP address nor a host name")),
         };
         let port = match port.map(str::parse) {
             None => usual_port,
             Some(Ok(port @ 1..)) => port,
-            Some(_) => return Err(wrong("its port is no number from 1 to 65535")),
+            Some(_) => return Err(wrong("the port is not a number from 1 to 65535")),
         };
         Ok(Self { host, port })
     }

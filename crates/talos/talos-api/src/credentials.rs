@@ -36,18 +36,18 @@ pub struct Credentials {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CredentialsError {
     /// The named part is no certificate.
-    #[error("{0} is no certificate in PEM")]
+    #[error("{0} is not a PEM certificate")]
     Certificate(&'static str),
     /// The key is none, or of an unusual kind.
-    #[error("the key is no Ed25519, ECDSA or RSA private key in PEM")]
+    #[error("the key is not an Ed25519, ECDSA or RSA private key in PEM format")]
     Key,
     /// The key is that of another certificate.
-    #[error("the key does not belong to the certificate")]
+    #[error("the key does not match the certificate")]
     Mismatch,
     /// The client certificate is too old.
     #[error(
-        "the client certificate expired on {}; make a new talosconfig from the cluster's secrets \
-         (`talosctl gen config --with-secrets FILE --output-types talosconfig`)",
+        "the client certificate expired on {}; generate a new talosconfig from the cluster's \
+         secrets (`talosctl gen config --with-secrets FILE --output-types talosconfig`)",
         .0.strftime("%F at %R UTC")
     )]
     Expired(Timestamp),
@@ -80,9 +80,9 @@ impl Credentials {
 
     fn new(ca: &[u8], identity: CertifiedKey, now: Timestamp) -> Result<Self, CredentialsError> {
         let mut roots = RootCertStore::empty();
-        for certificate in certificates(ca, "the authority")? {
+        for certificate in certificates(ca, "the CA certificate")? {
             let added = roots.add(certificate);
-            added.map_err(|_| CredentialsError::Certificate("the authority"))?;
+            added.map_err(|_| CredentialsError::Certificate("the CA certificate"))?;
         }
         let own = parse(&identity.cert[0], "the client certificate")?;
         let organizations = own.subject().iter_organization();
@@ -209,8 +209,8 @@ impl rcgen::SigningKey for AuthorityKey {
 }
 
 fn issuer(ca: &[u8], key: &[u8]) -> Result<Issuer<'static, AuthorityKey>, CredentialsError> {
-    let authority = certified(certificates(ca, "the authority")?, private_key(key)?)?;
-    let certificate = parse(&authority.cert[0], "the authority")?;
+    let authority = certified(certificates(ca, "the CA certificate")?, private_key(key)?)?;
+    let certificate = parse(&authority.cert[0], "the CA certificate")?;
     let algorithms = [
         (SignatureScheme::ED25519, &rcgen::PKCS_ED25519),
         (
@@ -230,7 +230,8 @@ fn issuer(ca: &[u8], key: &[u8]) -> Result<Issuer<'static, AuthorityKey>, Creden
             algorithm,
         })
     });
-    let unusual = || CredentialsError::Issue("the authority has an unusual name".to_owned());
+    let unusual =
+        || CredentialsError::Issue("the CA certificate has an unsupported subject name".to_owned());
     let mut parameters = CertificateParams::default();
     parameters.distinguished_name = subject(&certificate).ok_or_else(unusual)?;
     Ok(Issuer::new(parameters, key.ok_or(CredentialsError::Key)?))

@@ -70,7 +70,9 @@ impl Dialled {
     pub fn reason(&self) -> &str {
         match self {
             Self::Ours(_) => "it is a node of this cluster",
-            Self::Maintenance { .. } => "it is in maintenance mode, and asks for no certificate",
+            Self::Maintenance { .. } => {
+                "it is in maintenance mode and requires no client certificate"
+            }
             Self::Foreign { reason } | Self::Refused { reason } | Self::Off { reason } => reason,
         }
     }
@@ -171,8 +173,9 @@ impl Dialer {
                 alert: Some(alert), ..
             }) => Dialled::Refused {
                 reason: format!(
-                    "it is a node of this cluster, and refuses the client certificate ({alert:?}): \
-                     that is of another authority, or not valid by the node's clock"
+                    "it is a node of this cluster, but rejects the client certificate \
+                     ({alert:?}): the certificate is from another CA, or is not valid according \
+                     to the node's clock"
                 ),
             },
             Err(NoConnection::Tls(rustls::Error::InvalidCertificate(objection))) => {
@@ -199,7 +202,10 @@ impl Dialer {
             return self.configured(&met, objection);
         };
         if !expected.is_empty() && !expected.contains(&fingerprint) {
-            let reason = format!("its key has the fingerprint {fingerprint}, which was not given");
+            let reason = format!(
+                "its key has the fingerprint {fingerprint}, which is not among the specified \
+                 fingerprints"
+            );
             return Dialled::Refused { reason };
         }
         let route = self.route(address, Trust::Key(fingerprint));
@@ -212,7 +218,7 @@ impl Dialer {
                 }
             }
             Err(error) if error.kind != ErrorKind::NotFound => Dialled::Refused {
-                reason: format!("it does not answer as Talos does ({})", error.message),
+                reason: format!("it does not respond like a Talos node ({})", error.message),
             },
             _ => Dialled::Maintenance {
                 client,
@@ -236,7 +242,7 @@ impl Dialer {
         match objection {
             // The first handshake was with maintenance mode, which has ended since.
             CertificateError::UnknownIssuer | CertificateError::BadSignature => Dialled::Off {
-                reason: "it has just got its configuration".to_owned(),
+                reason: "it has just received its configuration".to_owned(),
             },
             _ => Dialled::Refused {
                 reason: Trust::Cluster(credentials.clone()).objection(objection),
@@ -286,7 +292,7 @@ fn unconnected(error: NoConnection) -> Dialled {
             }
         }
         NoConnection::Tls(error) => Dialled::Refused {
-            reason: format!("it does not speak TLS as Talos does ({error})"),
+            reason: format!("its TLS handshake is not that of a Talos node ({error})"),
         },
     }
 }

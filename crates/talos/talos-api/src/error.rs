@@ -76,7 +76,7 @@ impl Failure {
 
     /// An answer that is not as the API describes it.
     pub(crate) fn malformed(problem: impl std::fmt::Display) -> Self {
-        let message = format!("the answer cannot be understood: {problem}");
+        let message = format!("invalid response: {problem}");
         Self::new(ErrorKind::Other, message)
     }
 
@@ -123,11 +123,11 @@ impl From<Status> for Failure {
         match reason.contains("received fatal alert") {
             true => Self::new(
                 ErrorKind::Untrusted,
-                format!("the node does not accept this client ({reason})"),
+                format!("the node rejects this client ({reason})"),
             ),
             false => Self::new(
                 ErrorKind::Unreachable,
-                format!("the connection broke ({reason})"),
+                format!("the connection was lost ({reason})"),
             ),
         }
     }

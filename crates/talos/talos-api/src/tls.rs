@@ -25,7 +25,7 @@ pub struct Fingerprint([u8; 32]);
 
 /// A text is no fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a fingerprint is 44 characters of base64, as the console of the node shows it")]
+#[error("a fingerprint is 44 base64 characters, as shown on the node's console")]
 pub struct FingerprintError;
 
 impl Fingerprint {
@@ -98,23 +98,24 @@ impl Trust {
         use CertificateError::{ExpiredContext, NotValidForNameContext, NotValidYetContext};
         match (self, error) {
             (Self::Key(pinned), _) => format!(
-                "its key is not {pinned} any more: it is another machine, or it has rebooted, \
-                 was configured, or got a new address or time"
+                "its key is no longer {pinned}: it is a different machine, or it has rebooted, \
+                 was configured, or its address or clock has changed"
             ),
             (_, NotValidForNameContext { .. }) => {
-                "its certificate is of this cluster, but not for this address; \
-                 dial another of its addresses, or add this one to machine.certSANs"
+                "its certificate belongs to this cluster but is not valid for this address; use \
+                 another of the node's addresses, or add this one to machine.certSANs"
                     .to_owned()
             }
             (_, ExpiredContext { .. }) => {
-                "its certificate has expired: its clock or that of this machine is wrong".to_owned()
-            }
-            (_, NotValidYetContext { .. }) => {
-                "its certificate is not valid yet: its clock or that of this machine is wrong"
+                "its certificate has expired: the node's clock or the local clock is wrong"
                     .to_owned()
             }
-            _ => "its certificate is not of this cluster: \
-                  it is in maintenance mode, or has other secrets"
+            (_, NotValidYetContext { .. }) => {
+                "its certificate is not valid yet: the node's clock or the local clock is wrong"
+                    .to_owned()
+            }
+            _ => "its certificate does not belong to this cluster: it is in maintenance mode, or \
+                 has different secrets"
                 .to_owned(),
         }
     }

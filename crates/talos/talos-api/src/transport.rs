@@ -51,7 +51,7 @@ impl From<io::Error> for NoConnection {
         let inner = error.get_ref();
         match inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
             Some(tls) => Self::Tls(tls.clone()),
-            None => Self::Silent(format!("the connection broke ({error})")),
+            None => Self::Silent(format!("the connection was lost ({error})")),
         }
     }
 }
@@ -169,7 +169,7 @@ impl Answers {
 }
 
 pub(crate) fn late(limit: Duration) -> String {
-    format!("no answer within {limit:?}")
+    format!("no response within {limit:?}")
 }
 
 /// The codec of messages that are encoded already.

@@ -7,8 +7,8 @@ pub(crate) fn parse(text: &str) -> Result<Value, String> {
     // `on` and `no` are names, as for Go's parser.
     let options = serde_saphyr::options! { strict_booleans: true };
     serde_saphyr::from_str_with_options(text, options).map_err(|error| match error.location() {
-        Some(at) => format!("line {}, column {} is not YAML", at.line(), at.column()),
-        None => "it is not one YAML document".to_owned(),
+        Some(at) => format!("invalid YAML at line {}, column {}", at.line(), at.column()),
+        None => "it is not a single YAML document".to_owned(),
     })
 }
 

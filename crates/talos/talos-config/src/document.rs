@@ -18,17 +18,18 @@ impl Document {
     /// Checks that Talos could tell which document this is.
     pub(crate) fn read(root: Node) -> Result<Self, Error> {
         if !root.is_map() {
-            return Err(root.error("a document must be a map, with `machine`, `cluster` or `kind`"));
+            return Err(root.error("a document must be a map with `machine`, `cluster` or `kind`"));
         }
         if root.get("sops").is_some() {
             return Err(root.error("the document is still encrypted with SOPS"));
         }
         match (root.text_at("kind"), root.text_at("apiVersion")) {
             (Some(kind), None) => {
-                Err(root.error(format!("{kind} lacks the line `apiVersion: v1alpha1`")))
+                Err(root.error(format!("{kind} is missing `apiVersion: v1alpha1`")))
             }
             (Some(kind), Some(version)) if version != LEGACY => Err(root.error(format!(
-                "{kind} of {version} is no document of Talos, whose apiVersion is v1alpha1"
+                "{kind} with apiVersion {version} is not a Talos document; Talos uses apiVersion \
+                 v1alpha1"
             ))),
             (Some(_), Some(_)) => Ok(Self::new(root)),
             (None, Some(_)) => Err(root.error("the document has an apiVersion, but no `kind`")),
@@ -78,7 +79,7 @@ impl Document {
         let name = self.name();
         if earlier.any(|other| other.name() == name) {
             return Err(self.root.error(format!(
-                "this is a second {name} document; join the two, or give each a file of its own"
+                "duplicate {name} document; merge the two, or put each in its own file"
             )));
         }
         Ok(())

@@ -55,7 +55,8 @@ pub struct Installer(String);
 /// A text that is no reference to an image.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is not an image; write REGISTRY/NAME:TAG, such as factory.talos.dev/metal-installer/SCHEMATIC:v1.13.2"
+    "{0:?} is not a valid image reference; use REGISTRY/NAME:TAG, such as \
+     factory.talos.dev/metal-installer/SCHEMATIC:v1.13.2"
 )]
 pub struct InstallerError(String);
 

@@ -72,7 +72,9 @@ impl Schematic {
         let mut documents = documents.into_iter();
         let first = documents.next().unwrap_or_default();
         match documents.next() {
-            Some(second) => Err(second.error("a schematic is one document; remove this one")),
+            Some(second) => {
+                Err(second.error("a schematic must be a single document; remove this one"))
+            }
             None => arranged(&first, &SCHEMATIC, "schematic").map(Self),
         }
     }
@@ -127,7 +129,7 @@ fn arranged(node: &Node, expected: &Type, path: &str) -> Result<Node, Error> {
     let wrong = |what: &str| node.error(format!("{path} must be {what}"));
     let text = |zero| node.text().or(node.is_null().then_some(zero));
     let value = match expected {
-        Type::Text => Value::Text(text("").ok_or_else(|| wrong("a text"))?.to_owned()),
+        Type::Text => Value::Text(text("").ok_or_else(|| wrong("a string"))?.to_owned()),
         Type::Number => {
             let number = text("0").and_then(scalar::integer);
             Value::Number(number.ok_or_else(|| wrong("a number"))?.to_string())
@@ -172,7 +174,9 @@ fn arranged_fields(node: &Node, fields: &[(&str, Type)], path: &str) -> Result<V
         .find(|(key, _)| !names.contains(&key.as_str()))
     {
         let known = names.join(", ");
-        return Err(value.error(format!("{path} has no field {key:?}; it has {known}")));
+        return Err(value.error(format!(
+            "{path} has no field {key:?}; valid fields: {known}"
+        )));
     }
     let mut result = Vec::new();
     for (name, (marked, expected)) in names.iter().zip(fields) {

@@ -77,7 +77,7 @@ impl Secrets {
         let text = |path: &str| match root.text_at(path) {
             None => Err(wrong(
                 path,
-                "is missing; this must be the file that `talosctl gen secrets` made for the cluster",
+                "is missing; use the file that `talosctl gen secrets` created for the cluster",
             )),
             Some(text) if text.starts_with("ENC[") => {
                 Err(wrong(path, "is still encrypted with SOPS"))
@@ -86,7 +86,7 @@ impl Secrets {
         };
         let pem = |path: &str| {
             let pem = decode(&text(path)?).filter(|pem| pem.contains("-----BEGIN "));
-            pem.ok_or_else(|| wrong(path, "is not PEM in base64"))
+            pem.ok_or_else(|| wrong(path, "is not base64-encoded PEM"))
         };
         let authority = |name: &str| {
             Ok::<_, Error>(CertificateAuthority {

@@ -41,7 +41,7 @@ pub struct Series {
 
 /// A text that is no version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a version; write three numbers, such as v1.13.2 or 1.14.0-rc.1")]
+#[error("{0:?} is not a valid version; use three numbers, such as v1.13.2 or 1.14.0-rc.1")]
 pub struct VersionError(String);
 
 impl Version {

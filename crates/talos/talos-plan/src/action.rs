@@ -152,16 +152,16 @@ impl fmt::Display for Call {
             Self::DeleteNode => "delete the Node",
             Self::PullInstaller(image) => &format!("pull {image}"),
             Self::PullComponent(component) => &format!("pull {component}"),
-            Self::Snapshot => "take a snapshot of etcd",
+            Self::Snapshot => "take an etcd snapshot",
             Self::Install(image) => &format!("install {image}"),
             Self::Upgrade { image, power_cycle } => {
                 &format!("install {image} and reboot{}", way(power_cycle))
             }
             Self::Reboot { power_cycle } => &format!("reboot{}", way(power_cycle)),
             Self::Rollback => "reboot into the previous image",
-            Self::ForfeitLeadership => "hand over the leadership of etcd",
+            Self::ForfeitLeadership => "transfer etcd leadership",
             Self::Apply(Mode::NoReboot) => "apply the configuration",
-            Self::Apply(Mode::Try) => "try the configuration",
+            Self::Apply(Mode::Try) => "apply the configuration in try mode",
             Self::Apply(Mode::Staged) => "stage the configuration",
             Self::Configure => "install Talos",
             Self::Bootstrap => "bootstrap etcd",

@@ -48,7 +48,7 @@ pub fn missing(cluster: &Cluster, request: &Request, stage: Stage) -> Option<Str
             };
             let error = cluster.api_error.as_ref();
             first(&not_voting)
-                .or_else(|| error.map(|it| format!("the Kubernetes API does not answer: {it}")))
+                .or_else(|| error.map(|it| format!("the Kubernetes API is unreachable: {it}")))
                 .or_else(|| first(&unregistered))
         }
     }
@@ -61,10 +61,10 @@ pub fn refusal(cluster: &Cluster, has_secrets: bool) -> Option<String> {
     let foreign = foreign.filter(|node| matches!(node.machine, Machine::Foreign));
     let names = Vec::from_iter(foreign.map(|node| node.name.as_str())).join(", ");
     let advice = match has_secrets {
-        true => "configured with other secrets than this repository's. Check the address",
+        true => "configured with secrets that differ from this repository's. Check the address",
         false => {
-            "configured already, and this repository has no secrets file. If that is this cluster, bring \
-             its secrets file back; if not, check the address"
+            "already configured, but this repository has no secrets file. If the machine belongs \
+             to this cluster, restore the secrets file; otherwise check the address"
         }
     };
     (!names.is_empty()).then(|| format!("{names}: {advice}, or reset the machine"))

@@ -43,7 +43,7 @@ pub fn doubts(
         let work = node.note().filter(|note| note.rebooting || note.cordoned);
         if let Some(note) = work.filter(|_| is_needed || !is_accepted) {
             let command = note.work.command(&node.name);
-            doubts.push(format!("`{command}` has not finished {}", node.name));
+            doubts.push(format!("`{command}` has not finished on {}", node.name));
         } else if let Some(trouble) = trouble(cluster, node).filter(|_| is_needed || !is_accepted) {
             doubts.push(format!("{} {trouble}", node.name));
         } else if !is_accepted && object.is_some_and(|object| object.is_unschedulable) {
@@ -82,8 +82,8 @@ pub fn outage(request: &Request, other_control_planes: usize) -> Option<String> 
     // The owner of a single control plane expects the outage, and the plan has a remark on it.
     let is_interrupted = voters > 1 && quorum.stopping(true) != Effect::Kept;
     (is_interrupted && !request.accepts_outage).then(|| {
-        "with two control planes, etcd has no quorum while one is down: add a third, \
-         or say --accept-outage"
+        "with two control plane nodes, etcd loses quorum while one is down; add a third, or pass \
+         --accept-outage"
             .to_owned()
     })
 }
@@ -114,8 +114,8 @@ pub fn trouble(cluster: &Cluster, node: &Node) -> Option<String> {
     let host = match &node.machine {
         Machine::Configured(host) => host,
         Machine::Maintenance { .. } => return Some("is in maintenance mode".to_owned()),
-        Machine::Foreign => return Some("has other secrets than this cluster".to_owned()),
-        Machine::Off(reason) => return Some(format!("does not answer: {reason}")),
+        Machine::Foreign => return Some("does not have this cluster's secrets".to_owned()),
+        Machine::Off(reason) => return Some(format!("is unreachable: {reason}")),
     };
     if host.is_going_down() {
         return Some(format!("is {}", host.stage));
@@ -158,26 +158,30 @@ pub fn member_trouble(cluster: &Cluster, node: &Node) -> Option<String> {
         Etcd::Absent => return None,
         Etcd::Preparing => return Some("has not joined etcd".to_owned()),
         _ if member.is_some_and(|member| member.is_learner) => {
-            return Some("is a learner of etcd, and does not vote yet".to_owned());
+            return Some("is an etcd learner and does not vote yet".to_owned());
         }
         Etcd::Silent(_) if member.is_none() && !members.is_empty() => {
             return Some(format!(
-                "was removed from etcd, and cannot start it with its old data: \
-                 `nico talos reset --rejoin {}` wipes them",
+                "was removed from etcd and cannot start etcd with its old data; run `nico talos \
+                 reset --rejoin {}` to wipe the data",
                 node.name
             ));
         }
-        Etcd::Silent(reason) => return Some(format!("has an etcd that does not answer: {reason}")),
+        Etcd::Silent(reason) => {
+            return Some(format!(
+                "has an etcd member that does not respond: {reason}"
+            ));
+        }
         Etcd::Answers(view) => view,
     };
     let mut views = cluster.control_planes().filter_map(Node::etcd);
     let leader = views.find(|other| other.id == view.leader);
     match view.report().health(leader.map(EtcdView::report).as_ref()) {
         Health::Healthy => None,
-        Health::NoAnswer => Some("has an etcd that does not answer".to_owned()),
-        Health::NoLeader => Some("knows no leader of etcd".to_owned()),
+        Health::NoAnswer => Some("has an etcd member that does not respond".to_owned()),
+        Health::NoLeader => Some("reports no etcd leader".to_owned()),
         Health::Alarm(alarm) => Some(format!("has the etcd alarm {alarm}")),
-        Health::Lagging(lag) => Some(format!("is {lag} entries behind the leader of etcd")),
+        Health::Lagging(lag) => Some(format!("is {lag} entries behind the etcd leader")),
     }
 }
 
@@ -202,15 +206,15 @@ fn of_etcd(cluster: &Cluster, target: &Node, peers: &[&Node]) -> Vec<String> {
                 "{first} and {name} are members of different etcd clusters"
             ));
         } else if view.members != reference.members {
-            doubts.push(format!("{first} and {name} list different members of etcd"));
+            doubts.push(format!("{first} and {name} list different etcd members"));
         } else if (view.leader, view.term) != (reference.leader, reference.term) {
-            doubts.push(format!("{first} and {name} differ on the leader of etcd"));
+            doubts.push(format!("{first} and {name} report different etcd leaders"));
         }
     }
     let is_declared = |member: &&_| cluster.control_planes().any(|node| node.is(member));
     for member in reference.members.iter().filter(|it| !is_declared(it)) {
         doubts.push(format!(
-            "etcd has the member {:x} ({}), which is no control plane of the repository",
+            "etcd member {:x} ({}) is not a control plane node in the repository",
             member.id, member.hostname
         ));
     }
@@ -218,5 +222,5 @@ fn of_etcd(cluster: &Cluster, target: &Node, peers: &[&Node]) -> Vec<String> {
 }
 
 fn cordoned(name: &str) -> String {
-    format!("{name} is cordoned by somebody else: uncordon it, or say --accept {name}")
+    format!("{name} was cordoned by someone else; uncordon it, or pass --accept {name}")
 }

@@ -71,7 +71,7 @@ fn of_kubernetes(cluster: &Cluster, request: &Request) -> Vec<String> {
     };
     if wanted < newest {
         reasons.push(format!(
-            "Kubernetes {wanted} of the repository is older than {newest}, which runs"
+            "the repository's Kubernetes {wanted} is older than the running {newest}"
         ));
     }
     let control_planes = cluster.control_planes().filter_map(Node::host);
@@ -80,7 +80,8 @@ fn of_kubernetes(cluster: &Cluster, request: &Request) -> Vec<String> {
         && let Path::Via(step) = compatibility::kubernetes_upgrade(server, wanted)
     {
         reasons.push(format!(
-            "Kubernetes goes up one minor version at a time: from {server} to {step} first"
+            "Kubernetes must be upgraded one minor version at a time: go from {server} to {step} \
+             first"
         ));
     }
     let is_upgraded = cluster.nodes.iter().all(Node::is_upgraded);
@@ -94,8 +95,9 @@ fn of_kubernetes(cluster: &Cluster, request: &Request) -> Vec<String> {
 fn unsupported(talos: Version, kubernetes: Version) -> Option<String> {
     let series = compatibility::kubernetes(talos)?;
     let (oldest, newest) = (series.start(), series.end());
-    (!series.contains(&kubernetes.series()))
-        .then(|| format!("Talos {talos} runs Kubernetes {oldest} to {newest}, not {kubernetes}"))
+    (!series.contains(&kubernetes.series())).then(|| {
+        format!("Talos {talos} supports Kubernetes {oldest} to {newest}, not {kubernetes}")
+    })
 }
 
 fn of_node(cluster: &Cluster, request: &Request, node: &Node) -> Vec<String> {
@@ -103,7 +105,7 @@ fn of_node(cluster: &Cluster, request: &Request, node: &Node) -> Vec<String> {
     let (is_concerned, way_out) = match goal.follows_repository() {
         true => (
             !request.accepts(&node.name),
-            format!("; --accept {} leaves it out", node.name),
+            format!("; pass --accept {} to skip it", node.name),
         ),
         false => (request.selects(node), String::new()),
     };
@@ -115,7 +117,9 @@ fn of_node(cluster: &Cluster, request: &Request, node: &Node) -> Vec<String> {
         .filter(|_| is_in_the_way && node.awaits_reboot())
     {
         let command = note.work.command(&node.name);
-        reasons.push(format!("it is not finished: `{command}` goes on{way_out}"));
+        reasons.push(format!(
+            "an earlier operation is unfinished; run `{command}` to resume it{way_out}"
+        ));
     }
     match &node.machine {
         Machine::Configured(host) if goal.follows_repository() => {
@@ -135,11 +139,12 @@ fn of_node(cluster: &Cluster, request: &Request, node: &Node) -> Vec<String> {
             reasons.push("it is in maintenance mode".to_owned());
         }
         Machine::Foreign if is_concerned => reasons.push(
-            "it is not in maintenance mode, but configured with other secrets than this cluster's"
+            "it is not in maintenance mode, and is configured with secrets that differ from this \
+             cluster's"
                 .to_owned(),
         ),
         Machine::Off(reason) if is_in_the_way => {
-            reasons.push(format!("it does not answer: {reason}{way_out}"));
+            reasons.push(format!("it is unreachable: {reason}{way_out}"));
         }
         _ => {}
     }
@@ -154,13 +159,13 @@ fn of_image(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> V
     let mut reasons = Vec::new();
     match compatibility::upgrade(running, wanted) {
         Path::Downgrade => reasons.push(format!(
-            "Talos {wanted} of the repository is older than {running}, which runs"
+            "the repository's Talos {wanted} is older than the running {running}"
         )),
         Path::Via(step) => reasons.push(format!(
-            "Talos goes up one minor version at a time: from {running} to {step} first"
+            "Talos must be upgraded one minor version at a time: go from {running} to {step} first"
         )),
         Path::Unknown => reasons.push(format!(
-            "this nico knows Talos up to {}, not {wanted}",
+            "this version of nico supports Talos up to {}, not {wanted}",
             compatibility::NEWEST
         )),
         Path::Same | Path::Supported => {}
@@ -177,8 +182,8 @@ fn of_image(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> V
     let gone = Vec::from_iter(gone).join(",");
     if !gone.is_empty() && node.schematic() != Some(host.schematic()) {
         reasons.push(format!(
-            "the new image lacks {gone}, which run there: schematic {} instead of {}; \
-             if that is meant, say --drop-extension {gone}",
+            "the new image is missing extensions that the node runs: {gone} (schematic {} instead \
+             of {}); if this is intended, pass --drop-extension {gone}",
             abbreviated(node.schematic().unwrap_or_default()),
             abbreviated(host.schematic())
         ));
@@ -189,21 +194,21 @@ fn of_image(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> V
 fn of_configuration(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> Vec<String> {
     let mut reasons = Vec::new();
     if host.role != node.role {
-        reasons.push("its role differs from the repository's: reset it first".to_owned());
+        reasons.push("its role differs from the one in the repository; reset it first".to_owned());
     }
     if request.goal == Goal::UpgradeKubernetes {
         let is_old = host.components.values().any(|it| *it != cluster.kubernetes);
         if is_old && node.is_control_plane() && !request.selects(node) {
-            reasons.push("no control plane can be left out of an upgrade of Kubernetes".to_owned());
+            reasons.push("a Kubernetes upgrade cannot skip a control plane node".to_owned());
         }
         let reason = unsupported(host.version, cluster.kubernetes);
-        reasons.extend(reason.map(|it| format!("{it}: `nico talos upgrade` comes first")));
+        reasons.extend(reason.map(|it| format!("{it}; run `nico talos upgrade` first")));
     }
     let Some(drift) = &host.drift else {
         return reasons;
     };
     if drift.has(Effect::ClusterSecrets) {
-        reasons.push("the repository has other secrets than the cluster".to_owned());
+        reasons.push("the repository's secrets differ from the cluster's".to_owned());
     }
     if let Some(new) = drift
         .new_hostname
@@ -211,7 +216,7 @@ fn of_configuration(cluster: &Cluster, request: &Request, node: &Node, host: &Ho
         .filter(|_| host.role == Role::ControlPlane)
     {
         reasons.push(format!(
-            "a control plane cannot be renamed, from {} to {new}: etcd knows it by its name",
+            "cannot rename a control plane node from {} to {new}: etcd identifies it by name",
             host.hostname
         ));
     }
@@ -228,7 +233,7 @@ fn of_configuration(cluster: &Cluster, request: &Request, node: &Node, host: &Ho
         _ => false,
     };
     if is_in_the_way {
-        reasons.push("it has a staged configuration: `nico talos apply` comes first".to_owned());
+        reasons.push("it has a staged configuration; run `nico talos apply` first".to_owned());
     }
     reasons
 }
@@ -242,7 +247,7 @@ fn of_joining(cluster: &Cluster, node: &Node) -> Vec<String> {
         || hosts.any(|host| is_same_host(&host.hostname, &node.name))
     {
         reasons.push(
-            "another machine is Ready under this name, and would lose its place in the cluster"
+            "another machine is Ready under this name and would be displaced from the cluster"
                 .to_owned(),
         );
     }
@@ -250,8 +255,8 @@ fn of_joining(cluster: &Cluster, node: &Node) -> Vec<String> {
     let newest = cluster.kubernetes_versions().max();
     if let Some(newest) = newest.filter(|it| it.minor < cluster.kubernetes.minor) {
         reasons.push(format!(
-            "its Kubernetes {} would be newer than the cluster's: give the repository {newest} \
-             until it has joined",
+            "its Kubernetes {} would be newer than the cluster's; set {newest} in the repository \
+             until the node has joined",
             cluster.kubernetes
         ));
     }
@@ -263,8 +268,8 @@ fn of_repair(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> 
     if host.role != node.role {
         let is_safe = host.role == Role::Worker || goal == Goal::ResetCluster;
         return (!is_safe).then(|| {
-            "it is a control plane, and a worker in the repository: change its role there \
-             after the reset"
+            "it is a control plane node, but a worker in the repository; change its role in the \
+             repository after the reset"
                 .to_owned()
         });
     }
@@ -275,8 +280,8 @@ fn of_repair(cluster: &Cluster, request: &Request, node: &Node, host: &Host) -> 
     match goal {
         Goal::Reset | Goal::Rejoin if node.is_control_plane() => {
             (!cluster.control_planes().any(keeps_data)).then(|| {
-                "no other control plane would have the data of etcd; `nico talos reset --cluster` \
-                 ends the cluster"
+                "no other control plane node would have the etcd data; use `nico talos reset \
+                 --cluster` to destroy the cluster"
                     .to_owned()
             })
         }
@@ -301,7 +306,8 @@ pub(crate) fn of_rollback(cluster: &Cluster, node: &Node) -> Option<String> {
     let all_have_new = hosts.all(|it| compatibility::etcd(it.version) == new);
     (compatibility::etcd(previous) != new && all_have_new).then(|| {
         format!(
-            "every member has the newer etcd of Talos {}, whose data that of Talos {} cannot read",
+            "every member runs the newer etcd of Talos {}, whose data the etcd of Talos {} cannot \
+             read",
             host.version,
             previous.series()
         )

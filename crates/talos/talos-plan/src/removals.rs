@@ -109,7 +109,7 @@ pub fn arguments(minor: u32, component: Component, arguments: &[(String, String)
         }
     }
     let sentence =
-        |what| format!("Kubernetes 1.{minor} removes {what}, which {component} is given");
+        |what| format!("Kubernetes 1.{minor} removes {what}, which {component} is configured with");
     found.into_iter().map(sentence).collect()
 }
 

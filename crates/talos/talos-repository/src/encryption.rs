@@ -73,8 +73,9 @@ impl Encryption {
             }
         }
         Err(Error::NoRecipients(
-            "neither its secrets file nor a rule for that in .sops.yaml names an age recipient; make a key with \
-             `age-keygen -o age.key`, and write `creation_rules: [{age: PUBLIC_KEY}]` into .sops.yaml"
+            "neither the secrets file nor its rule in .sops.yaml has an age recipient; create a \
+             key with `age-keygen -o age.key`, and add `creation_rules: [{age: PUBLIC_KEY}]` to \
+             .sops.yaml"
                 .to_owned(),
         ))
     }
@@ -82,8 +83,9 @@ impl Encryption {
     fn new(source: String, recipients: &Recipients) -> Result<Self, Error> {
         if recipients.is_shared {
             return Err(Error::NoRecipients(format!(
-                "{source} demands the keys of several groups together, which an age file cannot; take the \
-                 snapshot with `talosctl etcd snapshot`, and encrypt it with sops"
+                "{source} requires keys from several key groups, which the age format does not \
+                 support; take the snapshot with `talosctl etcd snapshot`, and encrypt it with \
+                 sops"
             )));
         }
         let mut encryption = Self {
@@ -103,7 +105,7 @@ impl Encryption {
         }
         if encryption.keys.is_empty() {
             return Err(Error::NoRecipients(format!(
-                "the recipients in {} are no keys of `age-keygen`: {}; add one that is",
+                "none of the recipients in {} is an `age-keygen` key: {}; add one",
                 encryption.source,
                 encryption.left_out.join(", ")
             )));

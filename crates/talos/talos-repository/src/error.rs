@@ -11,18 +11,19 @@ use nico_talos_config::{Origin, redact};
 pub enum Error {
     /// No file declares a cluster.
     #[error(
-        "there is no talconfig.yaml or topf.yaml in {}, in its folder talos/ or in its repository; name the folder \
-         with --repository DIR, or finished machine configurations with --rendered DIR",
+        "cannot find talconfig.yaml or topf.yaml in {}, its talos/ directory or its repository; \
+         specify the directory with --repository DIR, or rendered machine configurations with \
+         --rendered DIR",
         .0.display()
     )]
     NotFound(PathBuf),
     /// Several files declare a cluster.
-    #[error("several files declare a cluster: {}; name one with --repository FILE", .0.join(", "))]
+    #[error("several files declare a cluster: {}; choose one with --repository FILE", .0.join(", "))]
     Several(Vec<String>),
     /// A folder has no machine configuration of a node.
     #[error(
-        "{} has no machine configuration of a node; it needs one YAML file for each, as `talhelper genconfig` \
-         and `topf render` write them",
+        "{} contains no machine configurations; it needs one YAML file per node, as written by \
+         `talhelper genconfig` or `topf render`",
         .0.display()
     )]
     NothingRendered(PathBuf),
@@ -44,8 +45,8 @@ pub enum Error {
     },
     /// A file uses something that the tool may understand, but not this crate.
     #[error(
-        "{origin}: nico does not understand {what}; if that is no mistake, let talhelper or topf write the \
-         configurations, and pass them with --rendered DIR"
+        "{origin}: nico does not support {what}; if it is intended, render the configurations \
+         with talhelper or topf and pass them with --rendered DIR"
     )]
     Unsupported {
         /// Its place.
@@ -55,8 +56,8 @@ pub enum Error {
     },
     /// The secrets of the cluster are missing.
     #[error(
-        "{0} is missing. It has the secrets of the cluster, and new ones would lock you out: restore it, or \
-         recover it with `talosctl gen secrets --from-controlplane-config FILE`"
+        "{0} is missing. It contains the cluster's secrets, and new ones would lock you out: \
+         restore it, or recover it with `talosctl gen secrets --from-controlplane-config FILE`"
     )]
     NoSecrets(String),
     /// An encrypted file cannot be decrypted.
@@ -68,7 +69,7 @@ pub enum Error {
         problem: String,
     },
     /// The secrets of a new cluster are needed before they were made.
-    #[error("{0} is not there yet; make the secrets with `nico bootstrap`")]
+    #[error("{0} does not exist yet; generate the secrets with `nico bootstrap`")]
     SecretsToCome(String),
     /// New secrets were not written.
     #[error("cannot create {file}: {problem}")]
@@ -79,7 +80,7 @@ pub enum Error {
         problem: String,
     },
     /// New keys cannot be made.
-    #[error("cannot make the keys of a cluster: {0}")]
+    #[error("cannot generate the cluster's keys: {0}")]
     Generation(String),
     /// A file cannot be encrypted.
     #[error(transparent)]

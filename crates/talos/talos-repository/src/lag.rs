@@ -36,11 +36,13 @@ pub(crate) fn warnings(files: &Files, endpoint: &str, nodes: &[Node]) -> Vec<Str
         });
         let name = files.name(&path);
         match input.map(|input| differences(&input, endpoint, nodes)) {
-            None => warnings.push(format!("{name} cannot be parsed, so it is not known whether it was rendered")),
+            None => warnings.push(format!(
+                "cannot parse {name}, so it is unknown whether the rendered files are up to date"
+            )),
             Some(found) if found.is_empty() => {}
             Some(found) => warnings.push(format!(
-                "{name} differs from what was rendered from it: {}. Run `nico bootstrap --until configure`, or \
-                 remove the file if it is no longer used",
+                "{name} differs from the files rendered from it: {}. Run `nico bootstrap --until \
+                 configure`, or remove the file if it is no longer used",
                 found.join("; ")
             )),
         }
@@ -52,7 +54,7 @@ fn differences(input: &Value, endpoint: &str, nodes: &[Node]) -> Vec<String> {
     let mut found = Vec::new();
     let api = text(&input["kubernetes"]["api"]["addr"]).or(text(&input["cluster_api_addr"]));
     if let Some(api) = api.filter(|api| !endpoint.contains(&format!("//{api}:"))) {
-        found.push(format!("the API is at {api}"));
+        found.push(format!("the API address is {api}"));
     }
     let Some(declared) = input["nodes"].as_array() else {
         return found;

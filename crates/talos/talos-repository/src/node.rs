@@ -65,7 +65,7 @@ impl Node {
             .installer()
             .filter(|installer| installer.version().is_some())
             .ok_or_else(|| {
-                missing("names no installer image with a version of Talos as its tag; add one")
+                missing("has no installer image tagged with a Talos version; add one")
             })?;
         let plain = Schematic::default();
         let extensions = schematic

@@ -35,11 +35,11 @@ impl Rendered {
             }
             match configuration(files.content(&path)?, &name)? {
                 None => files.warn(format!(
-                    "{name}: the file is no whole machine configuration, and is left out"
+                    "{name}: skipped, because the file is not a complete machine configuration"
                 )),
                 Some(base) if is_base(&stem, &base) => {
                     files.warn(format!(
-                        "{name}: the file has neither a host name nor an address, and is left out"
+                        "{name}: skipped, because the file has neither a host name nor an address"
                     ));
                 }
                 Some(configuration) => found.push((Origin::new(&name, 0), stem, configuration)),
@@ -56,7 +56,8 @@ impl Rendered {
                 && first.os_ca_certificate() != configuration.os_ca_certificate()
             {
                 let problem = format!(
-                    "the file has other secrets than {}; keep one cluster in a folder",
+                    "the file's secrets differ from those in {}; keep only one cluster in a \
+                     directory",
                     node.origin
                 );
                 return Err(Error::invalid(&origin, problem));
@@ -88,7 +89,7 @@ impl Rendered {
         let missing = || {
             Error::invalid(
                 &first.origin,
-                "the file names no image of the kubelet with a version",
+                "the file has no kubelet image with a version tag",
             )
         };
         let cluster = Cluster {
@@ -148,7 +149,10 @@ fn newest(what: &str, mut versions: Vec<Version>, files: &mut Files) -> Option<V
     versions.sort();
     let (oldest, newest) = (*versions.first()?, *versions.last()?);
     if oldest != newest {
-        files.warn(format!("the files have versions of {what} from {oldest} to {newest}; the cluster's is taken to be {newest}"));
+        files.warn(format!(
+            "the files have {what} versions from {oldest} to {newest}; using {newest} as the \
+             cluster's version"
+        ));
     }
     Some(newest)
 }

@@ -84,8 +84,8 @@ pub(crate) fn create(files: &Files, path: &Path) -> Result<bool, Error> {
     let folder = path.parent().unwrap_or(&files.folder);
     let rules = Rules::find(folder)?.ok_or_else(|| {
         refused(format!(
-            "there is no .sops.yaml; make a key with `age-keygen -o age.key`, and write \
-             `creation_rules: [{{path_regex: '{}', age: PUBLIC_KEY}}]` into {}",
+            "there is no .sops.yaml; create a key with `age-keygen -o age.key`, and add \
+             `creation_rules: [{{path_regex: '{}', age: PUBLIC_KEY}}]` to {}",
             regex::escape(&name),
             files.root.join(".sops.yaml").display()
         ))
@@ -95,20 +95,21 @@ pub(crate) fn create(files: &Files, path: &Path) -> Result<bool, Error> {
 
     let opened = nico_sops::open(&text, "them", &files.keys).map_err(|error| {
         refused(format!(
-            "nobody here could use secrets that are encrypted as .sops.yaml says: {error}"
+            "secrets encrypted according to .sops.yaml could not be decrypted on this machine: \
+             {error}"
         ))
     })?;
     let Some(opened) = opened.filter(|opened| opened.documents == std::slice::from_ref(&bundle))
     else {
         return Err(refused(
-            "what sops made of the secrets does not decrypt to them".to_owned(),
+            "the output of sops does not decrypt to the original secrets".to_owned(),
         ));
     };
     let is_plain = |text: &str| !opened.secrets.iter().any(|secret| secret == text);
     if bundle.any(&|node| node.text().is_some_and(is_plain)) {
         return Err(refused(format!(
-            "its rule in .sops.yaml would leave secrets in plain text; put one before it that encrypts all \
-             values: `- {{path_regex: '{}', age: PUBLIC_KEY}}`",
+            "its rule in .sops.yaml would leave secrets in plain text; add an earlier rule that \
+             encrypts all values: `- {{path_regex: '{}', age: PUBLIC_KEY}}`",
             regex::escape(&name)
         )));
     }

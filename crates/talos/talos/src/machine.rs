@@ -108,7 +108,7 @@ fn unmet(status: &MachineStatus) -> Vec<String> {
     let conditions = status.unmet_conditions.iter();
     let mut unmet = Vec::from_iter(conditions.map(|it| format!("{}: {}", it.name, it.reason)));
     if unmet.is_empty() && !status.ready {
-        unmet.push("Talos names no reason".to_owned());
+        unmet.push("Talos reports no reason".to_owned());
     }
     unmet
 }
@@ -119,7 +119,7 @@ async fn etcd(client: &Client, role: Role) -> Result<Etcd, Error> {
     }
     let services = client.services().await?;
     let Some(service) = services.iter().find(|service| service.id == "etcd") else {
-        return Ok(Etcd::Silent("it is not started".to_owned()));
+        return Ok(Etcd::Silent("it has not started".to_owned()));
     };
     Ok(match service.state.as_str() {
         "Preparing" => Etcd::Preparing,
@@ -147,7 +147,7 @@ async fn member(client: &Client) -> Result<Etcd, Error> {
     let name = |alarm| match alarm {
         1 => "NOSPACE",
         2 => "CORRUPT",
-        _ => "of an unknown kind",
+        _ => "of an unknown type",
     };
     let alarms = alarms.iter().filter(|it| it.alarm != 0);
     Ok(Etcd::Answers(EtcdView {

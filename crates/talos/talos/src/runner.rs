@@ -92,7 +92,8 @@ impl Runner<'_> {
                 is_ending = true;
                 run.interrupt();
                 (self.tell)(
-                    "interrupted: this ends after the current node, or at once at another Ctrl-C",
+                    "interrupted: stopping after the current node; press Ctrl-C again to stop \
+                     immediately",
                 );
             }
             match run.next(&cluster, started.elapsed()) {
@@ -136,7 +137,7 @@ impl Runner<'_> {
                 .as_ref()
                 .map_or_else(execute::Error::outcome, |_| Outcome::Done);
             let remarks = match &outcome {
-                Outcome::Unknown(why) => vec![format!("no answer: {why}")],
+                Outcome::Unknown(why) => vec![format!("no response: {why}")],
                 _ => result.unwrap_or_default(),
             };
             for remark in remarks {

@@ -41,7 +41,7 @@ impl Item {
         }
         let missing = || {
             Error::Refused(format!(
-                "cannot encrypt {}: there is no {RULES}; restore it",
+                "cannot encrypt {}: {RULES} is missing; restore it",
                 self.name
             ))
         };

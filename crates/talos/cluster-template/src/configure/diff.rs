@@ -20,7 +20,7 @@ pub(super) fn head(name: &str, is_new: bool) -> String {
 /// `hides_old`: removed lines may hold an earlier secret, which is not known any more.
 pub(super) fn of_lines(old: &[u8], new: &[u8], secrets: &Secrets, hides_old: bool) -> String {
     let [Ok(old), Ok(new)] = [old, new].map(|content| String::from_utf8(normal(content))) else {
-        return "@@ not text @@\n".to_owned();
+        return "@@ binary file @@\n".to_owned();
     };
     let diff = TextDiff::configure()
         .timeout(Duration::from_secs(1))
@@ -59,10 +59,10 @@ pub(super) fn of_keys(old: &[Json], new: &[Json], secrets: &Secrets) -> String {
     }
     lines.sort_by_key(|(path, _)| *path);
     if lines.is_empty() {
-        return "@@ the same values, encrypted for the recipients in .sops.yaml @@\n".to_owned();
+        return "@@ same values, re-encrypted for the recipients in .sops.yaml @@\n".to_owned();
     }
     let lines = lines.into_iter().map(|(_, line)| line);
-    ["@@ encrypted: the keys that differ @@\n".to_owned()]
+    ["@@ encrypted: showing only the keys that differ @@\n".to_owned()]
         .into_iter()
         .chain(lines)
         .collect()

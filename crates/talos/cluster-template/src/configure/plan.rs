@@ -156,7 +156,8 @@ impl Plan {
             self.folder.refuse_links(&item.name)?;
             if self.folder.bytes(&item.name)? != item.found {
                 let message = format!(
-                    "{} was changed in the meantime; nothing was written. Run it again",
+                    "{} was modified in the meantime, so nothing was written; run the command \
+                     again",
                     item.name
                 );
                 return Err(Error::Refused(message));

@@ -9,8 +9,8 @@ use ring::{digest, hmac};
 
 pub(super) const FILE: &str = ".nico-rendered";
 
-const HEAD: &str = "# Written by `nico bootstrap`, to tell edited files from outdated ones. Commit it.\n\
-                    # Digests of the template's output, and of the file as it was written.\n";
+const HEAD: &str = "# Written by `nico bootstrap` to distinguish edited files from outdated ones. Commit this \
+     file.\n# It lists digests of the template's output and of each file as it was written.\n";
 
 /// Stands for a digest that is not known, and equals none.
 const UNKNOWN: &str = "-";

@@ -275,6 +275,6 @@ fn nothing_is_written_through_a_link_or_over_a_change_after_the_plan() {
     repository.remove("apps");
     let plan = repository.plan();
     repository.write(PLAIN, "mine");
-    assert!(refusal(plan).starts_with("apps/plain.yaml was changed in the meantime"));
+    assert!(refusal(plan).starts_with("apps/plain.yaml was modified in the meantime"));
     assert!(outside.files().is_empty() && !repository.folder().has(".sops.yaml"));
 }

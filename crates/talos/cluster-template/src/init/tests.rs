@@ -104,7 +104,7 @@ fn openssh_reads_the_deploy_key() {
 fn each_generation_has_its_names_and_samples() {
     let old = real_template("templates", "'cluster.yaml', 'nodes.yaml'");
     old.write("cluster.sample.yaml", "node_cidr: ''\n");
-    assert!(refusal(&old).starts_with("nodes.yaml is missing, and so is its sample"));
+    assert!(refusal(&old).starts_with("nodes.yaml and its sample file are both missing"));
     old.write("nodes.yaml", "nodes: []\n");
     let outcome = run(&old);
     let names = ".gitignore age.key github-deploy.key github-deploy.key.pub github-push-token.txt cluster.yaml";
@@ -125,7 +125,7 @@ fn each_generation_has_its_names_and_samples() {
         KeyKind::PostQuantum
     );
     new.write("nodes.yaml", "");
-    assert!(refusal(&new).starts_with("nodes.yaml is an input of another generation"));
+    assert!(refusal(&new).starts_with("nodes.yaml is an input file for a different version"));
 }
 
 #[test]
@@ -148,12 +148,11 @@ fn a_fresh_clone_gets_no_new_keys() {
 
     let unrendered = Repository::starter();
     unrendered.remove("deploy.key");
-    assert!(refusal(&unrendered).starts_with("deploy.key.pub is there without deploy.key"));
+    assert!(refusal(&unrendered).starts_with("deploy.key.pub exists without deploy.key"));
     repository.remove("age.key");
-    assert!(
-        refusal(&repository)
-            .starts_with("age.key is missing, and bootstrap/deploy-key.sops.yaml is encrypted")
-    );
+    assert!(refusal(&repository).starts_with(
+        "age.key is missing, but bootstrap/deploy-key.sops.yaml is already encrypted"
+    ));
 }
 
 #[test]

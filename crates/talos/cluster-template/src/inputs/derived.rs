@@ -144,7 +144,7 @@ fn host_of(values: &mut Values, cidr: &str, number: u32, field: &str) {
         Some(address) => values.set(field, address.into()),
         None => values.report(
             cidr,
-            format!("{network} is too small to hold {field}; choose a larger network"),
+            format!("{network} is too small for {field}; choose a larger network"),
         ),
     }
 }
@@ -157,7 +157,7 @@ fn schematics(values: &mut Values) {
             None if values.is_unset(&path) && values.is_unset(shared) => {
                 values.report(
                     &path,
-                    format!("the field is missing; add it, or {shared} for all nodes"),
+                    format!("the field is missing; add it, or set {shared} for all nodes"),
                 );
             }
             None => {}

@@ -23,14 +23,14 @@ pub(super) fn line(text: &str) -> Result<(), String> {
     let is_odd = |letter: char| letter.is_control() || matches!(letter, '"' | '\\');
     require(
         !text.contains(is_odd) && text.trim() == text,
-        "write one line, without quotes or backslashes in it or spaces around it",
+        "use a single line without quotes, backslashes or surrounding spaces",
     )
 }
 
 pub(super) fn address(text: &str) -> Result<(), String> {
     require(
         text.parse::<Ipv4Addr>().is_ok(),
-        "write an IPv4 address, such as 192.168.1.10",
+        "expected an IPv4 address, such as 192.168.1.10",
     )
 }
 
@@ -41,8 +41,8 @@ pub(super) fn cidr(text: &str) -> Result<(), String> {
         .ok()
         .filter(|network: &Ipv4Net| network.to_string() == text);
     let network =
-        network.ok_or("write an IPv4 network with its prefix length, such as 192.168.1.0/24")?;
-    let remedy = format!("{network} has host bits set; write {}", network.trunc());
+        network.ok_or("expected an IPv4 network with its prefix length, such as 192.168.1.0/24")?;
+    let remedy = format!("{network} has host bits set; use {}", network.trunc());
     require(network == network.trunc(), &remedy)
 }
 
@@ -60,7 +60,7 @@ pub(super) fn disk(text: &str) -> Result<(), String> {
         || name.starts_with("dev/");
     require(
         !is_device,
-        "write the whole path, such as /dev/sda, or the serial number",
+        "expected a full path, such as /dev/sda, or a serial number",
     )
 }
 
@@ -79,7 +79,7 @@ fn is_label(text: &str) -> bool {
 pub(super) fn label(text: &str) -> Result<(), String> {
     require(
         is_label(text),
-        "write up to 63 lower-case letters and digits, with `-` only between them",
+        "expected up to 63 lowercase letters and digits, with `-` only between them",
     )
 }
 
@@ -87,7 +87,7 @@ pub(super) fn node_name(text: &str) -> Result<(), String> {
     label(text)?;
     require(
         !matches!(text, "global" | "controller" | "worker"),
-        "global, controller and worker are names of folders of patches; choose another",
+        "global, controller and worker are reserved for patch directories; choose another name",
     )
 }
 
@@ -99,14 +99,14 @@ pub(super) fn domain(text: &str) -> Result<(), String> {
     });
     require(
         is_domain,
-        "write a domain name in lower case, such as example.com",
+        "expected a lowercase domain name, such as example.com",
     )
 }
 
 pub(super) fn domain_or_address(text: &str) -> Result<(), String> {
     require(
         domain(text).or(address(text)).is_ok(),
-        "write a domain name in lower case, or an IPv4 address",
+        "expected a lowercase domain name or an IPv4 address",
     )
 }
 
@@ -117,7 +117,8 @@ pub(super) fn issuer(text: &str) -> Result<(), String> {
             text,
             "letsencrypt-production" | "internal-ca" | "selfsigned"
         ),
-        "the template has an issuer of this name; name yours otherwise, or remove this",
+        "the template already has an issuer with this name; choose another name, or remove this \
+         field",
     )
 }
 
@@ -126,7 +127,7 @@ pub(super) fn host(text: &str) -> Result<(), String> {
     let text = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     require(
         text.split('.').all(is_label),
-        "write a domain name, such as example.com",
+        "expected a domain name, such as example.com",
     )
 }
 
@@ -135,18 +136,18 @@ pub(super) fn mac(text: &str) -> Result<(), String> {
     let proper = text.to_ascii_lowercase().replace('-', ":");
     require(
         proper.len() == 17 && proper.split(':').all(is_byte),
-        "write six pairs of hexadecimal digits, such as 58:47:ca:00:00:01",
+        "expected six pairs of hexadecimal digits, such as 58:47:ca:00:00:01",
     )?;
     require(
         proper == text,
-        &format!("write it in lower case and with colons: {proper}"),
+        &format!("use lowercase and colons: {proper}"),
     )
 }
 
 pub(super) fn schematic(text: &str) -> Result<(), String> {
     require(
         text.len() == 64 && text.bytes().all(is_lower_alphanumeric),
-        "write the 64 characters of a schematic's ID, from https://factory.talos.dev",
+        "expected a 64-character schematic ID from https://factory.talos.dev",
     )
 }
 
@@ -162,7 +163,7 @@ pub(super) fn repository_url(text: &str) -> Result<(), String> {
         .find_map(|start| text.strip_prefix(start));
     require(
         rest.is_some_and(has_host_and_path),
-        "write https://HOST/PATH, or ssh://HOST/PATH with git@ before HOST",
+        "expected https://HOST/PATH, or ssh://HOST/PATH with git@ before HOST",
     )
 }
 
@@ -171,13 +172,13 @@ pub(super) fn mirror(text: &str) -> Result<(), String> {
     let rest = text.strip_prefix("oci://").unwrap_or_default();
     require(
         rest.bytes().all(is_plain) && !rest.split('/').any(str::is_empty),
-        "write oci://HOST/PATH, without a password and without `/` at the end",
+        "expected oci://HOST/PATH, without a password or a trailing `/`",
     )
 }
 
 pub(super) fn version(text: &str) -> Result<(), String> {
     require(
         text.starts_with('v') && text.parse::<Version>().is_ok(),
-        "write a version as v1.2.3",
+        "expected a version such as v1.2.3",
     )
 }

@@ -49,7 +49,7 @@ impl Inputs {
                 .any(|end| name.ends_with(end))
             {
                 let message =
-                    format!("NICO reads files of TOML, YAML and JSON, and {name} is none");
+                    format!("{name} is not a TOML, YAML or JSON file; NICO reads no other formats");
                 mistakes.push(Mistake::new(settings::FILE, 0, "data", message));
                 continue;
             }
@@ -58,7 +58,10 @@ impl Inputs {
                     name,
                     0,
                     "",
-                    format!("{} names this file; create it", settings::FILE),
+                    format!(
+                        "this file is listed in {} but does not exist; create it",
+                        settings::FILE
+                    ),
                 )
             };
             let text = folder.text(name)?.ok_or_else(missing);

@@ -78,7 +78,7 @@ fn addresses(values: &mut Values, names: &Names) {
     if let Some(api) = api.filter(|api| values.text(coredns) == Some(api)) {
         values.report(
             coredns,
-            format!("{api} is the Service of the API; choose another"),
+            format!("{api} is the address of the Kubernetes API Service; choose another"),
         );
     }
 }
@@ -92,7 +92,9 @@ fn sole_control_plane(values: &mut Values, api: &str) {
     let addresses = nodes.filter(|(role, _)| values.is_true(role));
     let addresses = Vec::from_iter(addresses.map(|(_, address)| values.text(&address)));
     if addresses != [values.text(api)] {
-        let remedy = format!("without a VIP there is one control plane, and {api} is its address");
+        let remedy = format!(
+            "without a VIP, there must be exactly one control plane node, with the address {api}"
+        );
         values.report("kubernetes.api.vip", remedy);
     }
 }
@@ -108,14 +110,16 @@ fn inside(values: &mut Values, path: &str, cidr: &str, other_remedy: &str) {
     let is_reserved =
         network.prefix_len() < 31 && [network.network(), network.broadcast()].contains(&address);
     if is_reserved {
-        let remedy = format!(
-            "{address} is the first or last of {network}, which no host has; choose another"
-        );
+        let remedy =
+            format!("{address} is the network or broadcast address of {network}; choose another");
         values.report(path, remedy);
     } else if !network.contains(&address) {
         values.report(
             path,
-            format!("{address} is not in {cidr} ({network}); choose one that is{other_remedy}"),
+            format!(
+                "{address} is not in {cidr} ({network}); choose an address in that \
+                 network{other_remedy}"
+            ),
         );
     }
 }
@@ -148,7 +152,7 @@ fn unique(values: &mut Values, paths: &[String]) {
                 .map_or("by default".to_owned(), ToString::to_string);
             values.report(
                 path,
-                format!("{text} is {owner} already ({place}); choose another"),
+                format!("{text} is already used as {owner} ({place}); choose another"),
             );
         }
     }
@@ -163,7 +167,7 @@ fn nodes(values: &mut Values) {
     if let Some(first) = roles.first().filter(|_| roles.iter().all(is_worker)) {
         values.report(
             first,
-            "no node is a control plane; set this to true for one or three",
+            "there is no control plane node; set this to true for one or three nodes",
         );
     }
 }
@@ -175,7 +179,7 @@ fn bgp(values: &mut Values, names: &Names) {
         values.report(
             first,
             format!(
-                "BGP also needs {}; add that, or remove this",
+                "BGP also requires {}; add what is missing, or remove this field",
                 unset.join(" and ")
             ),
         );
@@ -183,7 +187,7 @@ fn bgp(values: &mut Values, names: &Names) {
         && (way == "bgp") == set.is_empty()
         && values.places.contains_key("cilium.announce")
     {
-        let remedy = "this is \"bgp\" if cilium.bgp is set up, and only then";
+        let remedy = "this must be \"bgp\" if and only if cilium.bgp is configured";
         values.report("cilium.announce", remedy);
     }
 }
@@ -206,8 +210,8 @@ fn repository(values: &mut Values, own: &Own) {
             .and_then(credentials)
             .is_some()
     {
-        let remedy =
-            "remove user and password, which would be committed; use SSH for a private repository";
+        let remedy = "remove the user name and password, which would be committed; use SSH for a private \
+             repository";
         values.report("repository.url", remedy);
     }
     let url = values.text("repository.url").unwrap_or_default();
@@ -219,7 +223,8 @@ fn repository(values: &mut Values, own: &Own) {
     {
         let known = KNOWN_HOSTS.join(", ");
         let remedy = format!(
-            "add the output of `ssh-keyscan HOST`: the template has only the keys of {known}"
+            "add the output of `ssh-keyscan HOST`: the template includes only the host keys of \
+             {known}"
         );
         values.report("repository.known_hosts", remedy);
     }
@@ -233,7 +238,7 @@ fn ingress(values: &mut Values, own: &Own) {
         Some("cloudflare") if values.is_unset("dns.token") => {
             values.report(
                 "dns.token",
-                "the token of Cloudflare's API is missing; add it, or set dns.provider to \"none\"",
+                "the Cloudflare API token is missing; add it, or set dns.provider to \"none\"",
             );
         }
         Some("none") => {
@@ -245,7 +250,8 @@ fn ingress(values: &mut Values, own: &Own) {
             if has_ingress && !(is_direct && own.declares("certs")) {
                 values.report(
                     "ingress.mode",
-                    "this needs dns.provider \"cloudflare\"; set that, or \"none\" here",
+                    "this requires dns.provider \"cloudflare\"; set that provider, or set this \
+                     field to \"none\"",
                 );
             }
         }
@@ -263,7 +269,7 @@ fn starter(values: &mut Values) {
     if values.is_true("charts.insecure") && values.is_unset("charts.mirror") {
         values.report(
             "charts.insecure",
-            "this is for charts.mirror; add that, or remove this",
+            "this applies only to charts.mirror; set charts.mirror, or remove this field",
         );
     }
     let Some(talos) = values.parsed::<Version>("talos.version") else {
@@ -274,14 +280,16 @@ fn starter(values: &mut Values) {
     match (supported, values.parsed::<Version>("kubernetes.version")) {
         (None, _) => {
             let remedy = format!(
-                "the starter is not made for this Talos; choose one up to {NEWEST_FOR_STARTER}"
+                "the starter template does not support this Talos version; choose one up to \
+                 {NEWEST_FOR_STARTER}"
             );
             values.report("talos.version", remedy);
         }
         (Some(range), Some(kubernetes)) if !range.contains(&kubernetes.series()) => {
             let (talos, oldest, newest) = (talos.series(), range.start(), range.end());
             let remedy = format!(
-                "Talos {talos} does not run {kubernetes}; set a version from {oldest} to {newest}"
+                "Talos {talos} does not support {kubernetes}; set a version from {oldest} to \
+                 {newest}"
             );
             values.report("kubernetes.version", remedy);
         }

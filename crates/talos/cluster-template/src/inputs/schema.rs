@@ -42,7 +42,7 @@ impl Schema<'_> {
                     Some((node, Value::Map(_))) => {
                         Ok(Some(self.table(node, &path, &shape, values)))
                     }
-                    Some(_) => Err(format!("write this as a table, [{path}]")),
+                    Some(_) => Err(format!("expected a table: [{path}]")),
                 },
             };
             match value {
@@ -144,7 +144,7 @@ fn single(
     match kind {
         Kind::Text(check) => text(&value, check)?,
         Kind::Texts(check) => {
-            let items = value.as_array().ok_or("write a list: [\"…\"]")?;
+            let items = value.as_array().ok_or("expected a list: [\"…\"]")?;
             for (index, item) in items.iter().enumerate() {
                 text(item, check).map_err(|remedy| format!("item {}: {remedy}", index + 1))?;
             }
@@ -158,17 +158,17 @@ fn single(
         }
         Kind::Gateway => return gateway(value).map(Some),
         Kind::OneOf(choices) if !choices.iter().any(|choice| value == *choice) => {
-            return Err(format!("write one of \"{}\"", choices.join("\", \"")));
+            return Err(format!("expected one of \"{}\"", choices.join("\", \"")));
         }
         Kind::Flag if !value.is_boolean() => {
-            return Err("write true or false, without quotes".to_owned());
+            return Err("expected true or false, without quotes".to_owned());
         }
         Kind::Mtu
             if !value
                 .as_u64()
                 .is_some_and(|mtu| (1450..=9000).contains(&mtu)) =>
         {
-            return Err("write a number from 1450 to 9000, without quotes".to_owned());
+            return Err("expected a number from 1450 to 9000, without quotes".to_owned());
         }
         Kind::OneOf(_) | Kind::Flag | Kind::Mtu => {}
     }
@@ -180,7 +180,7 @@ fn text(value: &Json, check: Check) -> Result<(), String> {
 }
 
 fn as_text(value: &Json) -> Result<&str, &'static str> {
-    value.as_str().ok_or("write this as text, in quotes")
+    value.as_str().ok_or("expected a quoted string")
 }
 
 /// Without leading zeros: templates write it without quotes, where YAML would read those as octal.
@@ -189,7 +189,7 @@ fn number(digits: &str, highest: u32) -> Result<Json, String> {
         Ok(number) if !digits.starts_with('+') && (1..=highest).contains(&number) => {
             Ok(number.to_string().into())
         }
-        _ => Err(format!("write a number from 1 to {highest}")),
+        _ => Err(format!("expected a number from 1 to {highest}")),
     }
 }
 
@@ -201,7 +201,7 @@ fn gateway(value: Json) -> Result<Json, String> {
         Some(table) if table.len() == 1 && table.contains_key(CLASS) => {
             return text(&value[CLASS], forms::line).map(|()| value);
         }
-        Some(_) => return Err(format!("give it either address or {CLASS}")),
+        Some(_) => return Err(format!("set either address or {CLASS}")),
     };
     text(address, forms::address).map(|()| address.clone())
 }
@@ -214,10 +214,10 @@ fn unknown(key: &str, names: &[&str], elsewhere: Option<&str>) -> String {
     let lower = key.to_lowercase();
     let similar = similar::get_close_matches(lower.as_str(), &names, 1, 0.65);
     match (elsewhere, similar.first()) {
-        (Some(path), _) => format!("there is no such field here; did you mean {path}?"),
-        (None, Some(name)) => format!("there is no such field; did you mean {name}?"),
+        (Some(path), _) => format!("this field does not belong here; did you mean {path}?"),
+        (None, Some(name)) => format!("unknown field; did you mean {name}?"),
         (None, None) => format!(
-            "there is no such field; remove it. Here are known: {}",
+            "unknown field; remove it. Valid fields here: {}",
             names.join(", ")
         ),
     }

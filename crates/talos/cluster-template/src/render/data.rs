@@ -85,8 +85,8 @@ impl Object for Table {
             return self.known.own.gives_none(key).then(|| ().into());
         }
         let message = format!(
-            "NICO does not know how the template makes `{path}`: set it in the inputs if it is a field, \
-             or render with makejinja"
+            "NICO does not know how the template computes `{path}`; set it in the inputs if it is \
+             a field, or render with makejinja"
         );
         Some(Error::new(ErrorKind::UndefinedError, message).into())
     }

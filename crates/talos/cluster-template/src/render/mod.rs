@@ -100,14 +100,16 @@ fn sources(folder: &Folder, settings: &Settings) -> Result<Vec<(String, String)>
     for input in &settings.inputs {
         if input.is_empty() || !folder.path(input).is_dir() {
             let message = format!(
-                "./{input} is not a folder in the repository; restore it, or remove it here"
+                "./{input} is not a directory in the repository; restore it, or remove it from \
+                 this list"
             );
             return Err(Mistake::new(settings::FILE, 0, "inputs", message).into());
         }
         for name in folder.files_below(input)? {
             let path = format!("{input}/{name}");
             if path.ends_with("/.mjfilter.py") {
-                let message = "NICO runs no Python; put the condition into the templates, or render with makejinja";
+                let message = "NICO does not run Python; move the condition into the templates, or render \
+                     with makejinja";
                 return Err(Mistake::new(&path, 1, "", message).into());
             }
             sources.push((name, path));
@@ -141,7 +143,7 @@ fn environment(
             .bytes(path)
             .map_err(|error| failure(error.to_string()))?;
         let text = String::from_utf8(bytes.unwrap_or_default());
-        let text = text.map_err(|_| failure(format!("{path} is not UTF-8; save it as that")))?;
+        let text = text.map_err(|_| failure(format!("{path} is not UTF-8; save it as UTF-8")))?;
         Ok(Some(jinja::translate(&text, &syntax)))
     });
     environment
@@ -171,10 +173,12 @@ fn mistake(
         | ErrorKind::UnknownTest
         | ErrorKind::UnknownFunction
         | ErrorKind::UnknownMethod => {
-            format!("{detail}; if Jinja2 or the template's plugin has it, render with makejinja")
+            format!(
+                "{detail}; if Jinja2 or the template's plugin provides it, render with makejinja"
+            )
         }
         ErrorKind::OutOfFuel => {
-            "this template takes too long; look for a loop that does not end".to_owned()
+            "this template takes too long to render; check for an infinite loop".to_owned()
         }
         _ => detail,
     };

@@ -79,9 +79,11 @@ impl Plugin {
     fn read(&self, file: &str) -> Result<String, Error> {
         let remedy = match file {
             TUNNEL => {
-                format!("make it with `cloudflared tunnel create --credentials-file {TUNNEL} NAME`")
+                format!(
+                    "create it with `cloudflared tunnel create --credentials-file {TUNNEL} NAME`"
+                )
             }
-            _ => "put it there".to_owned(),
+            _ => "add it".to_owned(),
         };
         let text = self
             .folder
@@ -100,7 +102,7 @@ impl Plugin {
         };
         found.ok_or_else(|| {
             failure(format!(
-                "{file} has no {kind} key; it must be as `age-keygen` wrote it"
+                "{file} has no {kind} key; use the unmodified output of `age-keygen`"
             ))
         })
     }
@@ -111,7 +113,7 @@ impl Plugin {
         let text = json[field].as_str().map(str::to_owned);
         text.ok_or_else(|| {
             failure(format!(
-                "{file} has no {field}; it must be the JSON that `cloudflared` wrote"
+                "{file} has no {field}; use the JSON file that `cloudflared` created"
             ))
         })
     }
@@ -168,7 +170,7 @@ fn basename(path: &str) -> String {
 fn nthhost(cidr: &str, number: i64) -> Result<Value, Error> {
     if cidr.contains(':') {
         return Err(failure(
-            "NICO's nthhost takes IPv4 networks only".to_owned(),
+            "NICO's nthhost supports only IPv4 networks".to_owned(),
         ));
     }
     let network = cidr

@@ -98,13 +98,13 @@ fn every_template_that_fails_is_named_with_its_line() {
         repository.write(&format!("template/config/{name}"), text);
     }
     let expected = [
-        "a.j2:2: vault is unknown; if Jinja2 or the template's plugin has it",
+        "a.j2:2: vault is unknown; if Jinja2 or the template's plugin provides it",
         "b.j2:3: filter b64encode is unknown",
-        "c.j2:1: NICO does not know how the template makes `cilium.routing`",
+        "c.j2:1: NICO does not know how the template computes `cilium.routing`",
         "d.partial.j2:2: unexpected end of block",
-        "e.j2:1: NICO does not know how the template makes `env`",
+        "e.j2:1: NICO does not know how the template computes `env`",
         "e2.j2:1: (hidden) is missing",
-        "functions.txt.j2:2: cloudflare-tunnel.json is missing or empty; make it with `cloudflared",
+        "functions.txt.j2:2: cloudflare-tunnel.json is missing or empty; create it with `cloudflared",
     ];
     let found = mistakes(&repository);
     assert_eq!(found.lines().count(), expected.len(), "{found}");
@@ -167,9 +167,13 @@ fn a_setting_that_is_not_done_is_named_with_its_line() {
         (
             "force = true",
             "exec_post = ['make']",
-            "9: exec_post: NICO does not do this setting",
+            "9: exec_post: NICO does not support this setting",
         ),
-        ("force = true", "clean = true", "9: clean: NICO does not do"),
+        (
+            "force = true",
+            "clean = true",
+            "9: clean: NICO does not support",
+        ),
         (
             "force = true",
             "whitespace.newline_sequence = \"\\r\\n\"",
@@ -178,27 +182,27 @@ fn a_setting_that_is_not_done_is_named_with_its_line() {
         (
             "force = true",
             "force = 'yes'",
-            "9: force: write true or false",
+            "9: force: expected true or false",
         ),
         (
             "plugin:Plugin",
             "mine:Plugin",
-            "6: loaders: NICO runs no Python",
+            "6: loaders: NICO does not run Python",
         ),
         (
             "output = \".\"",
             "output = \"a/../..\"",
-            "3: output: NICO stays inside",
+            "3: output: the path must be inside",
         ),
         (
             "output = \".\"",
             "output = \"/etc\"",
-            "3: output: NICO stays inside",
+            "3: output: the path must be inside",
         ),
         (
             "\"cluster.toml\"",
             "\"config.yaml\"",
-            "4: data: NICO knows templates that read",
+            "4: data: NICO supports only templates that read",
         ),
         ("chainable", "debug", "8: undefined: "),
         (
@@ -225,7 +229,7 @@ fn a_setting_that_is_not_done_is_named_with_its_line() {
     repository.write("template/config/nested/.mjfilter.py", "");
     assert!(
         mistakes(&repository)
-            .starts_with("template/config/nested/.mjfilter.py:1: NICO runs no Python")
+            .starts_with("template/config/nested/.mjfilter.py:1: NICO does not run Python")
     );
 }
 

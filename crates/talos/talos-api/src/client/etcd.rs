@@ -19,22 +19,22 @@ impl Client {
     /// The members, as this node's own etcd knows them. Fails without a leader.
     pub async fn etcd_members(&self) -> Result<Vec<EtcdMember>, Error> {
         let request = EtcdMemberListRequest { query_local: true }.encode_to_vec();
-        let answer = self.ask("list the members of etcd", paths::ETCD_MEMBER_LIST, request);
+        let answer = self.ask("list etcd members", paths::ETCD_MEMBER_LIST, request);
         answer.await.map(|answer: EtcdMembers| answer.members)
     }
 
     /// The state of this node's member.
     pub async fn etcd_status(&self) -> Result<EtcdMemberStatus, Error> {
-        let action = "read the state of etcd";
+        let action = "read the etcd status";
         let answer: EtcdStatus = self.ask(action, paths::ETCD_STATUS, Vec::new()).await?;
-        let missing = || self.failed(action)(Failure::malformed("it has no member"));
+        let missing = || self.failed(action)(Failure::malformed("it contains no member status"));
         answer.member_status.ok_or_else(missing)
     }
 
     /// The alarms of all members; [`AlarmType::None`] is left out.
     pub async fn etcd_alarms(&self) -> Result<Vec<EtcdMemberAlarm>, Error> {
         let path = paths::ETCD_ALARM_LIST;
-        let answer = self.ask("list the alarms of etcd", path, Vec::new());
+        let answer = self.ask("list etcd alarms", path, Vec::new());
         let mut alarms = answer.await.map(|answer: EtcdAlarm| answer.member_alarms)?;
         alarms.retain(|alarm| alarm.alarm != i32::from(AlarmType::None));
         Ok(alarms)
@@ -43,7 +43,7 @@ impl Client {
     /// Hands the leadership to another member, and gives its name; none if this one did not lead.
     pub async fn etcd_forfeit_leadership(&self) -> Result<Option<String>, Error> {
         let path = paths::ETCD_FORFEIT_LEADERSHIP;
-        let answer = self.ask("hand over the leadership of etcd", path, Vec::new());
+        let answer = self.ask("transfer etcd leadership", path, Vec::new());
         let answer: EtcdForfeitLeadership = answer.await?;
         Ok(Some(answer.member).filter(|member| !member.is_empty()))
     }
@@ -58,7 +58,7 @@ impl Client {
     pub async fn etcd_remove_member(&self, member_id: u64) -> Result<(), Error> {
         let request = EtcdRemoveMemberByIdRequest { member_id }.encode_to_vec();
         let path = paths::ETCD_REMOVE_MEMBER_BY_ID;
-        let answer = self.ask("remove a member of etcd", path, request);
+        let answer = self.ask("remove an etcd member", path, request);
         answer.await.map(|_: Acknowledgement| ())
     }
 
@@ -68,7 +68,7 @@ impl Client {
         self.etcd_snapshot_into(&mut snapshot).await?;
         match snapshot.split_last_chunk::<32>() {
             Some((database, sum)) if Sha256::digest(database)[..] == sum[..] => Ok(snapshot),
-            _ => Err(self.failed("take a snapshot of etcd")(Failure::malformed(
+            _ => Err(self.failed("take an etcd snapshot")(Failure::malformed(
                 "the snapshot does not end with its checksum",
             ))),
         }
@@ -81,7 +81,7 @@ impl Client {
         writer: &mut (dyn AsyncWrite + Send + Unpin),
     ) -> Result<u64, Error> {
         let size = self.download(paths::ETCD_SNAPSHOT, Vec::new(), LONG, writer);
-        size.await.map_err(self.failed("take a snapshot of etcd"))
+        size.await.map_err(self.failed("take an etcd snapshot"))
     }
 
     /// Uploads a snapshot for [`Client::bootstrap`], within 30 minutes.

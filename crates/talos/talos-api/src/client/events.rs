@@ -47,9 +47,9 @@ pub struct SequenceFailure {
 impl fmt::Display for SequenceFailure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fate = match self.code {
-            ErrorCode::Locked => "was refused, because another sequence runs",
+            ErrorCode::Locked => "was rejected because another sequence is running",
             ErrorCode::Canceled => "was interrupted",
-            ErrorCode::Fatal => "has failed",
+            ErrorCode::Fatal => "failed",
         };
         write!(formatter, "the {} {fate}: {}", self.sequence, self.message)
     }

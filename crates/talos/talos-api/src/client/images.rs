@@ -74,7 +74,7 @@ impl Client {
                 stored = Some(name);
             }
         }
-        stored.ok_or_else(|| Failure::malformed("it ends without the name of the image"))
+        stored.ok_or_else(|| Failure::malformed("it does not contain the image name"))
     }
 
     /// The upgrade of Talos up to 1.12: the node checks etcd unless `force`, drains, installs and
@@ -108,11 +108,11 @@ impl Client {
             Ok(Some(0)) => return Ok(output),
             Ok(Some(code)) => Failure::new(
                 ErrorKind::Installer(code),
-                format!("the installer ended with code {code}"),
+                format!("the installer exited with code {code}"),
             ),
             Ok(None) => Failure::new(
                 ErrorKind::Other,
-                "the call ended without the installer's exit code",
+                "the call finished without reporting the installer's exit code",
             ),
             Err(failure) => failure,
         };

@@ -79,7 +79,8 @@ impl Client {
             }
             answer => answer?,
         };
-        let missing = || self.failed("read the version")(Failure::malformed("it has no version"));
+        let missing =
+            || self.failed("read the version")(Failure::malformed("it contains no version"));
         let build = answer.version.ok_or_else(missing)?;
         Ok(Version {
             tag: build.tag,
@@ -106,7 +107,7 @@ impl Client {
             }),
         };
         let action = match dry_run {
-            true => "check the configuration",
+            true => "validate the configuration",
             false => "apply the configuration",
         };
         let answer = self.ask(action, paths::APPLY_CONFIGURATION, request.encode_to_vec());
@@ -196,7 +197,7 @@ impl Client {
 
     /// The id that the kernel draws at each boot, by kexec too. Needs `os:admin`.
     pub async fn boot_id(&self) -> Result<String, Error> {
-        let action = "read the boot id";
+        let action = "read the boot ID";
         let read = self.read_file("/proc/sys/kernel/random/boot_id").await;
         let bytes = read.map_err(|error| Error { action, ..error })?;
         match String::from_utf8_lossy(&bytes).trim() {
@@ -208,7 +209,7 @@ impl Client {
     /// The kernel's log up to now, which has Talos' own messages too.
     pub async fn dmesg(&self) -> Result<String, Error> {
         let request = DmesgRequest::default().encode_to_vec();
-        let log = self.bytes("read the kernel's log", paths::DMESG, request);
+        let log = self.bytes("read the kernel log", paths::DMESG, request);
         Ok(String::from_utf8_lossy(&log.await?).into_owned())
     }
 
@@ -251,5 +252,5 @@ fn only_file(archive: &[u8]) -> io::Result<Zeroizing<String>> {
             return Ok(text);
         }
     }
-    Err(io::Error::other("the archive has no kubeconfig"))
+    Err(io::Error::other("the archive contains no kubeconfig"))
 }

@@ -140,7 +140,7 @@ fn only_entry<A: Message + Default>(answer: &[u8]) -> Result<A, Failure> {
         succeeded(entry.metadata.as_ref())?;
     }
     let entry = Replies::<A>::decode(answer)?.messages.into_iter().next();
-    entry.ok_or_else(|| Failure::malformed("it has no entry"))
+    entry.ok_or_else(|| Failure::malformed("it contains no messages"))
 }
 
 fn succeeded(metadata: Option<&Metadata>) -> Result<(), Failure> {

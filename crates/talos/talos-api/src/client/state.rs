@@ -57,14 +57,14 @@ impl Client {
 
     /// Control plane or worker.
     pub async fn machine_type(&self) -> Result<MachineType, Error> {
-        let (action, kind) = ("read the machine's type", "MachineTypes.config.talos.dev");
+        let (action, kind) = ("read the machine type", "MachineTypes.config.talos.dev");
         let spec = self.get(action, ("config", kind), "machine-type").await?;
         Ok(MachineType::of(&spec))
     }
 
     /// The name of its Node in Kubernetes.
     pub async fn node_name(&self) -> Result<String, Error> {
-        let (action, kind) = ("read the Node's name", "Nodenames.kubernetes.talos.dev");
+        let (action, kind) = ("read the Node name", "Nodenames.kubernetes.talos.dev");
         let name = self.field(action, ("k8s", kind), "nodename", "nodename");
         name.await
     }
@@ -79,14 +79,14 @@ impl Client {
     /// The image of the kubelet.
     pub async fn kubelet_image(&self) -> Result<String, Error> {
         let kind = ("k8s", "KubeletSpecs.kubernetes.talos.dev");
-        let image = self.field("read the kubelet's image", kind, "kubelet", "image");
+        let image = self.field("read the kubelet image", kind, "kubelet", "image");
         image.await
     }
 
     /// The images that the static Pods of the control plane are to run.
     pub async fn control_plane_images(&self) -> Result<ControlPlaneImages, Error> {
         let image = async |kind, id| {
-            let action = "read the control plane's images";
+            let action = "read the control plane images";
             optional(
                 self.field(action, ("controlplane", kind), id, "image")
                     .await,
@@ -159,7 +159,7 @@ impl Client {
                 let resource = ResourceResponse::decode(&answer.await?[..])?.resource;
                 Ok(resource.and_then(|it| Some(it.metadata?.version)))
             };
-            let failed = self.failed("read the control plane's configuration");
+            let failed = self.failed("read the control plane configuration");
             optional(read.await.map_err(failed)).map(Option::flatten)
         };
         let revisions = tokio::try_join!(
@@ -186,7 +186,7 @@ impl Client {
             let spec = MachineConfigSpec::decode(spec.await?.proto_spec.as_slice())?;
             match String::from_utf8(spec.yaml_marshalled) {
                 Ok(text) if !text.is_empty() => Ok(Configuration::from(text)),
-                _ => Err(Failure::malformed("it has no text")),
+                _ => Err(Failure::malformed("it contains no configuration text")),
             }
         };
         read.await.map_err(self.failed("read the configuration"))
@@ -216,7 +216,8 @@ impl Client {
         field: &str,
     ) -> Result<String, Error> {
         let text = yaml::text(&self.get(action, kind, id).await?[field]);
-        let missing = || self.failed(action)(Failure::malformed(format!("it has no `{field}`")));
+        let missing =
+            || self.failed(action)(Failure::malformed(format!("it has no field `{field}`")));
         (!text.is_empty()).then_some(text).ok_or_else(missing)
     }
 
@@ -245,7 +246,7 @@ impl Client {
 fn resource(answer: &[u8]) -> Result<(String, Spec), Failure> {
     let resource = ResourceResponse::decode(answer)?.resource;
     let parts = resource.and_then(|resource| Some((resource.metadata?.id, resource.spec?)));
-    parts.ok_or_else(|| Failure::malformed("it has no resource"))
+    parts.ok_or_else(|| Failure::malformed("it contains no resource"))
 }
 
 fn value(spec: &Spec) -> Result<Value, Failure> {

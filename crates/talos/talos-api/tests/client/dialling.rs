@@ -73,7 +73,7 @@ async fn a_server_that_is_no_talos_is_refused_and_a_mute_one_is_off() {
     let dialled = dialer.with_timeouts(brief, brief).dial(&address).await;
     assert_eq!(
         (kind(&dialled), dialled.reason()),
-        ("off", "no answer within 50ms")
+        ("off", "no response within 50ms")
     );
 }
 

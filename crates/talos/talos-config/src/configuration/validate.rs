@@ -97,9 +97,9 @@ impl Configuration {
                 .is_some_and(Node::is_true)
         {
             errors.push(arguments.error(
-                "machine.install.extraKernelArgs must not stand beside grubUseUKICmdline, which is \
-                 generated from Talos 1.12 on; move the arguments into the schematic, or set \
-                 machine.install.grubUseUKICmdline to false",
+                "machine.install.extraKernelArgs cannot be combined with grubUseUKICmdline, which \
+                 is generated for Talos 1.12 and later; move the arguments into the schematic, or \
+                 set machine.install.grubUseUKICmdline to false",
             ));
         }
         let path = self.installer_path();
@@ -108,7 +108,9 @@ impl Configuration {
                 .text()
                 .is_none_or(|text| text.parse::<Installer>().is_err())
         {
-            errors.push(image.error(format!("{path} is not an image; write REGISTRY/NAME:TAG")));
+            errors.push(image.error(format!(
+                "{path} is not a valid image reference; use REGISTRY/NAME:TAG"
+            )));
         }
         let redacted = |error: &Error| Error::new(error.origin(), self.redacted(error.message()));
         errors.iter().map(redacted).collect()
@@ -119,18 +121,15 @@ impl Configuration {
         let message = match schema::since(kind) {
             Some(minor) if !talos.is_from(minor) => {
                 format!(
-                    "{kind} needs Talos 1.{minor}, and this is for {}",
+                    "{kind} requires Talos 1.{minor}, but this configuration is for {}",
                     talos.series()
                 )
             }
             None if !document.is_legacy() && !talos.is_from(schema::ALL_KINDS_UP_TO + 1) => {
-                format!(
-                    "Talos {} has no document of the kind {kind}",
-                    talos.series()
-                )
+                format!("Talos {} has no document kind {kind}", talos.series())
             }
             _ if is_among(kind, CONTROL_PLANE_ONLY) && self.role() == Some(Role::Worker) => {
-                format!("{kind} is for control planes only; move it to their patches")
+                format!("{kind} is only valid on control plane nodes; move it to their patches")
             }
             _ => return None,
         };
@@ -145,20 +144,22 @@ impl Configuration {
         {
             (
                 old,
-                "the host name is set both by machine.network.hostname and by HostnameConfig, which Talos generates from 1.12 on",
+                "the host name is set both by machine.network.hostname and by HostnameConfig, \
+                 which is generated for Talos 1.12 and later",
             )
         } else if document.text_at("auto").is_some_and(|auto| auto != "off") {
             let name = document.at("hostname").filter(|name| !name.is_empty())?;
             (
                 name,
-                "HostnameConfig has a hostname and still makes one up by `auto`",
+                "HostnameConfig sets a hostname, but `auto` still generates one",
             )
         } else {
             return None;
         };
         let name = node.text().filter(|_| !node.is_secret).unwrap_or("NAME");
         Some(node.error(format!(
-            "{problem}; write this instead:\n\napiVersion: v1alpha1\nkind: HostnameConfig\nauto: \"off\"\nhostname: {name}"
+            "{problem}; use this instead:\n\napiVersion: v1alpha1\nkind: HostnameConfig\nauto: \
+             \"off\"\nhostname: {name}"
         )))
     }
 
@@ -183,11 +184,12 @@ impl Configuration {
                 // The mistake is in the one that a person wrote.
                 errors.push(match &node.origin {
                     Some(_) => node.error(format!(
-                        "{old} must not stand beside {new}, which replaces it; say it there"
+                        "{old} cannot be combined with {new}, which replaces it; move the setting \
+                         there"
                     )),
                     None => document.error(format!(
-                        "{new} must not stand beside {old}, which is generated for this Talos; \
-                         say it there, or remove {old} with `$patch: delete`"
+                        "{new} cannot be combined with {old}, which is generated for this Talos \
+                         version; move the setting there, or remove {old} with `$patch: delete`"
                     )),
                 });
             }

@@ -15,7 +15,8 @@ pub(super) fn refusal(
     operations: &[Operation],
     origin: &Origin,
 ) -> Error {
-    let problem = "Talos takes no JSON patch for a configuration of several documents, as every one is from 1.12 on";
+    let problem = "Talos does not accept JSON patches for multi-document configurations, which all \
+         configurations are since Talos 1.12";
     let before = configuration
         .all(crate::document::LEGACY)
         .next()
@@ -26,7 +27,7 @@ pub(super) fn refusal(
     };
     if let Err(error) = operations::apply(operations, &mut after, true) {
         let message = format!(
-            "{problem}; write a strategic merge patch. Besides: {}",
+            "{problem}; use a strategic merge patch. The patch also fails: {}",
             error.message()
         );
         return Error::new(Some(origin), message);
@@ -42,14 +43,14 @@ pub(super) fn refusal(
         yaml::write(&patch)
     };
     let advice = match (deleting, merging) {
-        (None, None) => "it changes nothing, and can be removed".to_owned(),
+        (None, None) => "the patch changes nothing and can be removed".to_owned(),
         (Some(only), None) | (None, Some(only)) => {
-            format!("write this instead:\n\n{}", shown(only))
+            format!("use this instead:\n\n{}", shown(only))
         }
         (Some(first), Some(second)) => match join(first.clone(), &second) {
-            Some(both) => format!("write this instead:\n\n{}", shown(both)),
+            Some(both) => format!("use this instead:\n\n{}", shown(both)),
             None => format!(
-                "write this instead:\n\n{}\nand this as the next patch:\n\n{}",
+                "use this instead:\n\n{}\nand this as the next patch:\n\n{}",
                 shown(first),
                 shown(second)
             ),

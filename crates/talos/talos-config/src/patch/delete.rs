@@ -19,7 +19,7 @@ pub(super) struct Deletion {
 pub(super) fn extract(root: &mut Node) -> Result<Vec<Deletion>, Error> {
     let mut deletions = Vec::new();
     if is_directive(root)? && root.get("kind").is_none() {
-        return Err(root.error("`$patch: delete` of a document needs its apiVersion and kind"));
+        return Err(root.error("`$patch: delete` on a document requires its apiVersion and kind"));
     }
     let is_whole = is_directive(root)?;
     walk(root, &mut Vec::new(), false, &mut deletions)?;
@@ -32,12 +32,12 @@ pub(super) fn extract(root: &mut Node) -> Result<Vec<Deletion>, Error> {
 fn is_directive(node: &Node) -> Result<bool, Error> {
     if let Some(escaped) = node.get("$$patch") {
         return Err(
-            escaped.error("`$$patch` is for tools that substitute variables; write `$patch` here")
+            escaped.error("`$$patch` is for tools that substitute variables; use `$patch` here")
         );
     }
     match node.get("$patch") {
         Some(directive) if directive.text() != Some("delete") => {
-            Err(directive.error("Talos knows only `$patch: delete`"))
+            Err(directive.error("Talos supports only `$patch: delete`"))
         }
         directive => Ok(directive.is_some()),
     }
@@ -51,7 +51,7 @@ fn walk(
     found: &mut Vec<Deletion>,
 ) -> Result<bool, Error> {
     let too_deep =
-        "Talos deletes nothing inside the item of a list; delete the item and add it again";
+        "Talos cannot delete a field inside a list item; delete the item and add it again";
     if is_directive(node)? {
         if is_in_list {
             return Err(node.error(too_deep));
@@ -98,7 +98,8 @@ impl Deletion {
             first.map(|(key, node)| (key, &node.value))
         else {
             return Err(item.error(
-                "the first field of an item to delete must be a text that tells it, such as `name`",
+                "the first field of a list item to delete must be a string that identifies it, \
+                 such as `name`",
             ));
         };
         Ok(Self {
@@ -128,8 +129,9 @@ impl Deletion {
         let error = |problem: &str| {
             Error::new(self.origin.as_ref(), format!("{} {problem}", whole.label()))
         };
-        let absent =
-            || error("is not there, and Talos refuses to delete it; remove this from the patch");
+        let absent = || {
+            error("does not exist, so Talos would reject the deletion; remove it from the patch")
+        };
         let is_legacy = document.is_legacy();
         let (mut path, mut shape) = (document.path(), Shape::Fields);
         let mut node = &mut document.root;
@@ -169,7 +171,7 @@ impl Deletion {
             Some(index) => drop(items.remove(index)),
             None => {
                 return Err(error(&format!(
-                    "has no item with this {key}, and Talos refuses to delete it"
+                    "has no item with this {key}, so Talos would reject the deletion"
                 )));
             }
         }

@@ -78,7 +78,7 @@ fn merge(left: &mut Node, right: &Node, path: &Path, outer: Shape) -> Result<(),
     let (was, is) = (type_name(left, outer), type_name(right, outer));
     if was != is {
         return Err(right.error(format!(
-            "{} is {was} so far, and Talos cannot merge {is} into that",
+            "{} is {was}, and Talos cannot merge {is} into it",
             path.label()
         )));
     }
@@ -143,10 +143,10 @@ fn type_name(node: &Node, outer: Shape) -> &'static str {
         Value::Null => "null",
         Value::Map(_) => "a map",
         Value::List(_) => "a list",
-        _ if outer != Shape::Free => "a single value",
+        _ if outer != Shape::Free => "a scalar",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
-        Value::Text(_) | Value::Plain(_) => "a text",
+        Value::Text(_) | Value::Plain(_) => "a string",
     }
 }
 

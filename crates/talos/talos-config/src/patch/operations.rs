@@ -22,7 +22,8 @@ impl Operation {
             .filter(|name| is_among(name, "add remove replace move copy test"))
         else {
             return Err(item.error(
-                "a list is a JSON patch, and each item needs an `op`: add, remove, replace, move, copy or test",
+                "a list is read as a JSON patch, so each item needs an `op`: add, remove, \
+                 replace, move, copy or test",
             ));
         };
         let pointer = |field: &str| match item.text_at(field) {
@@ -95,12 +96,12 @@ pub(super) fn apply(
                     name, path, from, ..
                 } = operation;
                 operation.value.error(match name.as_str() {
-                    "test" => format!("the test of {path} fails"),
-                    "remove" => format!("cannot remove {path}: it is not there"),
+                    "test" => format!("the test operation on {path} failed"),
+                    "remove" => format!("cannot remove {path}: it does not exist"),
                     "move" | "copy" => format!(
-                        "cannot {name} {from} to {path}: one of the two places is not there"
+                        "cannot {name} {from} to {path}: one of the two paths does not exist"
                     ),
-                    _ => format!("cannot {name} {path}: what it is to be put into is not there"),
+                    _ => format!("cannot {name} {path}: its parent does not exist"),
                 })
             })?;
     }

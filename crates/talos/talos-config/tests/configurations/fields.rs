@@ -142,23 +142,23 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "{kind: HostnameConfig, hostname: a}",
-        "1: HostnameConfig has a hostname and still",
+        "1: HostnameConfig sets a hostname, but `auto` still",
     ),
     (
         "machine: {features: {stableHostname: true}}",
-        "1: machine.features.stableHostname must not stand beside HostnameConfig",
+        "1: machine.features.stableHostname cannot be combined with HostnameConfig",
     ),
     (
         "machine: {network: {nameservers: [1.1.1.1]}}\n---\n{kind: ResolverConfig, nameservers: [{address: 1.1.1.1}]}",
-        "1: machine.network.nameservers must not",
+        "1: machine.network.nameservers cannot",
     ),
     (
         "machine: {time: {servers: [a]}}\n---\n{kind: TimeSyncConfig, enabled: true}",
-        "1: machine.time.servers must not",
+        "1: machine.time.servers cannot",
     ),
     (
         "machine: {install: {extraKernelArgs: [a]}}",
-        "1: machine.install.extraKernelArgs must not",
+        "1: machine.install.extraKernelArgs cannot",
     ),
     (
         "machine: {install: {wipe: 'true'}}",
@@ -166,11 +166,11 @@ const MISTAKES: &[(&str, &str)] = &[
     ),
     (
         "{kind: SysctlConfig, params: {a: b}}",
-        "1: SysctlConfig needs Talos 1.14",
+        "1: SysctlConfig requires Talos 1.14",
     ),
     (
         "{kind: HostNameConfig}",
-        "1: Talos 1.12 has no document of the kind HostNameConfig",
+        "1: Talos 1.12 has no document kind HostNameConfig",
     ),
 ];
 
@@ -180,17 +180,17 @@ fn a_mistake_is_named_where_a_person_wrote_it() {
         (
             14,
             "machine: {kubelet: {nodeIP: {validSubnets: [a]}}}",
-            "1: machine.kubelet must not stand beside KubeletConfig",
+            "1: machine.kubelet cannot be combined with KubeletConfig",
         ),
         (
             14,
             "cluster: {network: {cni: {name: none}}}",
-            "1: cluster.network must not stand beside KubeNetworkConfig",
+            "1: cluster.network cannot be combined with KubeNetworkConfig",
         ),
         (
             13,
             "{kind: KubeProxyConfig, enabled: false}",
-            "1: KubeProxyConfig must not stand beside cluster.proxy, which is generated",
+            "1: KubeProxyConfig cannot be combined with cluster.proxy, which is generated",
         ),
     ];
     let of_1_12 = MISTAKES

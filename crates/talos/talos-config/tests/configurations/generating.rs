@@ -204,7 +204,7 @@ fn a_damaged_bundle_is_named_and_not_quoted() {
         (
             "/certs/os/key",
             json!("hush!"),
-            "s.yaml: certs.os.key is not PEM in base64",
+            "s.yaml: certs.os.key is not base64-encoded PEM",
         ),
         (
             "/cluster/id",

@@ -91,15 +91,15 @@ const ACCEPTED: &[(u32, &[&str])] = &[
 const REFUSED: &[(&str, &str)] = &[
     (
         "machine:\n  nodeLabels:\n    a: {$patch: delete}",
-        "3: machine.nodeLabels.a is not there",
+        "3: machine.nodeLabels.a does not exist",
     ),
     (
         "machine: {time: {servers: {$patch: delete}}}",
-        "1: machine.time.servers is not there",
+        "1: machine.time.servers does not exist",
     ),
     (
         "cluster: {apiServer: {auditPolicy: {omitStages: {$patch: delete}}}}",
-        "1: cluster.apiServer.auditPolicy.omitStages is not there",
+        "1: cluster.apiServer.auditPolicy.omitStages does not exist",
     ),
     (
         "cluster: {apiServer: {admissionControl: [{name: A, $patch: delete}]}}",
@@ -107,11 +107,11 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {$patch: delete}}]}}",
-        "1: Talos deletes nothing inside",
+        "1: Talos cannot delete a field inside",
     ),
     (
         "cluster: {apiServer: {admissionControl: [{name: PodSecurity, configuration: {kind : 1}}]}}",
-        "1: cluster.apiServer.admissionControl.configuration.kind is a text so far",
+        "1: cluster.apiServer.admissionControl.configuration.kind is a string, and",
     ),
     (
         "{kind: LinkConfig, name: a, $patch: delete}",
@@ -119,7 +119,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "debug: true\n---\nmachine: {type: worker}",
-        "3: this is a second v1alpha1 document",
+        "3: duplicate v1alpha1 document",
     ),
     (
         "machine:\n  sysctl: {a: b}",
@@ -131,7 +131,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "kind: HostnameConfig",
-        "1: HostnameConfig lacks the line `apiVersion",
+        "1: HostnameConfig is missing `apiVersion",
     ),
     (
         "machine: {kubelet: [a]}",
@@ -139,7 +139,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "- {op: add, path: /debug, value: true}",
-        "1: Talos takes no JSON patch",
+        "1: Talos does not accept JSON patches",
     ),
 ];
 
@@ -191,7 +191,7 @@ fn a_refused_patch_is_named_with_its_line() {
         ),
         (
             "machine: {time: {$patch: replace}}",
-            "1: Talos knows only `$patch: delete`",
+            "1: Talos supports only `$patch: delete`",
         ),
         (
             "machine: {}\nsops: {}",
@@ -201,7 +201,7 @@ fn a_refused_patch_is_named_with_its_line() {
             "machine: &a {time: *a}",
             "1: the alias stands inside its own anchor",
         ),
-        ("- machine: {}", "1: a list is a JSON patch"),
+        ("- machine: {}", "1: a list is read as a JSON patch"),
         ("a text", "1: a document must be a map"),
     ];
     for (text, expected) in REFUSED.iter().chain(&others) {
@@ -285,7 +285,7 @@ fn the_advice_for_a_json_patch_does_what_that_would() {
         let error = attempt(control_plane(12, ""), text)
             .unwrap_err()
             .to_string();
-        let advice = error.split_once("write this instead:").unwrap().1;
+        let advice = error.split_once("use this instead:").unwrap().1;
         let patches: Vec<&str> = advice.split("and this as the next patch:").collect();
         assert_eq!(patches.len(), count, "{error}");
         let advised = patches.into_iter().fold(control_plane(12, ""), patched);

@@ -47,7 +47,7 @@ pub(super) fn doubts(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<S
         .api_error
         .as_ref()
         .filter(|_| needs_api && !is_formed);
-    doubts.extend(error.map(|error| format!("the Kubernetes API does not answer: {error}")));
+    doubts.extend(error.map(|error| format!("the Kubernetes API is unreachable: {error}")));
     doubts.sort();
     doubts.dedup();
     doubts
@@ -69,13 +69,15 @@ pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<
     let mut control_planes = plan.nodes.iter().filter(|it| it.role == Role::ControlPlane);
     if cluster.control_planes().count() == 1 && control_planes.any(goes_down) {
         remarks.push(
-            "The only control plane is not drained, and Kubernetes is down while it reboots."
+            "The only control plane node is not drained, and the Kubernetes API is down while it \
+             reboots."
                 .to_owned(),
         );
     }
     let is_taken_care_of = request.bootstrap || request.keeps_configurations;
     if request.goal.covers(Goal::Apply) && cluster.has_no_etcd() && !is_taken_care_of {
-        remarks.push("There is no etcd yet: `nico talos apply --bootstrap` makes one.".to_owned());
+        remarks
+            .push("etcd is not bootstrapped yet: run `nico talos apply --bootstrap`.".to_owned());
     }
     for object in &cluster.undeclared {
         remarks.push(format!(
@@ -89,14 +91,15 @@ pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<
         let is_unknown = cluster.extensions_of(node).is_none() && !host.extensions.is_empty();
         if is_unknown && plan.way(name, Kind::Upgrade).is_some() {
             remarks.push(
-                "The repository does not spell out the new schematic: its extensions are compared \
-                 once the first node runs it."
+                "The repository has only the ID of the new schematic, so its extensions are \
+                 compared once the first node runs it."
                     .to_owned(),
             );
         }
         let Some(drift) = &host.drift else {
-            remarks
-                .push("Configurations are not compared: that needs the role os:admin.".to_owned());
+            remarks.push(
+                "Configurations were not compared: this requires the role os:admin.".to_owned(),
+            );
             continue;
         };
         if let Some(new) = drift
@@ -104,7 +107,9 @@ pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<
             .as_ref()
             .filter(|_| !node.is_control_plane())
         {
-            remarks.push(format!("{name} joins as {new}; its old Node stays behind."));
+            remarks.push(format!(
+                "{name} will join as {new}; its old Node is not deleted."
+            ));
         }
         if !drift.postponed.is_empty() {
             let documents = drift.postponed.join(", ");

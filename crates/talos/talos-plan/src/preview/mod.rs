@@ -32,7 +32,7 @@ impl Plan {
             match request.goal {
                 Goal::Plan => plan
                     .remarks
-                    .extend(doubts.map(|it| format!("Not now: {it}."))),
+                    .extend(doubts.map(|it| format!("Currently blocked: {it}."))),
                 _ => {
                     plan.refusals = doubts
                         .map(|reason| Refusal { node: None, reason })

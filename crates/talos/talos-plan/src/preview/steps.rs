@@ -50,7 +50,7 @@ fn steps(cluster: &Cluster, request: &Request, node: &Node) -> Vec<Step> {
     if let Machine::Maintenance { disk: Ok(disk) } = &node.machine
         && goal.covers(Goal::Apply)
     {
-        let change = format!("Talos {} onto {disk}", node.version);
+        let change = format!("Talos {} on {disk}", node.version);
         steps.push(step(Kind::Install, change, Way::Wipe));
     }
     steps.extend(bootstrap(cluster, request, node));
@@ -127,7 +127,7 @@ fn upgrade(node: &Node) -> Option<Step> {
             change
         }
         Some(_) if !boots_another => return None,
-        _ => format!("to {}, unless it comes back with that", node.version),
+        _ => format!("to {}, unless it boots into that version", node.version),
     };
     Some(step(Kind::Upgrade, change, Way::Reboot))
 }
@@ -151,8 +151,8 @@ fn repair(request: &Request, node: &Node) -> Option<Step> {
     let (kind, change, way) = match request.goal {
         Goal::Reset | Goal::ResetCluster => (Kind::Reset, "STATE and EPHEMERAL", Way::Wipe),
         _ if is_behind => return None,
-        Goal::Rollback => (Kind::Rollback, "to the image that ran before", Way::Reboot),
-        Goal::Rejoin => (Kind::Reset, "EPHEMERAL, then it joins anew", Way::Wipe),
+        Goal::Rollback => (Kind::Rollback, "to the previous image", Way::Reboot),
+        Goal::Rejoin => (Kind::Reset, "EPHEMERAL, then rejoin etcd", Way::Wipe),
         _ => return None,
     };
     Some(step(kind, change.to_owned(), way))
@@ -176,7 +176,7 @@ fn configuration(drift: &Drift) -> impl Iterator<Item = Step> {
         }
     });
     let replaced = (drift.next_boot == Some(NextBoot::Other)).then(|| {
-        let change = "replaces another configuration that waits for the next boot";
+        let change = "replaces another configuration that is staged for the next boot";
         step(Kind::Config, change.to_owned(), Way::NoReboot)
     });
     differences.chain(replaced)
@@ -185,8 +185,8 @@ fn configuration(drift: &Drift) -> impl Iterator<Item = Step> {
 fn bootstrap(cluster: &Cluster, request: &Request, node: &Node) -> Option<Step> {
     let is_due = request.bootstrap && is_first(cluster, node) && cluster.has_no_etcd();
     let change = match request.recovers {
-        true => "a new etcd with the data of the snapshot",
-        false => "a new, empty etcd",
+        true => "a new etcd cluster, restored from the snapshot",
+        false => "a new, empty etcd cluster",
     };
     is_due.then(|| step(Kind::Bootstrap, change.to_owned(), Way::NoReboot))
 }

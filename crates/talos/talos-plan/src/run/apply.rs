@@ -31,12 +31,12 @@ impl Turn<'_> {
         let (was_tried, was_applied) = (has_sent(Mode::Try), has_sent(Mode::NoReboot));
         let is_changed = was_tried || was_applied;
         if is_changed && shown > Way::NoEffect {
-            let reason = format!("{name} takes up its configuration");
+            let reason = format!("{name} is loading its configuration");
             self.await_effect(self.request.patience.settle, &reason)?;
         }
         let Some((host, drift)) = node.host().zip(node.drift()) else {
             if was_tried && !was_applied {
-                let reason = format!("{name} is cut off, until Talos takes the configuration back");
+                let reason = format!("{name} is unreachable until Talos reverts the configuration");
                 self.await_effect(TRY_TIMEOUT, &reason)?;
             }
             return self.await_end_of(node, Topic::Ready, gate::trouble(self.cluster, node));
@@ -58,7 +58,7 @@ impl Turn<'_> {
         match way {
             Way::Try if was_tried => self.fail(
                 node,
-                "it did not work with the new network configuration, and Talos has taken that back",
+                "the new network configuration failed, and Talos has reverted it",
             ),
             // It answers on a new connection.
             Way::NoReboot if was_tried => {

@@ -33,7 +33,7 @@ impl Turn<'_> {
         let trouble = match &node.machine {
             Machine::Maintenance { .. } => {
                 if self.memory.has_sent(name, |it| *it == Call::Configure) {
-                    let reason = format!("{name} begins its installation");
+                    let reason = format!("{name} is starting its installation");
                     self.await_effect(self.request.patience.ready, &reason)?;
                 }
                 self.begin()?;
@@ -41,7 +41,7 @@ impl Turn<'_> {
             }
             // The errors of a machine that restarts are of interest only if it stays away.
             Machine::Off(_) if self.memory.has_sent(name, |it| *it == Call::Configure) => {
-                let reason = format!("{name} is away for its installation");
+                let reason = format!("{name} is offline while it installs");
                 self.pause(name, Topic::Boot, self.request.patience.boot, &reason)?;
                 not_voting(self.cluster, node)
             }

@@ -30,7 +30,7 @@ impl<'a> Turn<'a> {
             if let Some(node) = outdated.find(|it| !self.is_shown(it)) {
                 return self.fail(
                     node,
-                    "its Kubernetes was not part of the plan that was shown",
+                    "its Kubernetes upgrade was not part of the plan that was shown",
                 );
             }
             self.await_end_of(node, Topic::Ready, gate::trouble(self.cluster, node))?;
@@ -89,7 +89,7 @@ impl<'a> Turn<'a> {
                 match running == Some(&wanted) {
                     true if component == Component::Kubelet => gate::trouble(self.cluster, node),
                     true => None,
-                    false => Some(format!("does not run {component} {wanted} yet")),
+                    false => Some(format!("is not running {component} {wanted} yet")),
                 }
             }
         };

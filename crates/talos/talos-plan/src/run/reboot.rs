@@ -26,7 +26,7 @@ impl Turn<'_> {
         let (Some(object), Some(boot_id)) = (&node.object, &host.boot_id) else {
             return self.fail(
                 node,
-                "it has no Node in Kubernetes, on which to note the work",
+                "it has no Node in Kubernetes on which to record progress",
             );
         };
         let earlier = node.note();
@@ -37,7 +37,7 @@ impl Turn<'_> {
         let reboots =
             reboots.filter(|(call, outcome)| call.reboots() && **outcome == Outcome::Done);
         if reboots.count() >= REBOOTS {
-            return self.fail(node, "it comes back from its reboots unchanged");
+            return self.fail(node, "it is still unchanged after several reboots");
         }
         let note = Note {
             work,
@@ -74,7 +74,8 @@ impl Turn<'_> {
         }
         match &note.installation {
             Some(installation) if !installation.confirmed => {
-                let reason = format!("an installer may still run on {name}, which then reboots");
+                let reason =
+                    format!("an installer may still be running on {name} and would reboot it");
                 self.await_effect(settle * INSTALLER_GRACE, &reason)?;
             }
             None if !self.is_still_wanted(node, note) => {
@@ -110,7 +111,10 @@ impl Turn<'_> {
     /// Stops at a reboot that lies ahead and was not shown.
     fn unfinished(&self, node: &Node, note: &Note) -> Flow {
         let command = note.work.command(&node.name);
-        self.fail(node, format!("it is not finished: `{command}` goes on"))
+        self.fail(
+            node,
+            format!("an earlier operation is unfinished; run `{command}` to resume it"),
+        )
     }
 
     /// The only control plane takes Kubernetes down with it: its Pods have nowhere to go.
@@ -142,7 +146,7 @@ impl Turn<'_> {
         let is_over =
             self.memory.waited(&node.name, Topic::Drain, self.now) >= self.request.patience.drain;
         if is_over || (self.is_interrupted && remaining.is_blocked) {
-            return self.fail(node, format!("the drain does not end: {remaining}"));
+            return self.fail(node, format!("the drain did not finish: {remaining}"));
         }
         let evictions = remaining.evict.iter().cloned().map(Call::Evict);
         Err(Next::Wait {
@@ -228,7 +232,7 @@ impl Turn<'_> {
     pub(super) fn unready_flux(&mut self, node: &Node) -> Flow<&[String]> {
         let mut notes = self.cluster.nodes.iter().filter_map(Node::note);
         let is_due = self.cluster.unready_flux.is_none() && !notes.any(|note| note.cordoned);
-        let trouble = is_due.then(|| "waits until the objects of Flux can be read".to_owned());
+        let trouble = is_due.then(|| "is waiting until the Flux resources can be read".to_owned());
         self.await_end_of(node, Topic::Flux, trouble)?;
         Ok(self.cluster.unready_flux.as_deref().unwrap_or_default())
     }

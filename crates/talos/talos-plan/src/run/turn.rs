@@ -53,7 +53,7 @@ impl<'a> Turn<'a> {
         match earlier.skip(ATTEMPTS - 1).last() {
             None => Ok(()),
             Some((_, Outcome::Unknown(why))) => self.fail(node, format!("cannot {call}: {why}")),
-            Some(_) => self.fail(node, format!("cannot {call}: the call has no effect")),
+            Some(_) => self.fail(node, format!("cannot {call}: the call had no effect")),
         }
     }
 
@@ -114,7 +114,7 @@ impl<'a> Turn<'a> {
         let Some(error) = &self.cluster.api_error else {
             return Ok(());
         };
-        let reason = format!("the Kubernetes API does not answer: {error}");
+        let reason = format!("the Kubernetes API is unreachable: {error}");
         self.pause("", Topic::Api, self.request.patience.boot, &reason)?;
         let suspect = self.cluster.control_planes().find(|it| it.host().is_some());
         Err(Next::Stop(Stop {
@@ -151,7 +151,7 @@ impl<'a> Turn<'a> {
         if doubts.is_empty() {
             return Ok(());
         }
-        let reason = format!("{} has to wait: {}", node.name, doubts.join("; "));
+        let reason = format!("{} is blocked: {}", node.name, doubts.join("; "));
         self.pause(
             &node.name,
             Topic::Gate,

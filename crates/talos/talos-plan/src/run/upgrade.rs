@@ -36,9 +36,7 @@ impl Turn<'_> {
             .filter(|it| it.etcd().is_some());
         match members.max_by_key(|node| node.is_leader()) {
             Some(node) => self.act(node, [Call::Snapshot]),
-            None => Err(Next::Stop(
-                self.stop("no member of etcd answers".to_owned()),
-            )),
+            None => Err(Next::Stop(self.stop("no etcd member responds".to_owned()))),
         }
     }
 }

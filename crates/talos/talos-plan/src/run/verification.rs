@@ -22,7 +22,7 @@ impl Turn<'_> {
             Machine::Maintenance { .. } | Machine::Foreign => self.act(node, [write(node, None)]),
             Machine::Off(reason) => {
                 let hint = match note.work {
-                    Work::Reset => " (in maintenance mode it has its address from DHCP)",
+                    Work::Reset => " (in maintenance mode it gets its address from DHCP)",
                     _ => "",
                 };
                 let trouble = format!("has not come back{hint}: {reason}");
@@ -94,8 +94,11 @@ impl Turn<'_> {
     fn with_way_out(&self, node: &Node, host: &Host, note: &Note, mut stop: Stop) -> Stop {
         if note.installer().is_some_and(|it| host.runs(&it)) {
             let advice = match refusals::of_rollback(self.cluster, node) {
-                None => format!("`{}` takes it back", Work::Rollback.command(&node.name)),
-                Some(reason) => format!("there is no rollback: {reason}"),
+                None => format!(
+                    "run `{}` to roll it back",
+                    Work::Rollback.command(&node.name)
+                ),
+                Some(reason) => format!("it cannot be rolled back: {reason}"),
             };
             stop.reason += &format!(". It runs Talos {}; {advice}", host.version);
         }
@@ -113,13 +116,13 @@ fn miss(host: &Host, note: &Note) -> Option<String> {
     if note.work == Work::Rollback && note.rebooting {
         let is_same = note.version == running.to_string() && note.schematic == host.schematic();
         return is_same
-            .then(|| format!("did not start its previous image, and still runs Talos {running}"));
+            .then(|| format!("did not boot its previous image and still runs Talos {running}"));
     }
     let is_confirmed = note.installation.as_ref().is_some_and(|it| it.confirmed);
     let wanted = note
         .installer()
         .filter(|it| is_confirmed && !host.runs(it))?;
     Some(format!(
-        "did not start {wanted}: Talos fell back to {running}"
+        "did not boot {wanted}: Talos fell back to {running}"
     ))
 }

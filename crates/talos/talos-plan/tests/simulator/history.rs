@@ -128,7 +128,7 @@ fn follow(world: &mut World, mut request: Request, depth: usize) -> Result<(), B
     if depth == 0 {
         return Ok(());
     }
-    if let Some((_, rest)) = message.split_once("give the repository ") {
+    if let Some((_, rest)) = message.split_once("newer than the cluster's; set ") {
         let older = rest.split(' ').next().unwrap().parse().unwrap();
         let wanted = std::mem::replace(&mut world.repository.kubernetes, older);
         follow(world, request, depth)?;

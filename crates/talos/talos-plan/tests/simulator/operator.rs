@@ -15,24 +15,24 @@ pub const LEASE: u64 = 15;
 /// A part of each reason to stop.
 pub const STOPS: [&str; 19] = [
     "interrupted",
-    "has to wait",
-    "the drain does not end",
+    "is blocked: ",
+    "the drain did not finish",
     "has not come back",
     "Talos fell back",
-    "takes it back",
-    "there is no rollback",
+    "to roll it back",
+    "it cannot be rolled back",
     "not ready since the reboot",
-    "the Kubernetes API does not answer",
-    "has taken that back",
+    "the Kubernetes API is unreachable",
+    "has reverted it",
     "has changed since the plan was shown",
     "cannot install",
     "cannot reboot",
     "the rest of the plan was refused",
-    "it is not finished",
+    "an earlier operation is unfinished",
     "is not in maintenance mode",
-    "is a learner",
+    "is an etcd learner",
     "was removed from etcd",
-    "did not start its previous image",
+    "did not boot its previous image",
 ];
 
 /// The end of a command.

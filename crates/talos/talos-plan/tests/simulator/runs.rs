@@ -70,7 +70,7 @@ fn the_same_command_goes_on_after_a_budget_and_after_ctrl_c() {
     world.machines[1].faults.budget = u64::MAX;
     let reason = stopped(&mut world, Goal::Upgrade, |_, _| {});
     assert!(
-        reason.contains("is held by PodDisruptionBudget web"),
+        reason.contains("is blocked by PodDisruptionBudget web"),
         "{reason}"
     );
     assert_eq!(world.machines[1].installations, 0);

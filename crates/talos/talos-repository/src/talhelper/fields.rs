@@ -34,7 +34,7 @@ pub(super) fn input(
             "flannel" => Cni::Flannel,
             "none" => Cni::None,
             "custom" => Cni::Custom(Vec::new()),
-            _ => return Err(name.invalid("the name of a CNI is `flannel`, `custom` or `none`")),
+            _ => return Err(name.invalid("the CNI name must be `flannel`, `custom` or `none`")),
         });
     }
     Ok(input)

@@ -289,7 +289,8 @@ fn secrets(files: &Files, variables: &Variables) -> Result<Option<(PathBuf, Yaml
         match &found {
             Some((first, known)) if known.to_json() != secrets.to_json() => {
                 return Err(secrets.invalid(format!(
-                    "these are other secrets than those in {}; remove the file that is not the cluster's",
+                    "these secrets differ from those in {}; remove the file that does not belong \
+                     to the cluster",
                     files.name(first)
                 )));
             }
@@ -320,8 +321,10 @@ fn installer(
             .next()
             .is_some_and(|name| name.contains(':'))
         {
-            return Err(field
-                .invalid("`talosImageURL` has a tag; remove it, since `talosVersion` is added"));
+            return Err(field.invalid(
+                "`talosImageURL` has a tag; remove it, because `talosVersion` is appended as \
+                     the tag",
+            ));
         }
         return Ok(field.with_text(format!("{image}:v{talos}")));
     }

@@ -21,7 +21,9 @@ impl Source {
     /// Reads an item of `patches`. The items of `extraManifests` are paths with or without `@`.
     pub(super) fn read(item: &Yaml, is_path: bool, files: &mut Files) -> Result<Self, Error> {
         let text = item.text().ok_or_else(|| {
-            item.invalid("a patch must be a string: `- |-` before its text, or `- \"@path\"`")
+            item.invalid(
+                "a patch must be a string: use `- |-` followed by its text, or `- \"@path\"`",
+            )
         })?;
         let Some(path) = text.strip_prefix('@').or(is_path.then_some(text)) else {
             if is_empty(text) {

@@ -75,8 +75,8 @@ impl Variables {
         document.walk(&mut |node| {
             let place = node.place();
             let failed = |_| {
-                let problem = "this value has a `$` that begins no variable with a value; define the variable in \
-                               talenv.yaml, or write `$$` for a dollar sign";
+                let problem = "this value has a `$` that does not refer to a defined variable; define the \
+                     variable in talenv.yaml, or use `$$` for a literal dollar sign";
                 Error::invalid(&place, problem)
             };
             match &mut node.value {
@@ -107,7 +107,7 @@ impl Variables {
             } else if let Some(after) = after.strip_prefix('{') {
                 let (inside, after) = after
                     .split_once('}')
-                    .ok_or("`${` is not closed; write `$$` for a dollar sign")?;
+                    .ok_or("`${` is not closed; use `$$` for a literal dollar sign")?;
                 result += &self.expression(inside, secrets)?;
                 after
             } else if let ("" | "_", _) = split_name(after) {
@@ -131,7 +131,9 @@ impl Variables {
             .into_iter()
             .find(|operator| rest.starts_with(operator));
         let takes_other = match operator {
-            _ if name.is_empty() => return Err("`${` is followed by no name".to_owned()),
+            _ if name.is_empty() => {
+                return Err("`${` is not followed by a variable name".to_owned());
+            }
             None if rest.is_empty() => false,
             Some(":-" | ":=") => value.is_none_or(String::is_empty),
             Some("-" | "=") => value.is_none(),
@@ -139,7 +141,8 @@ impl Variables {
             Some(_) => true,
             None => {
                 return Err(format!(
-                    "after `${{{name}` may only come `}}`, or a default with `:-`, `:=`, `:+`, `-`, `=` or `+`"
+                    "`${{{name}` must be followed by `}}`, or by a default with `:-`, `:=`, `:+`, \
+                     `-`, `=` or `+`"
                 ));
             }
         };
@@ -152,8 +155,8 @@ impl Variables {
     fn value(&self, name: &str, secrets: &mut Vec<String>) -> Result<&str, String> {
         match self.values.get(name) {
             None => Err(format!(
-                "the variable `{name}` is not set; define it in talenv.yaml, talenv.sops.yaml or the \
-                 environment, or write `$$` for a dollar sign"
+                "the variable `{name}` is not set; define it in talenv.yaml, talenv.sops.yaml or \
+                 the environment, or use `$$` for a literal dollar sign"
             )),
             Some(value) if value.is_empty() => {
                 Err(format!("the variable `{name}` is empty; give it a value"))
@@ -198,7 +201,8 @@ fn definition(
         }
         let value = earlier.get(other).ok_or_else(|| {
             node.unsupported(format!(
-                "the `$` in the value of `{name}`, which talhelper would drop with the capitals after it"
+                "the `$` in the value of `{name}`, which talhelper would drop along with the \
+                 uppercase letters that follow it"
             ))
         })?;
         result.extend([before, value]);
@@ -246,7 +250,7 @@ mod tests {
             ("${EMPTY}", "`EMPTY` is empty"),
             ("${EMPTY-x}", "`EMPTY` is empty"),
             ("${A", "not closed"),
-            ("${A%x}", "may only come"),
+            ("${A%x}", "must be followed by"),
         ] {
             let error = substitute(&format!("a:\n  {text}")).0.unwrap_err();
             assert!(

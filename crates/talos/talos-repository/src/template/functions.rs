@@ -160,10 +160,8 @@ pub(super) fn printed(value: &Value) -> Result<String, String> {
         Text(text) => Ok(text.clone()),
         Number(number) if number.is_f64() => Ok(number.as_f64().unwrap_or_default().to_string()),
         Number(_) | Bool(_) => Ok(value.to_string()),
-        Null => Err("the printing of a value that is not set".to_owned()),
-        Array(_) | Object(_) => {
-            Err("the printing of a list or a mapping without `toJson`".to_owned())
-        }
+        Null => Err("printing a value that is not set".to_owned()),
+        Array(_) | Object(_) => Err("printing a list or a mapping without `toJson`".to_owned()),
     }
 }
 
@@ -178,6 +176,6 @@ pub(super) fn entries(value: &Value) -> Result<Vec<(Value, &Value)>, String> {
                 .map(|(key, value)| (Text(key.clone()), value))
                 .collect())
         }
-        _ => Err("`range` over a single value".to_owned()),
+        _ => Err("`range` over a scalar".to_owned()),
     }
 }

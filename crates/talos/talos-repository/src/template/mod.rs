@@ -157,7 +157,10 @@ impl Run<'_, '_> {
     /// Gives the last values to the variables that a pipeline declares or assigns.
     fn bind(&mut self, pipeline: &Pipeline, values: &[&Value]) -> Result<(), Failure> {
         if pipeline.variables.len() > values.len() {
-            return Err(Failure(pipeline.line, "so many variables".to_owned()));
+            return Err(Failure(
+                pipeline.line,
+                "this number of variables".to_owned(),
+            ));
         }
         for (name, value) in pipeline.variables.iter().rev().zip(values.iter().rev()) {
             if pipeline.is_assignment {
@@ -171,7 +174,8 @@ impl Run<'_, '_> {
 
     fn variable(&mut self, name: &str, line: usize) -> Result<&mut Value, Failure> {
         let found = self.variables.iter_mut().rfind(|(known, _)| known == name);
-        let (_, value) = found.ok_or_else(|| Failure(line, format!("the undeclared `{name}`")))?;
+        let (_, value) =
+            found.ok_or_else(|| Failure(line, format!("the undeclared variable `{name}`")))?;
         Ok(value)
     }
 
@@ -187,7 +191,7 @@ impl Run<'_, '_> {
                 _ => {
                     return Err(Failure(
                         line,
-                        "arguments for what is no function".to_owned(),
+                        "arguments to something that is not a function".to_owned(),
                     ));
                 }
             });

@@ -98,11 +98,13 @@ fn block(
     depth: usize,
 ) -> Result<Part, Failure> {
     let kind = match keyword(tokens) {
-        _ if depth > MAX_DEPTH => return Err(Failure(line, "blocks so deeply nested".to_owned())),
+        _ if depth > MAX_DEPTH => {
+            return Err(Failure(line, "such deeply nested blocks".to_owned()));
+        }
         "if" => Block::If,
         "with" => Block::With,
         "range" => Block::Range,
-        _ => return Err(Failure(line, "the words after `else`".to_owned())),
+        _ => return Err(Failure(line, "the text after `else`".to_owned())),
     };
     let condition = pipeline(&tokens[1..], line)?;
     let unclosed = || Failure(line, format!("`{}` without `end`", keyword(tokens)));
@@ -163,7 +165,7 @@ fn commands<'a>(
                 let fields = fields.ok_or_else(|| failure("`(` without `)`"))?;
                 command.push(Term::Field(Base::Group(Box::new(inner)), path(fields)));
             }
-            Token::Sign(sign) => return Err(failure(&format!("`{sign}` at this place"))),
+            Token::Sign(sign) => return Err(failure(&format!("`{sign}` at this position"))),
             Token::Close(fields) => {
                 closed = Some(fields.as_str());
                 break;

@@ -149,7 +149,7 @@ fn anything_else_is_refused_with_its_line() {
         ("{{ end }}", "outside of a block"),
         ("{{ .Name", "`{{` without `}}`"),
         ("{{ (.Name }}", "`(` without `)`"),
-        ("{{ $a }}", "the undeclared `$a`"),
+        ("{{ $a }}", "the undeclared variable `$a`"),
         ("{{ }}", "an empty command"),
         ("{{ 'é' }}", "the character `'`"),
         (&"{{ if 1 }}".repeat(100), "deeply nested"),

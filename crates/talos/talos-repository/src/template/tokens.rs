@@ -81,7 +81,7 @@ fn token(text: &str) -> Result<(Token, &str), String> {
     if let Some(sign) = signs.into_iter().find(|sign| text.starts_with(sign)) {
         return Ok((Token::Sign(sign), &text[sign.len()..]));
     }
-    let unclosed = || "a string without its end".to_owned();
+    let unclosed = || "an unterminated string".to_owned();
     match text.chars().next() {
         None => Err("`{{` without `}}`".to_owned()),
         Some(')') => {
@@ -96,7 +96,7 @@ fn token(text: &str) -> Result<(Token, &str), String> {
             // The usual escapes of Go are those of JSON.
             let mut strings = serde_json::Deserializer::from_str(text).into_iter::<Value>();
             let string = strings.next().and_then(Result::ok);
-            let string = string.ok_or("a string with a rare escape or without its end")?;
+            let string = string.ok_or("an unterminated string or an uncommon escape sequence")?;
             Ok((Token::Literal(string), &text[strings.byte_offset()..]))
         }
         Some(first) => {

@@ -189,9 +189,9 @@ impl Topf {
         for source in &entry.patches {
             for document in source.documents(context)? {
                 if matches!(&document.value, Value::List(items) if !items.is_empty()) {
-                    return Err(
-                        document.invalid("topf takes no JSON patch; write a strategic merge patch")
-                    );
+                    return Err(document.invalid(
+                        "topf does not accept JSON patches; use a strategic merge patch",
+                    ));
                 }
                 if !is_empty(&document) {
                     let patch = document.to_patch()?;
@@ -266,7 +266,7 @@ fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
     if !top.is_dir() {
         return Err(file
             .required("patchesDir")?
-            .invalid("`patchesDir` is not a folder"));
+            .invalid("`patchesDir` is not a directory"));
     }
     let all = sources::in_folder(files, &top.join("all"))?;
     let control_plane = sources::in_folder(files, &top.join("control-plane"))?;
@@ -290,9 +290,10 @@ fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
             if let Some(path) = id.strip_prefix('@') {
                 schematic = Some(Source::read(files, &files.folder.join(path))?);
             } else if id.len() != 64 || !id.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-                return Err(
-                    field.invalid("`schematicId` must be 64 hexadecimal digits, or `@` and a file")
-                );
+                return Err(field.invalid(
+                    "`schematicId` must be 64 hexadecimal digits, or `@` followed by a file \
+                         path",
+                ));
             }
         }
         entries.push(Entry {
@@ -319,7 +320,8 @@ fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
     {
         let name = files.name(other);
         files.warn(format!(
-            "{name}: the folder is for no node; topf reads all, control-plane, worker and node/HOST"
+            "{name}: the directory applies to no node; topf reads only all, control-plane, worker \
+             and node/HOST"
         ));
     }
     Ok(entries)

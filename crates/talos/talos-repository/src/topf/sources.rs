@@ -56,7 +56,7 @@ pub(super) fn documents(files: &Files, path: &Path) -> Result<(Vec<Yaml>, Vec<St
 pub(super) fn refuse_references(document: &mut Yaml) -> Result<(), Error> {
     document.walk(&mut |node| match node.text() {
         Some(text) if REFERENCE.is_match(text) => {
-            Err(node.unsupported("a reference `ref+…://` of vals"))
+            Err(node.unsupported("a vals reference (`ref+…://`)"))
         }
         _ => Ok(()),
     })
@@ -90,8 +90,12 @@ fn collect(
         let name = files.name(&path);
         let own = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() {
-            let endless =
-                || Error::invalid(&Origin::new(&name, 0), "links lead in a circle; remove one");
+            let endless = || {
+                Error::invalid(
+                    &Origin::new(&name, 0),
+                    "symbolic links form a loop; remove one",
+                )
+            };
             collect(
                 files,
                 &path,
@@ -105,7 +109,8 @@ fn collect(
                 .any(|end| own.ends_with(end))
             {
                 files.warn(format!(
-                    "{name}: the file is a patch to topf, whatever follows `.yaml` in its name"
+                    "{name}: topf applies this file as a patch, regardless of what follows \
+                     `.yaml` in its name"
                 ));
             }
             if matches!(&source, Source::Documents(documents, _) if documents.iter().all(is_empty))

@@ -33,7 +33,7 @@ pub(crate) fn point_at_blocks(documents: &mut [Yaml]) {
 /// The only document of a file, which must be a mapping.
 pub(crate) fn single(mut documents: Vec<Yaml>, file: &str) -> Result<Yaml, Error> {
     if let Some(second) = documents.get(1) {
-        return Err(second.invalid("a second document begins; the file must have only one"));
+        return Err(second.invalid("unexpected second document; the file must contain only one"));
     }
     let empty = || Error::invalid(&Origin::new(file, 0), "the file is empty");
     let document = documents.pop().ok_or_else(empty)?;
@@ -124,13 +124,13 @@ impl Checked for Yaml {
     fn as_fields(&self) -> Result<&[(String, Self)], Error> {
         match self.value {
             Value::Map(_) | Value::Null => Ok(self.fields()),
-            _ => Err(self.invalid("a mapping is expected here: `field: value`")),
+            _ => Err(self.invalid("expected a mapping: `field: value`")),
         }
     }
 
     fn as_text(&self) -> Result<&str, Error> {
         self.text()
-            .ok_or_else(|| self.invalid("a single value is expected here"))
+            .ok_or_else(|| self.invalid("expected a scalar value"))
     }
 
     fn is_false(&self) -> bool {
@@ -144,7 +144,9 @@ impl Checked for Yaml {
             if !known().any(|known| known == key) {
                 let meant = known().find(|known| known.eq_ignore_ascii_case(key));
                 return Err(match meant {
-                    Some(meant) => value.invalid(format!("the field `{key}` is spelt `{meant}`")),
+                    Some(meant) => {
+                        value.invalid(format!("the field `{key}` must be spelled `{meant}`"))
+                    }
                     None => value.unsupported(format!("the field `{key}`")),
                 });
             }

@@ -84,7 +84,7 @@ fn without_a_recipient_the_error_says_what_to_do() {
         ),
         (
             "{key_groups: [{age: [CLASSIC]}, {age: [QUANTUM]}]}",
-            "several groups",
+            "several key groups",
         ),
     ] {
         let error = with_rules(rules).read().encryption().unwrap_err();

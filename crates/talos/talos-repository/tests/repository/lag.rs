@@ -17,14 +17,14 @@ fn an_input_that_says_something_else_is_a_warning() {
         (
             "cluster.toml",
             &TOML.replace("2.10", "2.1"),
-            Some("the API is at 192.0.2.1. Run `nico bootstrap --until configure`"),
+            Some("the API address is 192.0.2.1. Run `nico bootstrap --until configure`"),
         ),
-        ("cluster.toml", "token = hunter2", Some("cannot be parsed")),
+        ("cluster.toml", "token = hunter2", Some("cannot parse")),
         ("cluster.yaml", "cluster_api_addr: 192.0.2.10", None),
         (
             "cluster.yaml",
             "cluster_api_addr: 192.0.2.11",
-            Some("the API is at 192.0.2.11"),
+            Some("the API address is 192.0.2.11"),
         ),
         ("cluster.yaml", "", None),
         (

@@ -47,7 +47,7 @@ fn each_file_is_a_node() {
     );
     assert_eq!(
         repository.warnings,
-        ["out/patch.yaml: the file is no whole machine configuration, and is left out"]
+        ["out/patch.yaml: skipped, because the file is not a complete machine configuration"]
     );
     assert!(repository.secrets().is_none());
     let [one, two] = &repository.nodes[..] else {
@@ -80,14 +80,18 @@ fn different_versions_are_a_warning() {
 fn a_folder_that_is_not_one_whole_cluster_is_refused() {
     assert_has(
         &read(Folder::new().write("out/a.yaml", "")).unwrap_err(),
-        &["no machine configuration of a node"],
+        &["contains no machine configurations"],
     );
     for (old, new, expected) in [
-        (":v1.12.6", ":latest", "no installer image with a version"),
+        (
+            ":v1.12.6",
+            ":latest",
+            "no installer image tagged with a Talos version",
+        ),
         (
             "crt: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCk1J",
             "crt: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCk1K",
-            "other secrets than out/home-one.yaml",
+            "secrets differ from those in out/home-one.yaml",
         ),
         ("machine:", "machine: [", "not YAML"),
     ] {
@@ -114,6 +118,6 @@ fn the_patched_output_of_talosctl_is_read() {
     assert_eq!(nodes, [("one", "192.0.2.1", Role::ControlPlane)]);
     assert_has(
         &repository.warnings.join("\n"),
-        &["out/controlplane.yaml", "out/worker.yaml", "left out"],
+        &["out/controlplane.yaml", "out/worker.yaml", "skipped"],
     );
 }

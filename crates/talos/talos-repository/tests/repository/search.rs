@@ -63,7 +63,7 @@ fn outside_of_a_repository_only_the_folder_and_its_talos_count() {
         let expected = if is_found {
             "the file is empty"
         } else {
-            "there is no talconfig.yaml"
+            "cannot find talconfig.yaml"
         };
         assert_has(&folder.read_from(start).unwrap_err(), &[expected]);
     }
@@ -81,7 +81,7 @@ fn another_repository_within_this_one_does_not_count() {
         folder.write(&format!("{place}/talconfig.yaml"), "");
         assert_has(&folder.error(), &["the file is empty"]);
         folder.write(git, "");
-        assert_has(&folder.error(), &["there is no talconfig.yaml"]);
+        assert_has(&folder.error(), &["cannot find talconfig.yaml"]);
         assert_has(
             &folder.read_from(place).unwrap_err(),
             &["the file is empty"],
@@ -109,7 +109,7 @@ fn the_search_ends_at_the_top_of_the_repository() {
     folder.write("other/.git/HEAD", "");
     assert_has(
         &folder.read_from("other").unwrap_err(),
-        &["there is no", "--rendered DIR"],
+        &["cannot find", "--rendered DIR"],
     );
     assert_has(
         &folder.read_from("typo").unwrap_err(),

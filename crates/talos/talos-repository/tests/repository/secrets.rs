@@ -61,7 +61,7 @@ fn without_secrets_the_nodes_are_known_and_no_configuration() {
     assert_eq!(new.secrets_file(), Some(&*folder.path(FILE)));
     assert!(new.secrets().is_none());
     let error = new.configuration(&new.nodes[0], new.talos).err().unwrap();
-    assert_has(&error.to_string(), &[FILE, "not there yet"]);
+    assert_has(&error.to_string(), &[FILE, "does not exist yet"]);
     assert_has(&folder.error(), &[FILE, "lock you out"]);
 
     folder.write(FILE, data("talsecret.sops.yaml"));

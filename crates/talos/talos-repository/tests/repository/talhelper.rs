@@ -298,7 +298,7 @@ fn what_is_not_understood_is_refused_with_its_line() {
 #[test]
 fn a_mistake_is_named_with_its_line() {
     for (rest, expected) in [
-        ("    nodelabels: {}", "is spelt `nodeLabels`"),
+        ("    nodelabels: {}", "must be spelled `nodeLabels`"),
         ("    certSANs: a", "`certSANs` must be a list"),
         ("    ignoreHostname: 1", "true or false"),
         (
@@ -340,7 +340,7 @@ fn secrets_are_never_made_anew_nor_guessed() {
         &folder.error(),
         &[
             "talos/talsecret.yaml:1",
-            "other secrets than those in talos/talsecret.sops.yaml",
+            "secrets differ from those in talos/talsecret.sops.yaml",
         ],
     );
     for name in ["talos/talsecret.yaml", "talos/talsecret.sops.yaml"] {

@@ -254,7 +254,7 @@ fn what_cannot_be_read_is_named() {
         (
             "secretsPath:",
             "secretsProvider:",
-            "talos/topf.yaml:5: nico does not understand the field `secretsProvider`",
+            "talos/topf.yaml:5: nico does not support the field `secretsProvider`",
         ),
         (
             "secretsPath: secrets.sops.yaml",
@@ -264,7 +264,7 @@ fn what_cannot_be_read_is_named() {
         (
             "gateway: 192.0.2.254",
             "gateway: 'ref+vault://a'",
-            "talos/topf.yaml:7: nico does not understand a reference",
+            "talos/topf.yaml:7: nico does not support a vals reference",
         ),
         (
             "role: worker",
@@ -279,12 +279,12 @@ fn what_cannot_be_read_is_named() {
         (
             "mtu: 9000, ",
             "",
-            "talos/all/20-network.yaml.tpl:21: nico does not understand `.Node.Data.mtu`",
+            "talos/all/20-network.yaml.tpl:21: nico does not support `.Node.Data.mtu`",
         ),
         (
             "nodes:",
             "patchesDir: gone\nnodes:",
-            "talos/topf.yaml:8: `patchesDir` is not a folder",
+            "talos/topf.yaml:8: `patchesDir` is not a directory",
         ),
     ] {
         assert_has(
@@ -295,7 +295,10 @@ fn what_cannot_be_read_is_named() {
     let error = repository()
         .write("talos/all/a.yaml", "- {op: remove, path: /a}")
         .error();
-    assert_has(&error, &["talos/all/a.yaml:1: topf takes no JSON patch"]);
+    assert_has(
+        &error,
+        &["talos/all/a.yaml:1: topf does not accept JSON patches"],
+    );
 }
 
 #[test]
@@ -307,7 +310,7 @@ fn files_that_do_not_do_what_they_seem_to_are_warnings() {
         .write("talos/node/on/a.yaml", "");
     let expected = [
         "talos/all/a.yaml: the patch is empty",
-        "talos/all/b.yaml.off: the file is a patch",
+        "talos/all/b.yaml.off: topf applies this file as a patch",
         "talos/node/on: ",
     ];
     assert_has(&folder.read().warnings.join("\n"), &expected);

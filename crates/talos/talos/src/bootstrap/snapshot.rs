@@ -32,12 +32,13 @@ pub enum Error {
     Encrypted(String),
     /// It is something else.
     #[error(
-        "it does not end with a checksum: it is cut off, compressed, or a copy of etcd's own file instead of \
-         one from `talosctl etcd snapshot` or `nico talos upgrade`"
+        "it does not end with a checksum: it is truncated, compressed, or a copy of etcd's \
+         database file rather than a snapshot from `talosctl etcd snapshot` or `nico talos \
+         upgrade`"
     )]
     NoChecksum,
     /// It was changed.
-    #[error("its checksum is wrong: it is damaged")]
+    #[error("its checksum does not match: the file is corrupt")]
     Damaged,
 }
 

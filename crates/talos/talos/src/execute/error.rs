@@ -38,7 +38,7 @@ pub enum Error {
         source: io::Error,
     },
     /// The last look has not given what the call needs.
-    #[error("{0} was not there at the last look")]
+    #[error("{0} was not available when the cluster was last read")]
     Gone(&'static str),
 }
 

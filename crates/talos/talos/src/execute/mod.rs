@@ -92,7 +92,7 @@ async fn call(
         Call::Snapshot => {
             if let Some(snapshots) = &backups.snapshots {
                 let path = snapshots.take(talos()?, &repository.name).await?;
-                remarks.push(format!("the snapshot is {}", path.display()));
+                remarks.push(format!("snapshot saved to {}", path.display()));
             }
         }
         Call::Install(image) => drop(talos()?.lifecycle_upgrade(image).await?),
@@ -158,9 +158,9 @@ async fn call(
                 .flatten();
             let unwanted = manifests::apply(api()?, objects.cloned().collect()).await?;
             remarks.extend(
-                unwanted
-                    .iter()
-                    .map(|it| format!("{it} is no longer among them, and stays")),
+                unwanted.iter().map(|it| {
+                    format!("{it} is no longer a bootstrap manifest and was not deleted")
+                }),
             );
         }
     }

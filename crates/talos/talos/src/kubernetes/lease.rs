@@ -12,10 +12,10 @@ const NAME: &str = "nico-talos";
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Its holder renews it.
-    #[error("{0} is at work on this cluster (Lease {NAMESPACE}/{NAME})")]
+    #[error("{0} is already working on this cluster (Lease {NAMESPACE}/{NAME})")]
     Held(String),
     /// It cannot be read or written.
-    #[error("cannot take the Lease {NAMESPACE}/{NAME}")]
+    #[error("cannot acquire the Lease {NAMESPACE}/{NAME}")]
     Unavailable,
 }
 

@@ -105,7 +105,7 @@ impl Kubernetes {
                     return Ok(objects);
                 }
                 Ok(Err(error)) => chain(&error),
-                Err(_) => "no answer in time".to_owned(),
+                Err(_) => "the request timed out".to_owned(),
             };
             failure.get_or_insert(reason);
         }
@@ -161,7 +161,7 @@ impl Kubernetes {
 pub(crate) async fn kubeconfig(
     control_planes: &[ControlPlane],
 ) -> Result<Zeroizing<String>, String> {
-    let mut failure = "no control plane answers".to_owned();
+    let mut failure = "no control plane node responds".to_owned();
     for control_plane in control_planes {
         match control_plane.client.kubeconfig().await {
             Ok(text) => return Ok(text),
@@ -173,7 +173,7 @@ pub(crate) async fn kubeconfig(
 
 async fn config_of(kubeconfig: &str) -> Result<Config, String> {
     // The parser's message may quote a key.
-    let unusable = || "Talos' kubeconfig cannot be used".to_owned();
+    let unusable = || "cannot use the kubeconfig from Talos".to_owned();
     let kubeconfig = Kubeconfig::from_yaml(kubeconfig).map_err(|_| unusable())?;
     let config = Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await;
     config.map_err(|_| unusable())

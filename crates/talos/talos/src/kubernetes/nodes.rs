@@ -26,15 +26,16 @@ pub enum Error {
     #[error(transparent)]
     Api(#[from] kube::Error),
     /// No Node has the boot id of a machine.
-    #[error(
-        "the kubeconfig is that of another cluster: none of its Nodes is one of these machines"
-    )]
+    #[error("the kubeconfig belongs to another cluster: none of its Nodes matches these machines")]
     OtherCluster,
     /// Somebody else has written the annotation.
-    #[error("the annotation {ANNOTATION} of the Node {0} cannot be read; is it of a newer nico?")]
+    #[error(
+        "cannot parse the annotation {ANNOTATION} of Node {0}; it may have been written by a \
+         newer version of nico"
+    )]
     UnreadableNote(String),
     /// The note or the cordon is not as it was observed.
-    #[error("the Node has changed meanwhile")]
+    #[error("the Node was modified in the meantime")]
     Changed,
 }
 

@@ -41,10 +41,10 @@ pub async fn lost_objects(client: &Client, wanted: Version) -> Vec<String> {
         match list {
             Ok(list) if list["items"][0].is_null() => {}
             Ok(_) => found.push(format!(
-                "Kubernetes {wanted} removes {resource}, of which there are objects"
+                "Kubernetes {wanted} removes {resource}, but the cluster still has such objects"
             )),
             Err(kube::Error::Api(status)) if status.code == 404 => {}
-            Err(error) => found.push(format!("cannot look for {resource}: {}", chain(&error))),
+            Err(error) => found.push(format!("cannot list {resource}: {}", chain(&error))),
         }
     }
     found
@@ -55,7 +55,7 @@ pub async fn requested_apis(client: &Client, wanted: Version) -> Vec<String> {
     match client.request_text(get("/metrics")).await {
         Ok(metrics) => deprecated(&metrics, wanted),
         Err(error) => vec![format!(
-            "Requests for removed APIs are not known: {}.",
+            "Cannot check for requests to removed APIs: {}.",
             chain(&error)
         )],
     }
@@ -75,7 +75,8 @@ fn deprecated(metrics: &str, wanted: Version) -> Vec<String> {
         let release = label("removed_release").filter(|it| *it == wanted.series().to_string())?;
         let (group, version, resource) = (label("group")?, label("version")?, label("resource")?);
         Some(format!(
-            "A client still asks for {group}/{version} {resource}, which Kubernetes {release} removes."
+            "A client still requests {group}/{version} {resource}, which Kubernetes {release} \
+             removes."
         ))
     };
     metrics.lines().filter_map(sentence).collect()
@@ -104,7 +105,7 @@ mod tests {
         );
         assert_eq!(
             found,
-            ["A client still asks for a.io/v1beta3 bs, which Kubernetes 1.32 removes."]
+            ["A client still requests a.io/v1beta3 bs, which Kubernetes 1.32 removes."]
         );
     }
 }

@@ -43,7 +43,7 @@ impl Contact {
         self.client = None;
         let Some(address) = &self.address else {
             return Machine::Off(
-                "neither its configuration nor another node tells its address".to_owned(),
+                "its address is not in its configuration, and no other node reports it".to_owned(),
             );
         };
         let dialled = dialer.dial_pinned(address, self.pinned.as_slice()).await;
@@ -149,7 +149,7 @@ async fn dry_run(client: &Client, comparison: &mut Comparison) -> Result<(), Str
             Err(error) if error.kind == ErrorKind::Unreachable => return Err(error.message),
             Err(_) if mode == ApplyMode::NoReboot => drift.needs_reboot = true,
             Err(error) => drift.errors.push(format!(
-                "Talos refuses the configuration: {}",
+                "Talos rejects the configuration: {}",
                 without_diff(&error.message)
             )),
         }

@@ -19,7 +19,7 @@ pub(super) fn disk(
         };
         cards.push(links.iter().find(has_it).ok_or_else(|| {
             format!(
-                "the machine at its address has no network card {mac}: see `nico talos inventory`"
+                "the machine at its address has no network card {mac}; see `nico talos inventory`"
             )
         })?);
     }
@@ -28,7 +28,8 @@ pub(super) fn disk(
     let are_down = cards.iter().all(|it| it.operational_state == "down");
     Ok(match cards.first().filter(|_| are_down) {
         Some(card) => format!(
-            "{disk}; its network card {} has no link, so it may not come back",
+            "{disk}; its network card {} has no link, so the node may be unreachable after the \
+             installation",
             card.name
         ),
         None => disk,
@@ -48,10 +49,10 @@ fn describe(
         ),
         Some(Disk::Serial(serial)) => (disks.find(|it| it.serial == *serial), serial),
         Some(Disk::Other(selector)) => return Ok(format!("the first disk with {selector}")),
-        None => return Err("the repository names no disk to install on".to_owned()),
+        None => return Err("the repository specifies no installation disk".to_owned()),
     };
     let disk = found.ok_or_else(|| {
-        format!("the machine at its address has no disk {wanted}: see `nico talos inventory`")
+        format!("the machine at its address has no disk {wanted}; see `nico talos inventory`")
     })?;
     let details = [&size(disk.size), &disk.model, &disk.serial];
     let details = Vec::from_iter(details.into_iter().filter(|it| !it.is_empty()).cloned());
@@ -81,8 +82,8 @@ fn content(disk: &str, volumes: Option<&[Volume]>) -> String {
             .filter_map(words),
     );
     match found.is_empty() {
-        true => "on which Talos recognises no data".to_owned(),
-        false => format!("which has {}", found.join(", ")),
+        true => "on which Talos detects no data".to_owned(),
+        false => format!("which contains {}", found.join(", ")),
     }
 }
 
@@ -106,9 +107,9 @@ mod tests {
             label: label.to_owned(),
         });
         for (disk, words) in [
-            ("sda", "which has vfat EFI, luks, a partition BIOS"),
-            ("sdb", "which has xfs photos"),
-            ("sdc", "on which Talos recognises no data"),
+            ("sda", "which contains vfat EFI, luks, a partition BIOS"),
+            ("sdb", "which contains xfs photos"),
+            ("sdc", "on which Talos detects no data"),
         ] {
             assert_eq!(content(disk, Some(&volumes)), words);
         }

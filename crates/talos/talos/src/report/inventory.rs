@@ -140,7 +140,7 @@ impl Inventory {
         ];
         if let Some(fingerprint) = &self.fingerprint {
             lines.push(format!(
-                "    # In maintenance mode; its key is {fingerprint}"
+                "    # In maintenance mode; key fingerprint {fingerprint}"
             ));
         }
         let likeliest = self
@@ -153,7 +153,11 @@ impl Inventory {
                 "" => format!("installDisk: {}", quoted(&disk.path)),
                 serial => format!("installDiskSelector: {{serial: {}}}", quoted(serial)),
             };
-            let system = if disk.is_system { ", has Talos" } else { "" };
+            let system = if disk.is_system {
+                ", Talos is installed here"
+            } else {
+                ""
+            };
             let about = format!(
                 "{}, {}, {} {}",
                 disk.path,

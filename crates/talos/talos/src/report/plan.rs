@@ -64,7 +64,7 @@ fn versions(versions: &Versions) -> String {
     let older = Vec::from_iter(older.map(ToString::to_string)).join(", ");
     match (older.is_empty(), versions.running.is_empty()) {
         (_, true) => versions.wanted.to_string(),
-        (true, _) => format!("{} stays", versions.wanted),
+        (true, _) => format!("{} (unchanged)", versions.wanted),
         (false, _) => format!("{older} -> {}", versions.wanted),
     }
 }
@@ -73,7 +73,7 @@ fn title(group: &[NodePlan]) -> String {
     let names = Vec::from_iter(group.iter().map(|it| it.name.as_str())).join(", ");
     let plural = if group.len() > 1 { "s" } else { "" };
     let leader = if group[0].is_leader {
-        ", leader of etcd"
+        ", etcd leader"
     } else {
         ""
     };
@@ -93,13 +93,13 @@ fn step(step: &Step, width: usize) -> Vec<Line> {
         Kind::Reset => "reset",
     };
     let (tone, way) = match step.way {
-        Way::NoEffect => (Tone::Faint, "without effect"),
+        Way::NoEffect => (Tone::Faint, "no effect"),
         Way::NoReboot => (Tone::Good, "no reboot"),
-        Way::Try => (Tone::Busy, "tried first"),
+        Way::Try => (Tone::Busy, "try mode"),
         Way::Reboot => (Tone::Busy, "drain, reboot"),
         Way::Wipe => (Tone::Bad, "deletes data"),
     };
-    let margin = width.min(100).saturating_sub("without effect".len());
+    let margin = width.min(100).saturating_sub("drain, reboot".len());
     let (change, room) = (short_ids(&step.change), margin.saturating_sub(2));
     let mut lines = row(kind, Span::from(change.as_str()), room);
     // A paragraph is cut off after some lines, and the new value must not be what goes.
@@ -132,7 +132,7 @@ fn ending(plan: &Plan) -> String {
         sentences.push(format!("Order: {}.", names.join(", ")));
     }
     if !plan.refusals.is_empty() {
-        sentences.push("Nothing begins while something is refused.".to_owned());
+        sentences.push("Nothing will be changed until the refusals are resolved.".to_owned());
     } else if plan.nodes.is_empty() {
         sentences.push("Nothing to do.".to_owned());
     }

@@ -120,12 +120,13 @@ impl NodeStatus {
             Etcd::Silent(_) if members.is_some_and(|it| !is_listed(it)) => {
                 let command = format!("nico talos reset --rejoin {}", reading.node_name);
                 unmet.push(format!(
-                    "etcd: it was removed, and has its old data: `{command}` wipes them"
+                    "etcd: the member was removed but still has its old data; run `{command}` to \
+                     wipe it"
                 ));
                 Some("removed")
             }
             Etcd::Silent(_) if members.is_some_and(is_learner) => {
-                unmet.push("etcd: it does not vote yet".to_owned());
+                unmet.push("etcd: the member does not vote yet".to_owned());
                 Some("learner")
             }
             Etcd::Silent(reason) => {
@@ -150,7 +151,9 @@ impl NodeStatus {
             })
         });
         if staged == Some(true) {
-            unmet.push("staged: another configuration waits for the next boot".to_owned());
+            unmet.push(
+                "staged: a different configuration will be loaded on the next boot".to_owned(),
+            );
         }
         Self {
             role: Some(host.role),
