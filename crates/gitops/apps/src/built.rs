@@ -50,8 +50,8 @@ impl Built<'_> {
                 .chain(metadata);
             let file = fields.find_map(|it| it.text().and(self.old_file(it.at)));
             return Some(format!(
-                "{} would turn {app} into {}: take that namespace, or leave it to each app",
-                file.unwrap_or("a kustomization above it"),
+                "{} would turn {app} into {}; use that namespace, or let each app set its own",
+                file.unwrap_or("a parent kustomization"),
                 app_of(release)
             ));
         }
@@ -59,7 +59,10 @@ impl Built<'_> {
         let (file, range) = (self.old_file(pin.at)?, pin.scalar_text()?);
         let is_outside = Constraint::parse(range).is_ok_and(|range| !range.matches(version));
         is_outside.then(|| {
-            format!("a patch in {file} would replace the version {version} by {range}: give its `target` a `name`")
+            format!(
+                "a patch in {file} would replace the version {version} with {range}; add a `name` \
+                 to the patch's `target`"
+            )
         })
     }
 

@@ -46,7 +46,7 @@ impl Folder {
     pub fn unfinished(&self) -> Result<Option<Plan>, Error> {
         let path = self.root.join(JOURNAL);
         let parse = |bytes: Vec<u8>| {
-            serde_json::from_slice(&bytes).map_err(|_| io::Error::other("it is damaged; remove it"))
+            serde_json::from_slice(&bytes).map_err(|_| io::Error::other("it is corrupt; remove it"))
         };
         let plan = read(&path).and_then(|bytes| bytes.map(parse).transpose());
         plan.map_err(failed("read", &path))
@@ -69,7 +69,7 @@ impl Folder {
         if result.is_err() {
             for change in plan.changes.iter().rev() {
                 let path = self.root.join(&change.path);
-                revert(&path, change).map_err(failed("take back", &path))?;
+                revert(&path, change).map_err(failed("revert", &path))?;
             }
             for folder in folders.iter().rev() {
                 // One into which somebody else has put a file stays.
@@ -88,8 +88,8 @@ impl Folder {
             let is_inside =
                 matches!(part, Component::Normal(name) if !name.eq_ignore_ascii_case(".git"));
             if !is_inside || way.is_symlink() {
-                let why = io::Error::other("it is a symbolic link, or outside of the repository");
-                return Err(failed("write into", &way)(why));
+                let why = io::Error::other("it is a symbolic link, or outside the repository");
+                return Err(failed("write to", &way)(why));
             }
         }
         Ok(())
@@ -113,7 +113,7 @@ fn apply(path: &Path, change: &Change, folders: &mut Vec<PathBuf>) -> io::Result
     }
     if now != change.before {
         return Err(io::Error::other(
-            "it was changed meanwhile; run the command again",
+            "it was modified in the meantime; run the command again",
         ));
     }
     let missing: Vec<_> = path

@@ -54,7 +54,9 @@ pub(crate) fn find(
     };
     let named = wish.class.as_deref();
     if let Some(name) = named.filter(|it| exposure_of(it).is_some_and(|it| it != exposure)) {
-        let why = format!("by its name, {name} is not {word}: say which is meant with --ingress");
+        let why = format!(
+            "the name {name} suggests that it is not {word}; specify the exposure with --ingress"
+        );
         return Err(Error::Request(why));
     }
     let fits = |name: &str| named.map_or(exposure_of(name) == Some(exposure), |it| it == name);
@@ -69,13 +71,14 @@ pub(crate) fn find(
         known.sort_unstable();
         known.dedup();
         let advice = if known.is_empty() {
-            "; name one that is made elsewhere under `ingressClasses` in .nico.yaml".to_owned()
+            "; if one is created elsewhere, list it under `ingressClasses` in .nico.yaml".to_owned()
         } else {
-            format!("; --class takes one of: {}", known.join(", "))
+            format!("; pass --class with one of: {}", known.join(", "))
         };
         let word = named.unwrap_or(word);
         return Ok(Err(format!(
-            "the repository has no {word} IngressClass, and no such Gateway for this namespace{advice}"
+            "the repository has no {word} IngressClass, and no matching Gateway for this \
+             namespace{advice}"
         )));
     }
 
@@ -90,7 +93,8 @@ pub(crate) fn find(
         Some(domain) => format!("{label}.{domain}"),
         None => {
             return Ok(Err(
-                "the repository does not tell its domain; give a whole name with --host".into(),
+                "cannot determine the repository's domain; pass a fully qualified name with --host"
+                    .into(),
             ));
         }
     };

@@ -13,7 +13,7 @@ pub enum Error {
     #[error("{0}")]
     Unsupported(String),
     /// A file or an object of the app exists.
-    #[error("{0} exists already, and nothing is overwritten: choose another name")]
+    #[error("{0} already exists and will not be overwritten; choose another name")]
     Exists(String),
     /// A list of a kustomization cannot be extended.
     #[error("cannot add {entry} to `{list}` of {path}: {why}")]

@@ -24,7 +24,10 @@ pub async fn fetch(
         let advice = if newest.is_empty() {
             String::new()
         } else {
-            format!("; --version takes one such as {}", newest.join(", "))
+            format!(
+                "; pass --version with a version such as {}",
+                newest.join(", ")
+            )
         };
         return Err(Error::Unsupported(format!(
             "{source} has no {wanted}{advice}"
@@ -33,7 +36,7 @@ pub async fn fetch(
     let chart = client.chart(source, tag).await?;
     if chart.metadata["type"] == "library" {
         return Err(Error::Unsupported(format!(
-            "{source} is a library, which Helm does not install"
+            "{source} is a library chart, which Helm cannot install"
         )));
     }
     Ok((chart, tag.clone()))

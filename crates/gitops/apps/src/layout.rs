@@ -136,8 +136,8 @@ pub(crate) fn parent<'a>(survey: &Survey<'a>) -> Result<&'a Kustomization, Error
     let parent =
         applier_of_apps(graph).or_else(|| roots.find(|it| it.is_here && !is_of_one_app(it)));
     parent.ok_or_else(|| {
-        let why =
-            "no Flux Kustomization builds a folder for apps here, so nothing would apply a new one";
+        let why = "no Flux Kustomization in this repository builds an apps directory, so a new app \
+             would not be applied";
         Error::Unsupported(why.to_owned())
     })
 }

@@ -10,7 +10,7 @@ use crate::document::{Style, scalar};
 use crate::paths;
 
 const UNUSUAL: &str =
-    "the list is written in a way that cannot be extended; write one entry on each line";
+    "the list's format cannot be extended automatically; put each entry on its own line";
 
 /// The file with `path` in its field `list`, or the reason why that cannot be done.
 pub(crate) fn add(
@@ -25,7 +25,7 @@ pub(crate) fn add(
     }
     let parsed = load::parse(FileId::default(), &text);
     if !parsed.findings.is_empty() {
-        return Err("the file has mistakes, which `nico check` shows");
+        return Err("the file has errors; run `nico check` to see them");
     }
     let root = parsed.documents.first();
     let items = root.map_or(&[][..], |root| root.items_of(list));

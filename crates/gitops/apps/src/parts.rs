@@ -196,7 +196,7 @@ impl Parts {
             match &mut self.applier {
                 Some(applier) => push(&mut applier.body, &["spec", "dependsOn"], entry),
                 None => notes.push(format!(
-                    "Let the app's Kustomization depend on {namespace}/{name}."
+                    "Make the app's Kustomization depend on {namespace}/{name}."
                 )),
             }
         }
@@ -211,7 +211,8 @@ impl Parts {
             let decryption = decryption.map_or_else(
                 || {
                     notes.push(
-                        "Flux needs the age key in a Secret sops-age beside the Kustomization."
+                        "Flux needs the age key in a Secret sops-age in the Kustomization's \
+                         namespace."
                             .into(),
                     );
                     parse("{provider: sops, secretRef: {name: sops-age}}")

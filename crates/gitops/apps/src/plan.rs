@@ -74,12 +74,14 @@ impl Plan {
             notes.push(match values.set_secret(name, &request.secret.keys) {
                 Some(key) if key.ends_with("existingSecret") => {
                     format!(
-                        "The chart gets the Secret {name} by `{key}`: see that it wants these keys."
+                        "The Secret {name} is passed to the chart in `{key}`; check that the \
+                         chart expects these keys."
                     )
                 }
-                Some(key) => format!("The chart gets the Secret {name} by `{key}`."),
+                Some(key) => format!("The Secret {name} is passed to the chart in `{key}`."),
                 None => format!(
-                    "The chart's values have no evident place for a Secret: hand {name} to it."
+                    "The chart's values have no obvious setting for a Secret; pass {name} to the \
+                     chart yourself."
                 ),
             });
             parts.add_secret(survey, trial.as_ref(), maker, &mut notes);
@@ -115,7 +117,7 @@ fn expose(
     let exposure = match wish.exposure {
         Some(Exposure::None) if has_details => {
             return Err(Error::Request(
-                "--host and --class contradict --ingress none".into(),
+                "--host and --class cannot be combined with --ingress none".into(),
             ));
         }
         Some(Exposure::None) => return Ok(None),
@@ -123,7 +125,7 @@ fn expose(
     };
     if let Some(host) = wish.host.as_ref().filter(|it| !entrance::is_host(it)) {
         return Err(Error::Request(format!(
-            "--host {host:?} is no DNS name in lower case"
+            "--host {host:?} is not a lowercase DNS name"
         )));
     }
     let names: Vec<_> = variables.keys().copied().collect();
@@ -144,7 +146,7 @@ fn expose(
         "internally"
     };
     Ok(Some(format!(
-        "The app is reached {reach} as {host}, through {through}."
+        "The app is reachable {reach} at {host}, through {through}."
     )))
 }
 
@@ -154,6 +156,6 @@ fn template_note(survey: &Survey<'_>, change: &Change) -> Option<String> {
     let mut templates = folders.iter().map(|it| format!("{it}/{}.j2", change.path));
     let template = templates.find(|it| survey.repository.exists(it))?;
     Some(format!(
-        "Make the same edit in {template}, or the next rendering drops it."
+        "Make the same edit in {template}, or the next rendering will overwrite it."
     ))
 }

@@ -125,7 +125,8 @@ impl FromStr for AppName {
             }
             if !is_label(label) {
                 return refuse(format!(
-                    "the {what} {label:?} is no DNS label: take a to z, digits, and `-` between them"
+                    "the {what} {label:?} is not a valid DNS label; use a to z and digits, with \
+                     `-` only between them"
                 ));
             }
         }
@@ -169,18 +170,19 @@ pub fn chart_address(
     let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-._~:/+%[]".contains(it);
     if rest.contains('@') {
         return refuse(
-            "has a user or a digest: it goes into Git, and the chart is pinned by version",
+            "must not contain a user or a digest: it is committed to Git, and the chart is pinned \
+             by version",
         );
     }
     if rest.ends_with(".tgz") {
-        return refuse("is that of an archive: Flux needs that of its repository");
+        return refuse("points to an archive; Flux needs the URL of the chart repository");
     }
     let whole = chart.map_or_else(|| rest.to_owned(), |chart| format!("{rest}/{chart}"));
     if !whole.chars().all(is_allowed) || whole.split('/').any(str::is_empty) {
         return refuse("is not of the form HOST/PATH/NAME");
     }
     let Some((repository, last)) = whole.rsplit_once('/') else {
-        return refuse("names no chart: add /NAME, or --chart-name");
+        return refuse("has no chart name; append /NAME, or pass --chart-name");
     };
     let (name, version) = match last.split_once(':') {
         // OCI tags have `_` for the `+` of a version.
@@ -211,11 +213,11 @@ mod tests {
         assert!(long(63, 53).parse::<AppName>().is_ok());
         for (text, expected) in [
             ("web", "NAMESPACE/NAME"),
-            ("a/", "no DNS label"),
-            ("a/b/c", "no DNS label"),
-            ("../b", "no DNS label"),
-            ("a/Web", "no DNS label"),
-            ("a/web-", "no DNS label"),
+            ("a/", "not a valid DNS label"),
+            ("a/b/c", "not a valid DNS label"),
+            ("../b", "not a valid DNS label"),
+            ("a/Web", "not a valid DNS label"),
+            ("a/web-", "not a valid DNS label"),
             (&long(1, 54), "name has more than 53"),
             (&long(64, 1), "namespace has more than 63"),
         ] {
@@ -244,9 +246,13 @@ mod tests {
                 Some("web"),
                 "https://r.example web",
             ),
-            ("https://r.example:8443", None, "names no chart"),
+            ("https://r.example:8443", None, "has no chart name"),
             ("https://r.example/web-1.0.0.tgz", None, "archive"),
-            ("https://me:hunter2@r.example/web", None, "has a user"),
+            (
+                "https://me:hunter2@r.example/web",
+                None,
+                "must not contain a user",
+            ),
             ("https://r.example/a b", None, "form"),
             ("bitnami/redis", None, "must begin"),
         ] {

@@ -88,24 +88,24 @@ impl<'a> Survey<'a> {
             notes.extend(built.patches(release));
             if applier.has_failed {
                 let name = applier.object.display_name();
-                notes.push(format!("Flux applies the app only once {name} builds."));
+                notes.push(format!("Flux will not apply the app until {name} builds."));
             }
             if let Some(inline) = release.spec(&["values"]).filter(|it| !it.is_null()) {
                 merge(&mut values, &inline.to_json());
             }
         } else {
             errors.push(format!(
-                "Flux would not apply a HelmRelease {app}: a kustomization above it is not listed, or does not build"
+                "Flux would not apply a HelmRelease {app}: a parent kustomization is not listed, \
+                 or does not build"
             ));
         }
         let others = clusters
             .iter()
             .filter(|it| it.home != self.graph.home && built.release(it).is_some());
         let others = others.filter_map(|it| it.home.as_deref());
-        notes
-            .extend(others.map(|home| {
-                format!("The cluster {home} reads these files too, and gets the app.")
-            }));
+        notes.extend(others.map(|home| {
+            format!("The cluster {home} also reads these files and will get the app too.")
+        }));
 
         let Validation {
             violations,
@@ -128,7 +128,9 @@ impl<'a> Survey<'a> {
         let cluster = Kubernetes::of(self.repository)?;
         (!cluster.is_in(range)?).then(|| {
             let origin = &cluster.origin;
-            format!("the chart wants Kubernetes {range}, and {origin} has {cluster}; see --version")
+            format!(
+                "the chart requires Kubernetes {range}, but {origin} has {cluster}; see --version"
+            )
         })
     }
 

@@ -52,8 +52,8 @@ pub(crate) fn maker(survey: &Survey<'_>) -> Result<Option<Maker>, Error> {
         }
         None if has_sops => SecretKind::Sops,
         None => {
-            let why = "the repository has no store of External Secrets, no 1Password Operator and no .sops.yaml, \
-                so there is no safe place for a Secret";
+            let why = "the repository has no External Secrets store, no 1Password Operator and no \
+                 .sops.yaml, so a Secret cannot be stored safely";
             return Err(Error::Unsupported(why.to_owned()));
         }
     };
@@ -64,7 +64,7 @@ pub(crate) fn maker(survey: &Survey<'_>) -> Result<Option<Maker>, Error> {
     ] {
         if is_given && kind != meant {
             let why = format!(
-                "{option} is for --secret-kind {meant}, and this Secret is of the kind {kind}"
+                "{option} applies only to --secret-kind {meant}, but this Secret's kind is {kind}"
             );
             return Err(Error::Request(why));
         }
@@ -82,15 +82,16 @@ fn check_keys(keys: &[String]) -> Result<(), Error> {
         let is_allowed = |it: char| it.is_ascii_alphanumeric() || "-_.".contains(it);
         // The key is not quoted: it may be a value by mistake.
         let why = if key.contains('=') {
-            "has a value, which shells and process lists keep: give values with --secret-values"
+            "includes a value, which would be visible in shell history and process lists; pass \
+             values with --secret-values"
         } else if key.is_empty()
             || key.len() > 253
             || key.starts_with("..")
             || !key.chars().all(is_allowed)
         {
-            "is no key of a Secret: take letters, digits, `-`, `_` and `.`"
+            "is not a valid Secret key; use letters, digits, `-`, `_` and `.`"
         } else if keys[..index].contains(key) {
-            "is there twice"
+            "is a duplicate"
         } else {
             continue;
         };
@@ -195,7 +196,8 @@ fn external_secret(survey: &Survey<'_>) -> Result<Maker, Error> {
     let store = most_frequent(known).or(named.map(|name| ("ClusterSecretStore", name)));
     let (kind, name) = store.ok_or_else(|| {
         Error::Unsupported(
-            "the repository has no store for this namespace: name one with --store".into(),
+            "the repository has no secret store for this namespace; specify one with --store"
+                .into(),
         )
     })?;
     let mut objects = applied(survey, EXTERNAL, kind).into_iter();
@@ -250,7 +252,7 @@ fn external_secret(survey: &Survey<'_>) -> Result<Maker, Error> {
         .collect();
     let (item, keys) = (&app.name, wish.keys.join(", "));
     maker.notes.push(format!(
-        "Put the item {item} with {keys} into the store behind {kind} {name}."
+        "Create the item {item} with {keys} in the store behind {kind} {name}."
     ));
     Ok(maker)
 }
@@ -262,7 +264,8 @@ fn one_password_item(survey: &Survey<'_>) -> Result<Maker, Error> {
     let vaults = paths.filter_map(|path| path.strip_prefix("vaults/")?.split('/').next());
     let vault = wish.vault.as_deref().or_else(|| most_frequent(vaults));
     let vault = vault.filter(|it| !it.is_empty() && !it.contains('/')).ok_or_else(|| {
-        let why = "secrets go into 1Password, and no OnePasswordItem tells the vault: name it with --vault";
+        let why = "secrets are stored in 1Password, but there is no OnePasswordItem to take the vault \
+             from; specify it with --vault";
         Error::Request(why.to_owned())
     })?;
     let default = format!("{{apiVersion: {ONE_PASSWORD}/v1, kind: OnePasswordItem}}");
@@ -276,7 +279,7 @@ fn one_password_item(survey: &Survey<'_>) -> Result<Maker, Error> {
     maker.document.body["spec"] = texts(&[("itemPath", &path)]);
     let (item, keys) = (&app.name, wish.keys.join(", "));
     maker.notes.push(format!(
-        "Put the item {item} with the fields {keys} into the vault {vault}."
+        "Create the item {item} with the fields {keys} in the vault {vault}."
     ));
     let operators = one_password_operator(survey);
     maker.needs = operators
@@ -290,8 +293,8 @@ fn one_password_item(survey: &Survey<'_>) -> Result<Maker, Error> {
         !values.is_complete || parts.any(|operator| operator.is_set("create"))
     };
     if !operators.iter().any(may_run) && (items.is_empty() || !operators.is_empty()) {
-        let note = "No release runs the 1Password Operator, which makes the Secret: set `operator.create: true` \
-            in the values of the chart connect.";
+        let note = "No release runs the 1Password Operator, which creates the Secret; set \
+             `operator.create: true` in the values of the connect chart.";
         maker.notes.push(note.to_owned());
     }
     Ok(maker)
@@ -314,7 +317,7 @@ fn sops(survey: &Survey<'_>) -> Result<Maker, Error> {
             Some((_, value)) => value.as_str().into(),
             None => {
                 maker.notes.push(format!(
-                    "{key} has a random value; `sops` shows and edits it."
+                    "{key} has a random value; use `sops` to view or edit it."
                 ));
                 Alphanumeric
                     .sample_string(&mut rand::rng(), RANDOM_LENGTH)
@@ -345,13 +348,16 @@ fn given_values(wish: &Secret) -> Result<Vec<(String, String)>, Error> {
             .filter(|(key, _)| is_open(key))
             .ok_or_else(|| {
                 refuse(format!(
-                    "line {number} is not KEY=VALUE with a further key of --secret"
+                    "line {number} is not KEY=VALUE, or its key is repeated or not listed in \
+                     --secret"
                 ))
             })?;
         values.push((key.to_owned(), value.to_owned()));
     }
     if values.is_empty() {
-        return Err(refuse("it is empty; leave it out for random values".into()));
+        return Err(refuse(
+            "it is empty; omit it to generate random values".into(),
+        ));
     }
     Ok(values)
 }
@@ -365,11 +371,13 @@ pub(crate) fn flaw(encrypted: &str, keys: &[String]) -> Option<&'static str> {
     };
     if !keys.iter().all(|key| is_hidden(&secret["stringData"][key])) {
         Some(
-            "its rule in .sops.yaml leaves `stringData` readable; set `encrypted_regex: ^(data|stringData)$`",
+            "its rule in .sops.yaml leaves `stringData` unencrypted; set `encrypted_regex: \
+             ^(data|stringData)$`",
         )
     } else if is_hidden(&secret["kind"]) || is_hidden(&secret["metadata"]["name"]) {
         Some(
-            "its rule in .sops.yaml hides kind and name from Flux; set `encrypted_regex: ^(data|stringData)$`",
+            "its rule in .sops.yaml encrypts the kind and name, which Flux must be able to read; \
+             set `encrypted_regex: ^(data|stringData)$`",
         )
     } else {
         None

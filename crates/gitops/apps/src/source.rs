@@ -76,9 +76,7 @@ impl ChartSource {
             Source::Oci { url, insecure } => (OCI, url.as_str(), *insecure),
             Source::Repository { url, .. } => (HELM, url.as_str(), false),
             Source::Folder { .. } => {
-                return Err(Error::Request(
-                    "Flux cannot read a folder of this machine".into(),
-                ));
+                return Err(Error::Request("Flux cannot read a local directory".into()));
             }
         };
         let (mut place, namespace) = place(survey, layout, kind);
@@ -200,7 +198,7 @@ impl ChartSource {
         } else {
             ""
         };
-        let note = format!("The chart comes from the {kind} {name} that the repository has{pin}.");
+        let note = format!("The chart comes from the repository's existing {kind} {name}{pin}.");
         self.new.is_none().then_some(note)
     }
 }

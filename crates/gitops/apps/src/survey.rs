@@ -218,14 +218,13 @@ fn cluster<'a>(clusters: &'a Clusters, wanted: Option<&str>) -> Result<&'a Graph
         .collect();
     let why = match (&fitting[..], &wanted) {
         ([graph], _) => return Ok(graph),
-        ([], None) => "the repository has no Flux Kustomization, so nothing would apply an app: \
-            run this in the root of a repository that Flux reads"
-            .to_owned(),
-        _ if homes.is_empty() => "the repository has one cluster: leave --cluster out".to_owned(),
-        _ => format!(
-            "name one of the clusters with --cluster: {}",
-            homes.join(", ")
-        ),
+        ([], None) => {
+            "the repository has no Flux Kustomization, so an app would not be applied; run this \
+             command in the root of a repository that Flux reads"
+                .to_owned()
+        }
+        _ if homes.is_empty() => "the repository has only one cluster; omit --cluster".to_owned(),
+        _ => format!("choose a cluster with --cluster: {}", homes.join(", ")),
     };
     Err(Error::Request(why))
 }

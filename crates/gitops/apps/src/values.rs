@@ -33,16 +33,18 @@ impl<'a> Values<'a> {
         let image = match (values.is_app_template(), &request.image) {
             (false, None) if request.port.is_none() => return Ok(values),
             (false, _) => {
-                return refuse("--image and --port are for the chart app-template; use --values");
+                return refuse(
+                    "--image and --port apply only to the app-template chart; use --values",
+                );
             }
             (true, None) => {
-                return refuse("app-template has no image of its own: give --image, and --port");
+                return refuse("app-template has no default image; pass --image and --port");
             }
             (true, Some(image)) => image,
         };
         let tagged = image.split('@').next().unwrap_or_default();
         let Some(colon) = tagged.rfind(':').filter(|at| !tagged[*at..].contains('/')) else {
-            return refuse("--image has no tag: write REPOSITORY:TAG");
+            return refuse("--image has no tag; use REPOSITORY:TAG");
         };
         let image = texts(&[
             ("repository", &image[..colon]),
@@ -87,7 +89,7 @@ impl<'a> Values<'a> {
         if self.is_app_template() {
             self.set_in_container("resources", resources(&Value::Null));
         } else if places.is_empty() {
-            return "The chart's values have no `resources`: no requests and limits are set."
+            return "The chart's values have no `resources`, so no requests or limits are set."
                 .into();
         }
         for path in places {
@@ -97,7 +99,8 @@ impl<'a> Values<'a> {
                 resources(get(&self.chart.values, &path)),
             );
         }
-        "The requests and limits are a start: fit them to what the app uses.".into()
+        "The requests and limits are a starting point; adjust them to the app's actual usage."
+            .into()
     }
 
     /// Hands a Secret to the chart as variables of the environment. Returns the value's name, if there is one.
@@ -197,12 +200,12 @@ impl<'a> Values<'a> {
         });
         let Some(((path, value), through)) = route.or(ingress) else {
             let kinds = [
-                entrance.class.as_ref().map(|_| "an Ingress with its class"),
+                entrance.class.as_ref().map(|_| "an Ingress with a class"),
                 entrance.gateway.as_ref().map(|_| "an HTTPRoute"),
             ];
             let kinds = Vec::from_iter(kinds.into_iter().flatten()).join(" or ");
             return Err(format!(
-                "the chart's values have no evident place for {kinds}"
+                "the chart's values have no obvious setting for {kinds}"
             ));
         };
         set(&mut self.ours, &path, value);

@@ -46,7 +46,10 @@ impl Move {
         let mut texts = Vec::new();
         match (&pin.wanted, &pin.version) {
             (Wanted::Range(..), _) => {
-                return Err("a range is a choice of yours; widen it by hand".to_owned());
+                return Err(
+                    "version ranges are not changed automatically; widen the range manually"
+                        .to_owned(),
+                );
             }
             (Wanted::Opaque, None) if pin.digest.is_some() => {}
             (Wanted::Exact(_), Some(written)) => {
@@ -58,11 +61,13 @@ impl Move {
                 let (from, with) = if pin.is_tag { ('+', "_") } else { ('_', "+") };
                 texts.push((written, text.replace(from, with)));
             }
-            _ => return Err("its tag is no version".to_owned()),
+            _ => return Err("its tag is not a version".to_owned()),
         }
         if let Some(written) = &pin.digest {
-            let digest = digest
-                .ok_or("its digest has to move too, and only the registry knows the new one")?;
+            let digest = digest.ok_or(
+                "its digest must be updated too, and the new digest is only available from \
+                     the registry",
+            )?;
             texts.push((written, digest.to_owned()));
         }
         let edits = texts
@@ -107,9 +112,9 @@ fn edit(repository: &Repository, written: &Written, text: &str) -> Result<Edit, 
     }
     let text = match spot::source(&repository.sources, at) == written.text {
         true => text,
-        false => text
-            .strip_prefix('v')
-            .ok_or("the new tag has no `v`, which is written apart from the version")?,
+        false => text.strip_prefix('v').ok_or(
+            "the `v` prefix is written separately from the version, but the new tag has no `v`",
+        )?,
     };
     let text = text.to_owned();
     Ok(Edit { at, text })

@@ -62,7 +62,7 @@ impl Fetched {
             Wanted::Range(range, filter) => {
                 if let Some(filter) = filter {
                     let filter = Regex::new(filter).map_err(|_| Error::Invalid {
-                        problem: "`semverFilter` is no regular expression".to_owned(),
+                        problem: "`semverFilter` is not a valid regular expression".to_owned(),
                     })?;
                     self.listed.retain(|one| filter.is_match(&one.tag));
                 }

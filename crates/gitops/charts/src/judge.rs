@@ -143,7 +143,7 @@ fn remarks(pin: &Pin<'_>, fetched: &Fetched) -> Vec<Finding> {
     match (&pin.wanted, &fetched.current) {
         (Wanted::Exact(told), Some(current)) if told != current => {
             let message = format!(
-                "the tag says {told}, but the digest is that of {current}, and Flux goes by the digest"
+                "the tag is {told}, but the digest belongs to {current}, and Flux uses the digest"
             );
             findings.push(Finding::new(Warning, Topic::Pin, message));
         }
@@ -158,8 +158,10 @@ fn remarks(pin: &Pin<'_>, fetched: &Fetched) -> Vec<Finding> {
             } else {
                 &outside
             };
-            let message =
-                format!("the range {range} resolves to {current} today; outside of it: {outside}");
+            let message = format!(
+                "the range {range} currently resolves to {current}; outside the range: \
+                     {outside}"
+            );
             findings.push(Finding::new(Info, Topic::Pin, message));
         }
         _ => {}
@@ -167,7 +169,7 @@ fn remarks(pin: &Pin<'_>, fetched: &Fetched) -> Vec<Finding> {
     let loose = pin.releases.iter().filter(|release| !release.is_applied);
     findings.extend(loose.map(|release| {
         let message = format!(
-            "no Kustomization applies {}: it is judged as it is written",
+            "no Kustomization applies {}, so it is checked as written",
             release.name()
         );
         Finding::new(Info, Topic::Pin, message)

@@ -175,7 +175,8 @@ impl<'a> Reader<'_, 'a> {
         let (kind, namespace, name) = (&*source.kind, &source.namespace, &source.name);
         if !kinds.contains(&kind) {
             return Err(format!(
-                "its chart comes from the {kind} {name}, which has no versions to choose from"
+                "its chart comes from the {kind} {name}, which has no chart versions to choose \
+                 from"
             ));
         }
         cluster::find(self.graph, (SOURCE_GROUP, kind), namespace, name)
@@ -199,7 +200,7 @@ impl<'a> Reader<'_, 'a> {
         let url = self
             .text(origin, "url")?
             .ok_or("its HelmRepository has no `url`")?;
-        let chart = self.text(spec, "chart")?.ok_or("it names no chart")?;
+        let chart = self.text(spec, "chart")?.ok_or("it specifies no chart")?;
         let source = match url.trim_end_matches('/') {
             url if url.starts_with("oci://") => Source::Oci {
                 url: format!("{url}/{chart}"),
@@ -290,13 +291,13 @@ impl<'a> Reader<'_, 'a> {
         let written = spot::source(&self.repository.sources, field.at);
         let is_indirect = !written.contains(text);
         if is_indirect && self.secrets.iter().any(|secret| text.contains(secret)) {
-            Err(format!("its `{key}` has a value of a Secret"))
+            Err(format!("its `{key}` contains a value from a Secret"))
         } else if field.is_unknown() {
             Err(format!(
-                "its `{key}` has a variable whose value is encrypted, or not in the repository"
+                "its `{key}` uses a variable whose value is encrypted or not in the repository"
             ))
         } else if text.is_empty() && written.contains("${") {
-            Err(format!("its `{key}` has a variable that is not defined"))
+            Err(format!("its `{key}` uses an undefined variable"))
         } else {
             Ok(Some(text).filter(|text| !text.is_empty()))
         }

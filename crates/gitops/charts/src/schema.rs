@@ -55,7 +55,7 @@ impl Validation {
 
     fn add(&mut self, chart: &str, schema: &Value, path: &[String], values: &Value) {
         let Some((validator, is_whole)) = compile(schema) else {
-            let part = format!("the schema of {chart}, which is not a valid one");
+            let part = format!("the schema of {chart}, which is invalid");
             return self.unchecked.push(part);
         };
         if !is_whole {
@@ -74,7 +74,7 @@ impl fmt::Display for Violation {
         match &self.problem {
             Problem::Forbidden => write!(formatter, "the schema does not allow {name}"),
             Problem::Missing => write!(formatter, "the schema requires {name}"),
-            Problem::Other(problem) => write!(formatter, "the schema refuses {name}: {problem}"),
+            Problem::Other(problem) => write!(formatter, "the schema rejects {name}: {problem}"),
         }
     }
 }
@@ -156,7 +156,7 @@ fn explain(error: &ValidationError<'_>, base: &[String], is_whole: bool) -> Vec<
             let mut meant = forms.into_iter().filter(is_meant);
             match (meant.next(), meant.next()) {
                 (Some(form), None) => form,
-                _ => here("it has none of the forms that are allowed".to_owned()),
+                _ => here("it matches none of the allowed forms".to_owned()),
             }
         }
         _ if error.instance().is_string() && has_unknown(error.instance()) => Vec::new(),

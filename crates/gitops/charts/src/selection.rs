@@ -7,7 +7,7 @@ use crate::pins::{Pin, Unjudged};
 
 /// No HelmRelease and no chart has a name.
 #[derive(Debug, thiserror::Error)]
-#[error("there is no HelmRelease or chart {name:?}; the nearest are {}", .nearest.join(", "))]
+#[error("there is no HelmRelease or chart {name:?}; closest matches: {}", .nearest.join(", "))]
 pub struct UnknownApp {
     name: String,
     nearest: Vec<String>,

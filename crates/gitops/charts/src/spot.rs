@@ -78,9 +78,9 @@ fn spot(
     match (found, by) {
         (Some(at), by) => Ok(Spot { at, by }),
         (None, Some(by)) => Err(format!(
-            "it comes from {by}, and is not written there in one piece"
+            "it comes from {by}, where it is not written as a single literal"
         )),
-        (None, None) => Err("it is not written once and in one piece".to_owned()),
+        (None, None) => Err("it is not written exactly once as a single literal".to_owned()),
     }
 }
 

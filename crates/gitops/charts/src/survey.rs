@@ -45,13 +45,13 @@ pub struct Survey<'a> {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The repository has nothing to compare.
-    #[error("there is no HelmRelease below {0}")]
+    #[error("there is no HelmRelease under {0}")]
     NoRelease(String),
     /// An app does not exist.
     #[error(transparent)]
     UnknownApp(#[from] UnknownApp),
     /// One of these two, while parts of the repository cannot be read.
-    #[error("{0}; it may be hidden by errors in {1}, which `nico check` shows")]
+    #[error("{0}; it may be hidden by errors in {1}, which `nico check` reports")]
     Hidden(Box<Error>, String),
     /// The files cannot be edited.
     #[error(transparent)]

@@ -30,7 +30,7 @@ impl Report {
         parts.extend(told.map(|pin| details(pin, width)));
         parts.push(self.failures(width));
         if !self.not_judged.is_empty() {
-            let mut lines = vec![line(Tone::Strong, "Not judged")];
+            let mut lines = vec![line(Tone::Strong, "Not checked")];
             for one in &self.not_judged {
                 lines.extend(paragraph(
                     "  ",
@@ -104,30 +104,29 @@ impl Report {
         if !self.unread.is_empty() {
             let unread = some_of(&Vec::from_iter(self.unread.iter().cloned()));
             hint(&format!(
-                "Pins or values may be missing, for `nico check` finds errors in {unread}."
+                "Pins or values may be missing, because `nico check` finds errors in {unread}."
             ));
         }
         if proposed > 0 {
             hint(&match &self.kubernetes {
                 Some(kubernetes) => format!(
-                    "Held against Kubernetes {kubernetes}, from {}.",
+                    "Checked against Kubernetes {kubernetes}, from {}.",
                     kubernetes.origin
                 ),
-                None => {
-                    "The version of Kubernetes is not known: give --kubernetes-version.".to_owned()
-                }
+                None => "The Kubernetes version is unknown; pass --kubernetes-version.".to_owned(),
             });
             if !self.has_helm {
                 hint(
-                    "There is no `helm` on the path, so nothing was rendered: \
-                        templates that fail and changes of objects were not looked at, \
-                        and images and CRDs only as far as the files tell.",
+                    "`helm` is not in the PATH, so nothing was rendered: failing templates and \
+                     changes to objects were not checked, and images and CRDs were checked only \
+                     from the chart's files.",
                 );
             }
         }
         if further > 0 {
             hint(
-                "A major, and a minor before 1.0.0, is compared only when named: `nico charts APP --to major`.",
+                "Major upgrades, and minor upgrades before 1.0.0, are compared only on request: \
+                 `nico charts APP --to major`.",
             );
         }
         tree::list("", &sentences, width)
@@ -190,7 +189,7 @@ fn verdict(pin: &Judged) -> Span {
         Some(failure) => (Tone::Bad, failure.kind.to_owned()),
         None if errors > 0 => (Tone::Bad, count(errors, "error")),
         None if warnings > 0 => (Tone::Busy, count(warnings, "warning")),
-        None if pin.proposed.is_some() => (Tone::Good, "no break found".to_owned()),
+        None if pin.proposed.is_some() => (Tone::Good, "no breakage found".to_owned()),
         None if is_newest(pin) => (Tone::Faint, "up to date".to_owned()),
         None => (Tone::Faint, "not proposed".to_owned()),
     };
@@ -242,7 +241,7 @@ fn entry(finding: &Finding, width: usize) -> Vec<Line> {
         releases => format!("{}: ", some_of(releases)),
     };
     let start = if finding.topic == Topic::Unchecked {
-        "not looked at: "
+        "not checked: "
     } else {
         ""
     };

@@ -56,7 +56,7 @@ impl Values {
                     targeted.push((path, value, entry.at));
                     Ok(())
                 }
-                (_, None) => Err("its `targetPath` leads into a list".to_owned()),
+                (_, None) => Err("its `targetPath` points into a list".to_owned()),
                 (Some(data), _) => values.add_text(repository, key, data),
                 _ if kind == "Secret" => Err("Secrets are not read".to_owned()),
                 _ => Err("it is not in the repository".to_owned()),

@@ -28,9 +28,9 @@ impl FromStr for Target {
             "patch" => Ok(Self::Patch),
             "minor" => Ok(Self::Minor),
             "major" => Ok(Self::Major),
-            _ => Version::parse(text).map(Self::Version).map_err(|_| {
-                "allowed are patch, minor, major, and a version such as 1.2.3".to_owned()
-            }),
+            _ => Version::parse(text)
+                .map(Self::Version)
+                .map_err(|_| "expected patch, minor, major, or a version such as 1.2.3".to_owned()),
         }
     }
 }

@@ -19,17 +19,18 @@ use crate::report::Judged;
 pub enum WriteError {
     /// The edits would not have the intended effect.
     #[error(
-        "nothing was written: the edits would give {0} another version than the intended one; edit its pin by hand"
+        "nothing was written: the edits would give {0} a different version than intended; edit \
+         its pin manually"
     )]
     Surprise(String),
     /// Somebody else has edited a file.
-    #[error("nothing was written: {0} has changed meanwhile; run the command again")]
+    #[error("nothing was written: {0} was modified in the meantime; run the command again")]
     Changed(String),
     /// A new file cannot be made.
-    #[error("nothing was written: cannot write beside {0}")]
+    #[error("nothing was written: cannot create a temporary file next to {0}")]
     Prepare(String, #[source] io::Error),
     /// A new file cannot take the place of the old one.
-    #[error("cannot replace {0}, and others may be written already: see `git status`")]
+    #[error("cannot replace {0}, and other files may already have been written; see `git status`")]
     Replace(String, #[source] io::Error),
 }
 
@@ -46,7 +47,7 @@ pub(crate) fn write(
 ) -> Result<(), WriteError> {
     for (_, judged, planned) in &mut candidates {
         if judged.count(Error) > 0 && !despite_errors && planned.is_ok() {
-            *planned = Err("it has errors; mend them, or give --force".to_owned());
+            *planned = Err("it has errors; fix them, or pass --force".to_owned());
         }
     }
     while let Some((number, why)) = conflict(pins, &candidates) {
@@ -90,7 +91,10 @@ pub(crate) fn write(
                     judged.add(Finding::new(
                         Info,
                         Topic::Write,
-                        format!("the pin is {by}: all that uses it moves too"),
+                        format!(
+                            "the version is pinned by {by}, so everything else that uses it is \
+                             updated too"
+                        ),
                     ));
                 }
             }
@@ -121,7 +125,9 @@ fn conflict(pins: &[Pin<'_>], candidates: &[Candidate<'_>]) -> Option<(usize, St
             let other = other.releases.first()?.name();
             Some((
                 number,
-                format!("the same text pins {other}, which does not go to that version now"),
+                format!(
+                    "the same value also pins {other}, which is not being updated to that version"
+                ),
             ))
         })
 }

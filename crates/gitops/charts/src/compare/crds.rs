@@ -43,7 +43,8 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
         .and_then(Node::text);
     let policy = policy.unwrap_or("Skip");
     let skipped = format!(
-        ", but `upgrade.crds` is {policy}, so that the cluster stays as it is; set CreateReplace"
+        ", but `upgrade.crds` is {policy}, so the cluster will not be updated; set it to \
+         CreateReplace"
     );
     let mut findings = Vec::new();
     // Definitions with the same fate share a finding.
@@ -61,14 +62,13 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
                 let severity = if objects.is_some() { Error } else { Warning };
                 (
                     severity,
-                    "no longer in the templates, \
-                    so that Helm deletes the definition and all its objects"
+                    "removed from the templates, so Helm will delete the CRD and all its objects"
                         .to_owned(),
                 )
             }
             (_, None) => (
                 Info,
-                "no longer in the chart, and left in the cluster".to_owned(),
+                "removed from the chart, but left in the cluster".to_owned(),
             ),
             (None, _) if is_applied => (Info, "new".to_owned()),
             (None, _) => (Warning, format!("new{skipped}")),
@@ -78,7 +78,7 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
                     _ if essence(&before.object["spec"]) == essence(&after.object["spec"]) => {
                         continue;
                     }
-                    true => (Info, "changed, and applied by the upgrade".to_owned()),
+                    true => (Info, "changed; the upgrade applies the change".to_owned()),
                     false => (Warning, format!("changed{skipped}")),
                 }
             }
@@ -93,7 +93,7 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
     unread.dedup();
     if !unread.is_empty() {
         findings.push(Finding::unchecked(format!(
-            "the definitions in {}",
+            "the CRDs in {}",
             some_of(&unread)
         )));
     }
@@ -145,7 +145,7 @@ fn unserved(
             .map(|object| object.display_name().to_string())
             .collect();
         if !names.is_empty() {
-            message += &format!("; written in {version}: {}", some_of(&names));
+            message += &format!("; still using {version}: {}", some_of(&names));
         }
         let severity = if is_applied && !users.is_empty() {
             Error

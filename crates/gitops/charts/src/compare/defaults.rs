@@ -27,19 +27,23 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
             .is_some_and(|ours| !ours.is_object());
         let name = tree::name(&path);
         let change = format!(
-            "the default of {name} goes from {} to {}",
+            "the default of {name} changes from {} to {}",
             shown(old),
             shown(new)
         );
         let (severity, message) = match (tree::get(ours, &path), nearest) {
             _ if is_replaced || comparison.is_off(&path) => continue,
-            (Some(ours), _) if ours == new => {
-                (Severity::Info, format!("{change}, which is what we set"))
-            }
-            (Some(_), _) => (Severity::Info, format!("{change}; our value stays")),
+            (Some(ours), _) if ours == new => (
+                Severity::Info,
+                format!("{change}, which is the value you set"),
+            ),
+            (Some(_), _) => (Severity::Info, format!("{change}; your value overrides it")),
             (None, Some(above)) => (
                 Severity::Warning,
-                format!("{change}, beneath our {}", tree::name(above)),
+                format!(
+                    "{change}, inside {}, which you customize",
+                    tree::name(above)
+                ),
             ),
             (None, None) => {
                 others.push(format!("{name} ({} → {})", shown(old), shown(new)));
@@ -51,7 +55,7 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
     }
     if !others.is_empty() {
         let message = format!(
-            "{} changed where we set nothing: {}",
+            "{} that you do not override changed: {}",
             count(others.len(), "default"),
             some_of(&others)
         );

@@ -142,7 +142,8 @@ fn lagging(comparison: &Comparison<'_>) -> Vec<Finding> {
                 };
                 let key = tree::name(&path);
                 let message = format!(
-                    "our {key} keeps {our_name} at {ours}, while the chart goes from {old} to {new}"
+                    "your {key} keeps {our_name} at {ours}, while the chart moves from {old} to \
+                     {new}"
                 );
                 Finding::new(Severity::Warning, Topic::Image, message)
                     .at(comparison.ours.place(&path))

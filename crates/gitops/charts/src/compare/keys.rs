@@ -53,16 +53,19 @@ fn verdict(
     use Knowledge::{Free, Named, Possible, Unknown};
     let (severity, text) = match (old, new) {
         (Named, Unknown | Possible) if is_default(ours, &defaults[0], path) => {
-            (Info, "is gone; we set it to its old default")
+            (Info, "was removed; you set it to its old default")
         }
-        (Named | Free, Unknown) => (Error, "is gone, and Helm will ignore our value"),
+        (Named | Free, Unknown) => (Error, "was removed, and Helm will ignore your value"),
         (Named, Possible) if tree::get(&defaults[0], path).is_some() => (
             Warning,
-            "is no longer named by the chart, which may ignore our value",
+            "is no longer mentioned by the chart, which may ignore your value",
         ),
         (Unknown | Possible, Unknown) => (Info, "is unknown to both versions"),
         (Unknown, Named) => {
-            return Some((Info, "was ignored so far, and now takes effect".to_owned()));
+            return Some((
+                Info,
+                "was ignored until now, and will take effect".to_owned(),
+            ));
         }
         (_, Named) => return reshaped(path, ours, defaults),
         (_, Free | Possible) => return None,
@@ -108,7 +111,7 @@ fn unread_in_items(
     })?;
     Some((
         Warning,
-        format!("has items with `{key}`, which the chart no longer names"),
+        format!("has items with `{key}`, which the chart no longer mentions"),
     ))
 }
 
@@ -154,14 +157,14 @@ fn reshaped(path: &[String], ours: &Value, defaults: &[Value; 2]) -> Option<(Sev
         Value::String(text) if text.is_empty() || text.contains("${") => None,
         Value::Object(_) => Some("a mapping"),
         Value::Array(_) => Some("a list"),
-        _ => Some("a single value"),
+        _ => Some("a scalar"),
     };
     let [old, new] = defaults.each_ref().map(|all| shape(tree::get(all, path)?));
     let (old, new) = (old?, new?);
     (shape(ours)? == old && old != new).then(|| {
         (
             Warning,
-            format!("is now {new} in the chart, and ours is {old}"),
+            format!("is now {new} in the chart, but your value is {old}"),
         )
     })
 }

@@ -87,16 +87,16 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Option<Finding> {
         [&comparison.old, &comparison.new].map(|one| one.package.chart.kube_version.as_deref());
     let is_same = old == new;
     let range = new?;
-    let wants = format!("the chart wants Kubernetes {range}");
+    let wants = format!("the chart requires Kubernetes {range}");
     let Some(cluster) = comparison.kubernetes else {
-        let message = format!("`kubeVersion`: {wants}, and the cluster's version is not known");
+        let message = format!("`kubeVersion`: {wants}, but the cluster's version is unknown");
         return (!is_same).then(|| Finding::unchecked(message));
     };
     let (severity, rest) = match cluster.is_in(range) {
         Some(true) => return None,
-        _ if is_same => (Info, ", and the pinned version wants the same"),
+        _ if is_same => (Info, ", and the pinned version has the same requirement"),
         Some(false) => (Error, ""),
-        None => (Warning, ", of which the patch number decides"),
+        None => (Warning, ", so the result depends on the patch version"),
     };
     let message = format!("{wants}; the cluster has {cluster}{rest}");
     Some(Finding::new(severity, Topic::Kubernetes, message))

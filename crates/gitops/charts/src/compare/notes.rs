@@ -67,7 +67,7 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
 
 /// The finding for a chart that its authors have given up.
 pub(crate) fn deprecation(chart: &Chart) -> Option<Finding> {
-    let message = "Chart.yaml says that the chart is deprecated";
+    let message = "Chart.yaml marks the chart as deprecated";
     chart
         .deprecated
         .then(|| Finding::new(Warning, Topic::Note, message))
@@ -121,7 +121,7 @@ fn deprecated_key(comparison: &Comparison<'_>, path: &[String]) -> Option<Findin
                     .iter()
                     .any(|schema| schema["deprecated"] == true)
             };
-            comment.or_else(|| is_marked().then_some("the schema says so"))
+            comment.or_else(|| is_marked().then_some("the schema marks it as deprecated"))
         })
     });
     let why = abridge(new.filter(|_| old.is_none())?.to_owned(), QUOTED);

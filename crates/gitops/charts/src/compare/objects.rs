@@ -42,22 +42,25 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
             Finding::new(
                 Error,
                 Topic::Render,
-                format!("the chart fails with our values: {why}"),
+                format!("the chart fails to render with your values: {why}"),
             )
         }
         Some([Ok(_), Err(why)]) => {
-            let message =
-                format!("the chart fails with those of our values that are known here: {why}");
+            let message = format!(
+                "the chart fails to render with the part of your values that could be read: \
+                     {why}"
+            );
             Finding::new(Warning, Topic::Render, message)
         }
         Some([Err(old), Err(new)]) if without_numbers(old) != without_numbers(new) => {
             let message = format!(
-                "both versions fail with our values, and the new one in another way: {new}"
+                "both versions fail to render with your values, the new one with a different \
+                 error: {new}"
             );
             Finding::new(Warning, Topic::Render, message)
         }
         Some([Err(why), _]) => Finding::unchecked(format!(
-            "the objects, for the pinned version fails here: {why}"
+            "the rendered objects, because the pinned version fails to render here: {why}"
         )),
     };
     vec![finding]
@@ -95,8 +98,8 @@ fn changes(old: &[Object], new: &[Object]) -> Vec<Finding> {
         .filter(is_plain)
         .filter(|after| old.iter().all(|before| before.id() != after.id()));
     for (verb, names) in [
-        ("no longer makes", gone),
-        ("also makes", added.map(name).collect()),
+        ("no longer creates", gone),
+        ("now also creates", added.map(name).collect()),
     ] {
         if !names.is_empty() {
             findings.push(Finding::new(
@@ -121,13 +124,16 @@ fn loss(object: &Object) -> Option<Finding> {
         .is_some_and(|claims| !claims.items().is_empty());
     let (severity, fate) = match object.kind() {
         "PersistentVolumeClaim" if is_deleted => {
-            (Error, "Helm deletes it, and its data may go with it")
+            (Error, "Helm will delete it, and its data may be lost")
         }
-        "Namespace" if is_deleted => (Error, "Helm deletes it, and all that is in it"),
-        "StatefulSet" if has_claims => (Warning, "one of another name starts with empty volumes"),
+        "Namespace" if is_deleted => (Error, "Helm will delete it and everything in it"),
+        "StatefulSet" if has_claims => (
+            Warning,
+            "a StatefulSet with another name starts with empty volumes",
+        ),
         _ => return None,
     };
-    let message = format!("{} is no longer made: {fate}", name(object));
+    let message = format!("{} is no longer created: {fate}", name(object));
     Some(Finding::new(severity, Topic::Render, message))
 }
 
@@ -144,7 +150,7 @@ fn refusals(before: &Object, after: &Object) -> Vec<Finding> {
     });
     let findings = changed.map(|(.., field)| {
         let message = format!(
-            "`{field}` of {} changes, which Kubernetes refuses{rest}",
+            "`{field}` of {} changes, which Kubernetes rejects{rest}",
             name(before)
         );
         Finding::new(severity, Topic::Render, message)

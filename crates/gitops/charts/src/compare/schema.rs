@@ -27,13 +27,16 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> (Vec<Finding>, Vec<Path>) 
             message += &keys::hint(path, &defaults);
         }
         let (severity, remark) = if old.contains(violation) {
-            (Severity::Info, " (as that of the pinned version does)")
+            (Severity::Info, " (the same as with the pinned version)")
         } else if is_off {
-            (Severity::Info, " (`disableSchemaValidation` lets it pass)")
+            (
+                Severity::Info,
+                " (ignored because of `disableSchemaValidation`)",
+            )
         } else if violation.problem == Problem::Missing && !comparison.ours.unread.is_empty() {
             (
                 Severity::Warning,
-                ", unless it is among the values that were not read",
+                ", unless it is among the values that could not be read",
             )
         } else {
             (Severity::Error, "")

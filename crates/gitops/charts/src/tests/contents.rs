@@ -12,14 +12,19 @@ fn kube_version_is_held_against_the_cluster() {
             "",
             "",
             &wants(">=1.34.0-0"),
-            &["error 0 the chart wants Kubernetes >=1.34.0-0; the cluster has 1.33"],
+            &["error 0 the chart requires Kubernetes >=1.34.0-0; the cluster has 1.33"],
         ),
-        ("", "", &wants(">=1.33.2"), &["warning 0 the chart wants"]),
+        (
+            "",
+            "",
+            &wants(">=1.33.2"),
+            &["warning 0 the chart requires"],
+        ),
         (
             "",
             &wants("<1.30"),
             &wants("<1.30"),
-            &["info 0 the chart wants"],
+            &["info 0 the chart requires"],
         ),
     ]);
 }
@@ -64,7 +69,7 @@ fn definitions_are_judged_by_what_an_upgrade_does_with_them() {
             replace,
             &plain(beta),
             &plain(both),
-            &["info 0 games: changed, and applied"],
+            &["info 0 games: changed; the upgrade applies"],
         ),
         (
             "",
@@ -77,7 +82,7 @@ fn definitions_are_judged_by_what_an_upgrade_does_with_them() {
             &plain(both),
             &plain("{name: v1beta1, served: false}, {name: v1}"),
             &[
-                "error 6 games no longer serves v1beta1, only v1; written in v1beta1: Game web/chess",
+                "error 6 games no longer serves v1beta1, only v1; still using v1beta1: Game web/chess",
                 "info 0 games: changed",
             ],
         ),
@@ -94,25 +99,25 @@ fn definitions_are_judged_by_what_an_upgrade_does_with_them() {
             "",
             &plain(beta),
             "",
-            &["info 0 games: no longer in the chart, and left"],
+            &["info 0 games: removed from the chart, but left"],
         ),
         (
             "",
             &crd("templates/a.yaml", labels, beta),
             &crd("templates/a.yaml", labels, both),
-            &["info 0 games: changed, and applied"],
+            &["info 0 games: changed; the upgrade applies"],
         ),
         (
             "",
             &crd("templates/a.yaml", labels, beta),
             "",
-            &["warning 0 games: no longer in the templates"],
+            &["warning 0 games: removed from the templates"],
         ),
         (
             "",
             &crd("rendered", "", beta),
             &(plain(beta) + "\n== rendered"),
-            &["error 0 games: no longer in the templates"],
+            &["error 0 games: removed from the templates"],
         ),
         (
             "",
@@ -122,7 +127,7 @@ fn definitions_are_judged_by_what_an_upgrade_does_with_them() {
                 beta,
             ),
             "\n== rendered",
-            &["info 0 games: no longer in the chart"],
+            &["info 0 games: removed from the chart"],
         ),
     ]);
 }
@@ -148,14 +153,14 @@ fn images_are_named_and_a_tag_of_ours_that_lags_is_a_warning() {
             old,
             new,
             &[
-                "warning 6 our `image.tag` keeps a.example/app at 3.0.5, while the chart goes from 3.0.0 to 3.1.0",
+                "warning 6 your `image.tag` keeps a.example/app at 3.0.5, while the chart moves from 3.0.0 to 3.1.0",
             ],
         ),
         (
             "values: {image: {tag: '${PLAIN}'}}",
             old,
             new,
-            &["warning 6 our `image.tag` keeps a.example/app at (secret), while"],
+            &["warning 6 your `image.tag` keeps a.example/app at (secret), while"],
         ),
         ("values: {image: {tag: 3.2.0}}", old, new, &[]),
         (
@@ -198,22 +203,22 @@ fn rendered_objects_show_what_values_cannot() {
             &objects("PersistentVolumeClaim", "{}"),
             &objects("Service", "{}"),
             &[
-                "error 0 PersistentVolumeClaim a is no longer made",
-                "info 0 the chart also makes Service a",
+                "error 0 PersistentVolumeClaim a is no longer created",
+                "info 0 the chart now also creates Service a",
             ],
         ),
         (
             "values: {a: '${PLAIN}'}",
             web,
             fails,
-            &["error 0 the chart fails with our values: (secret) is short"],
+            &["error 0 the chart fails to render with your values: (secret) is short"],
         ),
         (
             "valuesFrom: [{kind: Secret, name: s}]",
             web,
             fails,
             &[
-                "warning 0 the chart fails with those",
+                "warning 0 the chart fails to render with the part",
                 "info 0 the values of",
             ],
         ),
@@ -221,7 +226,7 @@ fn rendered_objects_show_what_values_cannot() {
             "",
             fails,
             fails,
-            &["info 0 the objects, for the pinned version fails"],
+            &["info 0 the rendered objects, because the pinned version fails"],
         ),
     ]);
 }
@@ -242,7 +247,7 @@ fn only_the_notes_between_the_two_versions_are_quoted() {
             ours,
             plain,
             &with("Chart.yaml\ndeprecated: true"),
-            &["warning 0 Chart.yaml says"],
+            &["warning 0 Chart.yaml marks"],
         ),
         (
             ours,

@@ -137,24 +137,24 @@ fn a_pin_is_edited_where_it_is_written() {
 #[test]
 fn a_pin_that_cannot_move_says_why() {
     for (text, expected) in [
-        (classic("", "1.x"), "a range"),
-        (classic("", "'1.0'"), "a range"),
+        (classic("", "1.x"), "version ranges"),
+        (classic("", "'1.0'"), "version ranges"),
         (classic("", "soon"), "`soon` is no range"),
         (
             classic("", "${SEALED}"),
-            "its `version` has a variable whose value is encrypted",
+            "its `version` uses a variable whose value is encrypted",
         ),
         (
             classic("", "${PLAIN}"),
-            "its `version` has a value of a Secret",
+            "its `version` contains a value from a Secret",
         ),
         (
             classic("", "${NOWHERE}"),
-            "its `version` has a variable that is not defined",
+            "its `version` uses an undefined variable",
         ),
         (
             classic("", "${PINNED}-rc"),
-            "it comes from the variable PINNED, and is not written there",
+            "it comes from the variable PINNED, where it is not written",
         ),
         (
             classic("", "1.0.0").replace("kind: HelmRepository,", "kind: Bucket,"),
@@ -164,8 +164,8 @@ fn a_pin_that_cannot_move_says_why() {
             classic("", "1.0.0").replace("{name: charts}", "{name: other}"),
             "its HelmRepository charts is not in",
         ),
-        (oci("{tag: latest}"), "its tag is no version"),
-        (oci("{tag: 1.0.0, semver: ^1}"), "a range"),
+        (oci("{tag: latest}"), "its tag is not a version"),
+        (oci("{tag: 1.0.0, semver: ^1}"), "version ranges"),
     ] {
         let found = moved(&[("apps/app.yaml", &text)]);
         assert!(found.starts_with(expected), "{text}: {found}");
@@ -216,7 +216,7 @@ fn releases_with_one_source_share_a_pin_under_each_of_their_names() {
     }
     let error = chosen("plexx").unwrap_err().to_string();
     assert!(
-        error.ends_with("the nearest are web/plex, web/app"),
+        error.ends_with("closest matches: web/plex, web/app"),
         "{error}"
     );
     assert!(chosen("other/plex").is_err());
