@@ -23,7 +23,7 @@ pub enum CommandError {
         source: std::io::Error,
     },
     /// The program ended with something else than success.
-    #[error("`{command}` ended with {status}: {message}")]
+    #[error("`{command}` failed with {status}: {message}")]
     Failed {
         /// What was run.
         command: String,

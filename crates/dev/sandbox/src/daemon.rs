@@ -67,7 +67,7 @@ impl Daemon {
     pub(crate) fn stop(mut self) {
         state::kill("TERM", &[self.pid()]);
         if wait_for(STOP_DEADLINE, || (!self.is_running()).then_some(())).is_none() {
-            tracing::warn!(log = %self.log.display(), "the program did not end when asked to");
+            tracing::warn!(log = %self.log.display(), "the process did not stop when asked to");
         }
     }
 }
@@ -77,7 +77,7 @@ impl Drop for Daemon {
         if self.is_running()
             && let Err(error) = self.child.kill().and_then(|()| self.child.wait())
         {
-            tracing::warn!(%error, pid = self.pid(), "cannot kill");
+            tracing::warn!(%error, pid = self.pid(), "cannot kill the process");
         }
     }
 }

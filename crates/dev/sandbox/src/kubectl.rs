@@ -19,7 +19,7 @@ pub enum KubectlError {
         source: std::io::Error,
     },
     /// It ended with something else than success.
-    #[error("`kubectl {arguments}` ended with {status}: {message}")]
+    #[error("`kubectl {arguments}` failed with {status}: {message}")]
     Failed {
         /// Its arguments.
         arguments: String,

@@ -75,7 +75,7 @@ pub async fn serve(listener: TcpListener, servers: &[SocketAddr]) -> io::Result<
         let candidates = candidates(&backends, turn);
         tasks.spawn(async move {
             if let Err(error) = forward(client, &candidates).await {
-                tracing::debug!(%error, "a forwarded connection broke");
+                tracing::debug!(%error, "a forwarded connection was lost");
             }
         });
         while tasks.try_join_next().is_some() {}

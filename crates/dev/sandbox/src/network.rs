@@ -14,13 +14,13 @@ use crate::state::{self, StateError};
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
     /// `ip` failed.
-    #[error("cannot make the network of the sandbox")]
+    #[error("cannot create the sandbox network")]
     Command(#[from] CommandError),
     /// The lock that sandboxes share cannot be taken.
     #[error(transparent)]
     State(#[from] StateError),
     /// Every subnet is taken.
-    #[error("no free subnet in 10.77.0.0/16: every 10.77.N.0/24 is in an address or a route")]
+    #[error("no free subnet in 10.77.0.0/16: every 10.77.N.0/24 is used by an address or a route")]
     NoFreeSubnet,
 }
 

@@ -82,7 +82,7 @@ pub async fn of_the_api(client: &Client) -> Result<Vec<Finding>, kube::Error> {
                 .map(ResourceExt::name_any)
                 .filter(|name| OF_A_CLUSTER.iter().any(|suffix| name.ends_with(suffix)))
                 .collect(),
-            "no Secret of the cluster",
+            "no cluster Secret",
         ),
         names(
             machines
@@ -118,18 +118,20 @@ pub fn of_the_hosts(hosts: &[Host]) -> Result<Vec<Finding>, HostError> {
     };
     Ok(vec![
         Finding {
-            claim: "no process on any host but systemd and the SSH server",
+            claim: "no process on any host except systemd and the SSH server",
             found: programs,
         },
-        ask("no file of the cluster on any host", FILES, |_| true)?,
+        ask("no cluster files on any host", FILES, |_| true)?,
         ask(
-            "no interface, mount or rule of the cluster on any host",
+            "no cluster interfaces, mounts or firewall rules on any host",
             TRACES,
             |_| true,
         )?,
-        ask("every host runs the system `minimal`", SYSTEM, |path| {
-            !path.ends_with("-nixos-system-minimal-sandbox")
-        })?,
+        ask(
+            "every host runs the reset configuration (`minimal`)",
+            SYSTEM,
+            |path| !path.ends_with("-nixos-system-minimal-sandbox"),
+        )?,
     ])
 }
 

@@ -30,7 +30,7 @@ pub enum SandboxError {
     #[error(transparent)]
     Containers(#[from] ContainersError),
     /// The key pair with which hosts are reached.
-    #[error("cannot make a key pair for SSH")]
+    #[error("cannot generate an SSH key pair")]
     Key(#[from] ssh_key::Error),
 }
 
@@ -216,7 +216,7 @@ struct Removal {
 impl Drop for Removal {
     fn drop(&mut self) {
         if let Err(error) = state::remove(&self.id) {
-            tracing::error!(sandbox = self.id, %error, "something of the sandbox remains; `nico sandbox clean` tries again");
+            tracing::error!(sandbox = self.id, %error, "cannot remove the sandbox completely; run `nico sandbox clean` to try again");
         }
     }
 }

@@ -32,7 +32,7 @@ pub enum StateError {
     #[error(transparent)]
     Command(#[from] CommandError),
     /// A process of the sandbox does not end.
-    #[error("processes {0:?} of the sandbox do not end, though they were killed")]
+    #[error("sandbox processes {0:?} are still running after being killed")]
     Unkillable(Vec<u32>),
     /// There is nothing to make control groups in.
     #[error("cgroup2 is not mounted on this machine, and a host with systemd needs it")]
@@ -248,7 +248,7 @@ pub(crate) fn kill(signal: &str, pids: &[u32]) {
         // That of the shell, for the program is not in every Debian.
         let sent = command::run("sh", &["-c", &format!("kill -s {signal} {pid}")]);
         if let Err(error) = sent {
-            tracing::debug!(pid, signal, %error, "the process was gone already");
+            tracing::debug!(pid, signal, %error, "the process had already exited");
         }
     }
 }

@@ -32,7 +32,7 @@ pub const FOR_CLUSTERS: &[(&str, &str)] = &[
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MissingTools {
     /// Namespaces cannot be made by anybody else.
-    #[error("a sandbox makes network namespaces and mounts, so it must run as root")]
+    #[error("a sandbox creates network namespaces and mounts, so it must run as root")]
     NotRoot,
     /// Programs that are not installed.
     #[error("not installed: {}; on Debian: apt-get install {}", programs.join(", "), packages.join(" "))]

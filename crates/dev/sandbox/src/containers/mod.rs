@@ -39,7 +39,7 @@ const OVERLAY_PROBE: &str = "mount -t tmpfs probe /run && cd /run && mkdir lower
 #[derive(Debug, thiserror::Error)]
 pub enum ContainersError {
     /// A binary is not in the `PATH`.
-    #[error("{binary} is not in the PATH; it is in {origin}")]
+    #[error("{binary} is not in the PATH; install {origin}")]
     Missing {
         /// Its name.
         binary: &'static str,

@@ -70,7 +70,7 @@ pub enum DemoError {
     #[error(transparent)]
     Tools(#[from] MissingTools),
     /// The question was not answered with yes.
-    #[error("nothing was done")]
+    #[error("canceled; nothing was changed")]
     Declined,
     /// Ctrl-C or SIGTERM.
     #[error("interrupted; everything was removed")]
@@ -91,13 +91,13 @@ pub enum DemoError {
     #[error(transparent)]
     Kubectl(#[from] KubectlError),
     /// The API cannot be asked.
-    #[error("cannot ask the Kubernetes API")]
+    #[error("cannot query the Kubernetes API")]
     Api(#[from] kube::Error),
     /// A manifest cannot be written as text.
     #[error("cannot encode a manifest")]
     Encode(#[from] serde_json::Error),
     /// The cluster is there, but its Nodes are not as they should be.
-    #[error("the workload cluster has {ready} Ready Nodes: {nodes}; there should be {wanted}")]
+    #[error("the workload cluster has {ready} Ready Nodes: {nodes}; expected {wanted}")]
     Nodes {
         /// How many are Ready.
         ready: usize,
@@ -116,10 +116,10 @@ pub enum DemoError {
     #[error("{0}")]
     Rollout(String),
     /// Something is left after the deletion.
-    #[error("something is left after the deletion: {0}")]
+    #[error("the deletion left something behind: {0}")]
     Left(String),
     /// A thread of the demo ended in a panic.
-    #[error("a part of the demo ended unexpectedly")]
+    #[error("a demo task stopped unexpectedly")]
     Thread(#[from] task::JoinError),
     /// Signals cannot be handled.
     #[error("cannot wait for Ctrl-C")]
@@ -191,7 +191,7 @@ pub async fn up(options: UpOptions) -> Result<(), DemoError> {
     let mut narrator = Narrator::new(3, shutdown::on_signal(SecondSignal::ChangesNothing)?);
     narrator.is_verbose = true;
     let mut stack = narrator.start(&options.nico, &options.kubernetes).await?;
-    narrator.step("Five machines, free to be used");
+    narrator.step("Five machines, ready to use");
     narrator
         .describe_machines(&stack, &options.kubernetes)
         .await?;
@@ -201,8 +201,8 @@ pub async fn up(options: UpOptions) -> Result<(), DemoError> {
 }
 
 fn is_wanted() -> bool {
-    let question = "This makes six network namespaces, one network interface, control groups and a file \
-                    system in memory,\nand removes them at the end. Go on? [Y/n] ";
+    let question = "This creates six network namespaces, one network interface, cgroups and an in-memory \
+         file system,\nand removes them on exit. Continue? [Y/n] ";
     let mut output = io::stdout().lock();
     let asked = output
         .write_all(question.as_bytes())

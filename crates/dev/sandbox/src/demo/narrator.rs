@@ -122,7 +122,7 @@ impl Narrator {
         let mut snapshot = match snapshot(client).await {
             Ok(snapshot) => snapshot,
             Err(error) => {
-                tracing::debug!(%error, "the view keeps what it has");
+                tracing::debug!(%error, "cannot refresh the view");
                 return;
             }
         };
@@ -170,7 +170,7 @@ impl Narrator {
         let directory = stack.kubectl().directory().to_owned();
         let mut text = vec![
             String::new(),
-            "Everything stays up until Ctrl-C. In another terminal, as root:".to_owned(),
+            "Everything keeps running until Ctrl-C. In another terminal, as root:".to_owned(),
             String::new(),
             format!("  cd {}", directory.display()),
             format!("  export KUBECONFIG={}", stack.kubeconfig().display()),
@@ -208,7 +208,7 @@ impl Narrator {
             match task::block_in_place(|| stack.revive_operator()) {
                 Ok(None) => {}
                 Ok(Some(log)) => {
-                    let text = "The operator ended and was started again; the end of its log:";
+                    let text = "The operator exited and was restarted. The last lines of its log:";
                     self.terminal.line(Style::Bad, text);
                     self.terminal.output(&log);
                 }

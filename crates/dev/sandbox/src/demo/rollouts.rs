@@ -51,8 +51,10 @@ impl Narrator {
             let wait = [KUBECONFIG, "rollout", "status", workload, "--timeout=3m"];
             self.unless_interrupted(kubectl.run(&wait)).await??;
         }
-        self.terminal
-            .done(begun.elapsed(), "two Pods on the workers serve a client");
+        self.terminal.done(
+            begun.elapsed(),
+            "two Pods on the workers are serving a client",
+        );
         Ok(())
     }
 
@@ -61,8 +63,8 @@ impl Narrator {
         stack: &Stack,
         mut settings: Settings,
     ) -> Result<(), DemoError> {
-        let begun =
-            self.step("A good commit: one node after the other, and workers are drained first");
+        let begun = self
+            .step("A good commit: nodes are updated one at a time, and workers are drained first");
         settings.kubelet_flags = vec![MAX_PODS];
         self.terminal.command(&format!(
             "$EDITOR settings.nix    # kubeletFlags = [ \"{MAX_PODS}\" ];"
@@ -76,7 +78,7 @@ impl Narrator {
             "every node runs the commit, and no request failed",
         );
 
-        let begun = self.step("A bad commit: a mistyped flag of the API server");
+        let begun = self.step("A bad commit: a typo in an API server flag");
         // The default would make the audience wait ten minutes for the rollback.
         let timeout = r#"{"spec":{"rollout":{"nodeReadyTimeout":"20s"}}}"#;
         self.routine(&stack.kubectl(), &[&PATCH[..], &[timeout]].concat())
@@ -130,7 +132,7 @@ impl Narrator {
             match tokio::time::timeout(TIMEOUT, recovered).await {
                 Ok(Ok(probes)) => Ok((failed, message, probes.clone())),
                 _ => Err(DemoError::Rollout(format!(
-                    "an API server stays down after: {message}"
+                    "an API server is still down after: {message}"
                 ))),
             }
         };
@@ -231,7 +233,7 @@ async fn outcome(client: &Client, commit: &str) -> Result<Outcome, DemoError> {
         tokio::time::sleep(REFRESH).await;
     }
     Err(DemoError::Rollout(format!(
-        "the rollout did not end within {} s",
+        "the rollout did not finish within {} s",
         TIMEOUT.as_secs()
     )))
 }
@@ -266,15 +268,17 @@ fn containment(
     match (&down[..], &up[..]) {
         ([(down, _)], [(first, of_first), (second, of_second)]) if failed == [down.as_str()] => {
             Ok([
-                format!("the rollout stopped at {down}, which was rolled back and serves again"),
                 format!(
-                    "{first} and {second} served throughout: all {} probes of /readyz passed",
+                    "the rollout stopped at {down}, which was rolled back and is serving again"
+                ),
+                format!(
+                    "{first} and {second} stayed available: all {} /readyz probes passed",
                     of_first.passed + of_second.passed
                 ),
             ])
         }
         _ => Err(format!(
-            "the rollout failed on {failed:?}, and the probes of /readyz were {probes:?}"
+            "the rollout failed on {failed:?}, and the /readyz probes were {probes:?}"
         )),
     }
 }

@@ -54,7 +54,7 @@ impl Narrator {
         );
         self.terminal.line(Style::Plain, "");
         let summary = format!(
-            "From `kubectl apply` to Ready: {:.1} s. The whole run: {:.1} s.",
+            "From `kubectl apply` to Ready: {:.1} s. Total: {:.1} s.",
             ready_after.as_secs_f64(),
             started.elapsed().as_secs_f64()
         );
@@ -88,7 +88,8 @@ impl Narrator {
             .collect();
         self.terminal.output(&format!("sandbox {}", sandbox.id()));
         self.terminal.output(&hosts.join(", "));
-        self.terminal.done(begun.elapsed(), "all answer on port 22");
+        self.terminal
+            .done(begun.elapsed(), "all respond on port 22");
 
         let begun =
             self.step("A management cluster: `nico apiserver` and `nico operator`, two processes");
@@ -122,7 +123,7 @@ impl Narrator {
     ) -> Result<Duration, DemoError> {
         let (client, kubectl) = (stack.client().await?, stack.kubectl());
 
-        let applied = self.step("From Git to a cluster: three control planes and two workers");
+        let applied = self.step("From Git to a cluster: three control plane nodes and two workers");
         self.describe_machines(stack, kubernetes).await?;
         self.form_cluster(stack, "cluster.yaml", applied).await?;
         let ready_after = applied.elapsed();
@@ -146,11 +147,12 @@ impl Narrator {
             return Ok(ready_after);
         }
 
-        self.step("The cluster is deleted, and every machine is freed");
+        self.step("Deleting the cluster releases every machine");
         self.delete_cluster(stack).await?;
 
         if let Kubernetes::Simulated = kubernetes {
-            let applied = self.step("The same machines once more: workers become control planes");
+            let applied =
+                self.step("Reusing the same machines: workers become control plane nodes");
             let path = kubectl.directory().join("exchanged.yaml");
             write(&path, &manifests::exchanged_cluster(stack.sandbox()))?;
             self.form_cluster(stack, "exchanged.yaml", applied).await?;
@@ -158,7 +160,7 @@ impl Narrator {
             self.delete_cluster(stack).await?;
         }
 
-        self.step("Nothing is left");
+        self.step("Checking that nothing is left behind");
         self.prove_that_nothing_is_left(stack, &client).await?;
         Ok(ready_after)
     }
@@ -184,7 +186,8 @@ impl Narrator {
         let delete = ["delete", "kcluster", CLUSTER_NAME, TIMEOUT];
         self.user_with_view(&kubectl, &delete, &client, begun)
             .await?;
-        self.terminal.done(begun.elapsed(), "the cluster is gone");
+        self.terminal
+            .done(begun.elapsed(), "the cluster is deleted");
         Ok(())
     }
 

@@ -128,7 +128,7 @@ impl Terminal {
             .write_all(text.as_bytes())
             .and_then(|()| output.flush())
         {
-            tracing::debug!(%error, "standard output is gone");
+            tracing::debug!(%error, "standard output is closed");
         }
     }
 }

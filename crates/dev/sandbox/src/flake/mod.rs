@@ -47,7 +47,7 @@ pub enum RepositoryError {
     #[error(transparent)]
     State(#[from] StateError),
     /// `git` failed.
-    #[error("cannot commit to the repository of the sandbox")]
+    #[error("cannot commit to the sandbox repository")]
     Git(#[from] CommandError),
 }
 

@@ -60,7 +60,7 @@ pub async fn run(mut context: Context) {
         }
         sleep(BURST).await;
         if let Err(error) = controllers.round(&mut context).await {
-            tracing::warn!(error, "the stand-in for Flux cannot read the cluster");
+            tracing::warn!(error, "the simulated Flux cannot read the cluster");
             context.wake_at(Instant::now() + BACKOFF);
         }
     }

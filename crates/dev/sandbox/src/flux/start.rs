@@ -47,13 +47,13 @@ impl Default for Options {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// These programs are not installed.
-    #[error("the stand-in for Flux runs git, flux, helm and sops; not in the PATH: {}", .0.join(", "))]
+    #[error("the simulated Flux needs git, flux, helm and sops; not in the PATH: {}", .0.join(", "))]
     Programs(Vec<&'static str>),
     /// The options name a chart that there is not.
     #[error("there is no chart {0:?}; choose cilium, flux-operator or flux-instance")]
     Chart(String),
     /// A folder, a server or a client could not be made.
-    #[error("cannot start the stand-in for Flux")]
+    #[error("cannot start the simulated Flux")]
     Parts(#[from] Error),
 }
 

@@ -39,7 +39,7 @@ pub enum HostError {
     #[error(transparent)]
     State(#[from] StateError),
     /// Its key cannot be made.
-    #[error("cannot make the host key of {host}")]
+    #[error("cannot generate the host key of {host}")]
     Key {
         /// The host.
         host: String,
@@ -48,7 +48,8 @@ pub enum HostError {
     },
     /// It does not answer after power on.
     #[error(
-        "{host} did not come up: its SSH server must answer within {seconds} s; its console said: {console}"
+        "{host} did not start: its SSH server did not respond within {seconds} s; console output: \
+         {console}"
     )]
     NotBooted {
         /// The host.
@@ -249,7 +250,7 @@ impl Host {
             tracing::warn!(host = self.options.name, %error, "cannot power off");
         }
         if let Err(error) = control_group::remove(&std::mem::take(&mut self.groups)) {
-            tracing::warn!(host = self.options.name, %error, "something of the host remains");
+            tracing::warn!(host = self.options.name, %error, "cannot clean up the host completely");
         }
     }
 

@@ -66,7 +66,7 @@ pub enum KubeadmError {
     #[error("cannot read the version of {}", .0.display())]
     Version(PathBuf),
     /// The machine has too little memory.
-    #[error("it needs {MEMORY_MIB} MiB of memory, and {0} MiB are available")]
+    #[error("it needs {MEMORY_MIB} MiB of memory, but only {0} MiB are available")]
     Memory(u64),
 }
 

@@ -95,7 +95,7 @@ impl NetmakerServer {
             tokio::select! {
                 ended = axum::serve(listener, router) => {
                     if let Err(error) = ended {
-                        tracing::error!(%error, "the Netmaker stand-in ended");
+                        tracing::error!(%error, "the simulated Netmaker stopped");
                     }
                 }
                 () = stopped.cancelled() => {}

@@ -46,7 +46,7 @@ pub enum StackError {
     #[error(transparent)]
     State(#[from] StateError),
     /// A process does not become ready.
-    #[error("{program} {what}; the end of its log:\n{log}")]
+    #[error("{program} {what}; the last lines of its log:\n{log}")]
     NotReady {
         /// The process.
         program: &'static str,
@@ -56,10 +56,10 @@ pub enum StackError {
         log: String,
     },
     /// The kubeconfig cannot be read.
-    #[error("cannot use the kubeconfig of the sandbox")]
+    #[error("cannot use the sandbox kubeconfig")]
     Kubeconfig(#[from] KubeconfigError),
     /// A client cannot be made.
-    #[error("cannot make a client for the management cluster")]
+    #[error("cannot create a client for the management cluster")]
     Client(#[from] kube::Error),
 }
 
@@ -338,7 +338,7 @@ fn wait_until_ready(
     });
     let what = match ended {
         Some(false) => return Ok(()),
-        Some(true) => "ended",
+        Some(true) => "exited",
         None => "did not become ready in time",
     };
     Err(StackError::NotReady {

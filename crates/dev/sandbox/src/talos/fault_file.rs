@@ -78,14 +78,14 @@ impl Entry {
                 let delay = self
                     .delay
                     .and_then(|it| Duration::try_from_secs_f64(it).ok());
-                Fault::Late(delay.ok_or("late needs a delay, in seconds")?)
+                Fault::Late(delay.ok_or("late requires a delay in seconds")?)
             }
             _ => return self.of_machine(name),
         };
         let call = self.call.as_deref().unwrap_or("*");
         if call != "*" && !apid::is_call(call) {
             return Err(format!(
-                "there is no call {call}; write it as Reboot or Lifecycle.Upgrade"
+                "unknown call {call}; use a name such as Reboot or Lifecycle.Upgrade"
             ));
         }
         let mut rule = FaultRule::new(call, fault).after(self.after);
@@ -105,16 +105,16 @@ impl Entry {
             ("other-secrets", _) => Rule::OtherSecrets,
             _ => {
                 return Err(format!(
-                    "there is no fault {name}; those of calls are silent-before, silent-after, \
-                     broken-before, broken-after and late; those of machines are {}, image-missing, \
-                     power-off and other-secrets",
+                    "unknown fault {name}; the call faults are silent-before, silent-after, \
+                     broken-before, broken-after and late; the machine faults are {}, \
+                     image-missing, power-off and other-secrets",
                     DEFECTS.map(|(name, _)| name).join(", ")
                 ));
             }
         };
         if self.call.is_some() || self.after > 0 {
             return Err(format!(
-                "{name} is a fault of a machine: it takes neither call nor after"
+                "{name} is a machine fault and takes neither `call` nor `after`"
             ));
         }
         Ok(rule)
@@ -206,10 +206,10 @@ mod tests {
     #[test]
     fn a_wrong_rule_is_named_with_its_number_and_its_cause() {
         for (rule, cause) in [
-            ("{fault: slow}", "there is no fault slow"),
-            ("{fault: late}", "needs a delay"),
-            ("{fault: late, delay: -1}", "needs a delay"),
-            ("{fault: silent-after, call: reboot}", "there is no call"),
+            ("{fault: slow}", "unknown fault slow"),
+            ("{fault: late}", "requires a delay"),
+            ("{fault: late, delay: -1}", "requires a delay"),
+            ("{fault: silent-after, call: reboot}", "unknown call"),
             ("{fault: disk-full, call: Reboot}", "takes neither"),
         ] {
             let error = FaultFile::parse(&format!("- fault: etcd-down\n- {rule}")).unwrap_err();

@@ -150,7 +150,7 @@ impl Ports {
                     .serve(stream, address, &configuration)
                     .await
             {
-                tracing::debug!(%error, "a connection to Kubernetes has ended");
+                tracing::debug!(%error, "a connection to Kubernetes was closed");
             }
         }));
     }

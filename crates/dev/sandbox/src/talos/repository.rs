@@ -29,12 +29,13 @@ const LIST: &str = ".nico-sandbox";
 pub enum RepositoryError {
     /// A file is in the way.
     #[error(
-        "{} is there, and is not as a sandbox wrote it; remove it, or choose another directory",
+        "{} exists and was modified or not written by a sandbox; remove it, or choose another \
+         directory",
         .0.display()
     )]
     Foreign(PathBuf),
     /// Another sandbox runs in the folder.
-    #[error("another sandbox runs in {}; end it, or choose another directory", .0.display())]
+    #[error("another sandbox is running in {}; stop it, or choose another directory", .0.display())]
     InUse(PathBuf),
     /// The file system refuses.
     #[error("cannot write {}", path.display())]
@@ -45,7 +46,7 @@ pub enum RepositoryError {
         source: io::Error,
     },
     /// No configurations can be made of it.
-    #[error("cannot make the configurations of the nodes")]
+    #[error("cannot generate the node configurations")]
     Read(#[from] nico_talos_repository::Error),
 }
 

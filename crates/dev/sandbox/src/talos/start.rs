@@ -31,8 +31,8 @@ pub enum StartError {
     Options(String),
     /// The loopback addresses cannot be used.
     #[error(
-        "cannot listen on {address}; the nodes need addresses of 127.0.0.0/8, as Linux has them, \
-         with the ports 50000 and 6443 free"
+        "cannot listen on {address}; the nodes need addresses in 127.0.0.0/8, as on Linux, with \
+         ports 50000 and 6443 free"
     )]
     Listen {
         /// The address.
@@ -44,7 +44,7 @@ pub enum StartError {
     #[error(transparent)]
     Repository(#[from] RepositoryError),
     /// A node does not take the configuration that the repository has for it.
-    #[error("{node} refuses the configuration of the repository: {why}")]
+    #[error("{node} rejects the repository's configuration: {why}")]
     Configuration {
         /// The node.
         node: String,
@@ -118,11 +118,15 @@ fn claim_network() -> Result<(TcpListener, impl Fn(usize) -> Ipv4Addr), StartErr
 fn declare(options: &Options, host: &dyn Fn(usize) -> Ipv4Addr) -> Result<Declaration, String> {
     let talos = Version::of_talos(&options.version).ok_or_else(|| {
         let version = &options.version;
-        format!("Talos {version} is not simulated; choose one from 1.10 to 1.14, as 1.13 or 1.13.4")
+        format!(
+            "Talos {version} is not simulated; choose one from 1.10 to 1.14, such as 1.13 or \
+             1.13.4"
+        )
     })?;
     let kubernetes = match &options.kubernetes {
-        Some(text) => Version::parse(text)
-            .ok_or_else(|| format!("{text} is no version of Kubernetes; write it as 1.35.2"))?,
+        Some(text) => Version::parse(text).ok_or_else(|| {
+            format!("{text} is not a Kubernetes version; use a version such as 1.35.2")
+        })?,
         None => Version {
             minor: talos.kubernetes_minors().end() - 1,
             patch: 4,
@@ -130,12 +134,12 @@ fn declare(options: &Options, host: &dyn Fn(usize) -> Ipv4Addr) -> Result<Declar
     };
     talos.supports(kubernetes)?;
     if !(1..=9).contains(&options.control_planes) || options.workers > 200 {
-        return Err("a sandbox has 1 to 9 control planes, and at most 200 workers".to_owned());
+        return Err("a sandbox has 1 to 9 control plane nodes and at most 200 workers".to_owned());
     }
     let schematic = options.schematic.to_lowercase();
     if schematic.len() != 64 || !schematic.bytes().all(|it| it.is_ascii_hexdigit()) {
         return Err(format!(
-            "{schematic} is no id of a schematic, which has 64 hexadecimal digits"
+            "{schematic} is not a schematic ID; expected 64 hexadecimal digits"
         ));
     }
     let node = |role: &str, first: usize, number: usize| Declared {
@@ -168,7 +172,8 @@ fn world(options: &Options, declaration: &Declaration) -> Result<World, StartErr
     let (schematic, tag) = (&declaration.schematic, declaration.talos.tag());
     let image = format!("factory.talos.dev/metal-installer/{schematic}:{tag}");
     let media = registry.installer(&image);
-    let media = media.ok_or_else(|| StartError::Options(format!("there is no {image}")))?;
+    let media =
+        media.ok_or_else(|| StartError::Options(format!("the image {image} does not exist")))?;
     let machine = |node: &Declared| Machine::new(node.name.clone(), node.address, media.clone());
     let machines = declaration.nodes.iter().map(machine).collect();
     Ok(World::new(
@@ -250,7 +255,7 @@ pub(super) async fn start(directory: &Path, options: &Options) -> Result<Running
     };
     let settled = settled(&running, &kubernetes.api, maintenance);
     let settled = tokio::time::timeout(PATIENCE, settled).await;
-    settled.unwrap_or_else(|_| Err("the nodes do not become ready".into()))?;
+    settled.unwrap_or_else(|_| Err("the nodes did not become ready".into()))?;
     Ok(running)
 }
 

@@ -40,7 +40,7 @@ async fn options_that_describe_no_cluster_are_refused_before_anything_is_written
     let changes: [(Change, &str); 4] = [
         (|it| it.version = "1.9".into(), "not simulated"),
         (|it| it.kubernetes = Some("1.37.0".into()), "too new"),
-        (|it| it.control_planes = 0, "1 to 9 control planes"),
+        (|it| it.control_planes = 0, "1 to 9 control plane nodes"),
         (|it| it.schematic = "613e".into(), "64 hexadecimal digits"),
     ];
     for (change, cause) in changes {
