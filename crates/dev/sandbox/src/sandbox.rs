@@ -216,7 +216,11 @@ struct Removal {
 impl Drop for Removal {
     fn drop(&mut self) {
         if let Err(error) = state::remove(&self.id) {
-            tracing::error!(sandbox = self.id, %error, "cannot remove the sandbox completely; run `nico sandbox clean` to try again");
+            tracing::error!(
+                sandbox = self.id,
+                %error,
+                "cannot remove the sandbox completely; retry with `nico sandbox clean`"
+            );
         }
     }
 }

@@ -57,7 +57,7 @@ pub enum ConnectError {
         after: Duration,
     },
     /// The connection broke, or the other side does not speak SSH.
-    #[error("{endpoint} closed the connection during {phase}; check its sshd log")]
+    #[error("the connection to {endpoint} failed during {phase}; check its sshd log")]
     ConnectionFailed {
         /// Address and port.
         endpoint: String,
@@ -70,7 +70,9 @@ pub enum ConnectError {
     /// The server shows another key than the one that is trusted.
     #[error(
         "{endpoint} presented the host key {}, but the trusted key is {}; nothing was sent to the \
-         host", fingerprint(.seen), .trusted.iter().map(fingerprint).collect::<Vec<_>>().join(" or ")
+         host",
+        fingerprint(.seen),
+        .trusted.iter().map(fingerprint).collect::<Vec<_>>().join(" or ")
     )]
     HostKeyChanged {
         /// Address and port.

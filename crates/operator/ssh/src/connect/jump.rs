@@ -97,7 +97,8 @@ impl fmt::Display for JumpHostError {
                 endpoint, phase, ..
             } => write!(
                 formatter,
-                "the jump host {endpoint} closed the connection during {phase}; check its sshd log"
+                "the connection to the jump host {endpoint} failed during {phase}; check its sshd \
+                 log"
             ),
             ConnectError::HostKeyChanged { endpoint, seen, .. } => write!(
                 formatter,

@@ -85,7 +85,7 @@ fn each_rule_of_cluster_toml_names_line_and_field() {
         8.12" | 8.2" | :34: nodes[1].address: 10.0.8.2 is already used as kubernetes.api.addr
         8.12" | 12.0" | :34: nodes[1].address: 10.0.12.0 is not in
         8.12" | 11.255" | :34: nodes[1].address: 10.0.11.255 is the network or broadcast address of 10.0.8.0/22
-        api = | coredns_addr = "10.43.0.1"¶api = | :5: kubernetes.coredns_addr: 10.43.0.1 is the address of the Kubernetes API Service
+        api = | coredns_addr = "10.43.0.1"¶api = | :5: kubernetes.coredns_addr: 10.43.0.1 is the address of the Kubernetes API
         /dev/sda | sda | :29: nodes[0].disk: expected a full path
         /dev/sda | nvme0n1 | :29: nodes[0].disk: expected a full path
         /dev/sda | sdcard01 |
