@@ -135,7 +135,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "machine: {kubelet: [a]}",
-        "1: machine.kubelet is a map so far",
+        "1: machine.kubelet is a map, and",
     ),
     (
         "- {op: add, path: /debug, value: true}",

@@ -146,7 +146,7 @@ fn follow(world: &mut World, mut request: Request, depth: usize) -> Result<(), B
     }
     let offered = world.machines.iter().map(|it| it.name.clone());
     let offered =
-        Vec::from_iter(offered.filter(|it| message.contains(&format!("--accept {it} leaves"))));
+        Vec::from_iter(offered.filter(|it| message.contains(&format!("--accept {it} to skip"))));
     if !offered.is_empty() {
         request.accepted.extend(offered);
         follow(world, request, depth - 1)?;
