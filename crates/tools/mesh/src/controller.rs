@@ -32,7 +32,7 @@ const RETRY: Backoff = Backoff {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The watch of Nodes ended, though nobody asked for it.
-    #[error("the watch of Nodes ended by itself")]
+    #[error("the Node watch stopped unexpectedly")]
     WatchEnded,
 }
 
@@ -133,7 +133,7 @@ impl Controller {
                 let again = wait.as_secs_f32();
                 warn!(
                     error = chain(&error),
-                    "the pass failed; again in {again:.1} s"
+                    "reconciliation failed; retrying in {again:.1} s"
                 );
                 Some(wait)
             }

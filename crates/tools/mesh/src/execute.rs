@@ -45,10 +45,10 @@ pub enum WriteError {
     #[error(transparent)]
     Client(#[from] ClientError),
     /// It was not begun.
-    #[error("not begun, after another write failed")]
+    #[error("skipped because another write failed")]
     Skipped,
     /// This process may lead no longer.
-    #[error("not begun, for another process may lead by now")]
+    #[error("skipped because this process may no longer be the leader")]
     NotLeading,
 }
 

@@ -72,42 +72,42 @@ impl Metrics {
         };
         registry.register(
             "kaput_not_nodes",
-            "Nodes of Kubernetes by how they stand in the mesh",
+            "Kubernetes Nodes by their state in the mesh",
             metrics.nodes.clone(),
         );
         registry.register(
             "kaput_not_rules",
-            "Egress rules by network and by how the last pass found them",
+            "Egress rules by network and by their state in the last reconciliation",
             metrics.rules.clone(),
         );
         registry.register(
             "kaput_not_writes",
-            "Writes of egress rules by what came of them",
+            "Egress rule writes by result",
             metrics.writes.clone(),
         );
         registry.register(
             "kaput_not_api_requests",
-            "Requests to Netmaker by the code of the answer; none where there was no answer",
+            "Requests to Netmaker by response code; none if there was no response",
             metrics.requests.clone(),
         );
         registry.register(
             "kaput_not_api_request_duration_seconds",
-            "Time until Netmaker begins to answer",
+            "Time until Netmaker starts to respond",
             metrics.request_seconds.clone(),
         );
         registry.register(
             "kaput_not_pass_duration_seconds",
-            "Time of a pass: look, plan, write",
+            "Duration of a reconciliation: read, plan, write",
             metrics.pass_seconds.clone(),
         );
         registry.register(
             "kaput_not_last_success_timestamp_seconds",
-            "When a pass last ended with every rule as it should be",
+            "Time of the last reconciliation that ended with all rules in sync",
             metrics.last_success.clone(),
         );
         registry.register(
             "kaput_not_leader",
-            "Whether this process leads",
+            "Whether this process is the leader",
             metrics.leader.clone(),
         );
         metrics

@@ -20,7 +20,7 @@ use crate::settings::Settings;
 #[derive(Debug, thiserror::Error)]
 pub enum MeshError {
     /// Netmaker.
-    #[error("cannot read Netmaker")]
+    #[error("cannot read from Netmaker")]
     Netmaker(#[from] ClientError),
     /// Kubernetes.
     #[error("cannot list the Nodes")]

@@ -73,11 +73,14 @@ fn notice((cluster, network): &Subject, overlaps: &[&Overlap]) -> Notice {
                 name => format!("cluster {name}"),
             };
             format!(
-                "the pod ranges of {cluster} overlap ours in network {network}, so that each gets packets for Pods of the other: {both}; give one of the clusters another pod range (k3s: --cluster-cidr)"
+                "the pod ranges of {cluster} overlap this cluster's in network {network}, so each \
+                 receives packets for the other's Pods: {both}; give one of the clusters another \
+                 pod range (k3s: --cluster-cidr)"
             )
         }
         None => format!(
-            "a rule of somebody else takes packets for Pods in network {network}: {both}; remove that rule, or give it another range"
+            "an unmanaged rule captures packets for Pods in network {network}: {both}; remove \
+             that rule, or give it another range"
         ),
     };
     Notice { note, nodes }

@@ -16,7 +16,7 @@ pub struct Cluster(Option<String>);
 
 /// The name cannot be written into a description so that it is found again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a cluster name has no white space and no \"=\"")]
+#[error("a cluster name must not contain white space or \"=\"")]
 pub struct ClusterNameError;
 
 impl Cluster {

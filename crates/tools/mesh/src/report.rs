@@ -66,7 +66,7 @@ impl Reporter {
         self.told.clone_from(&plan.nodes);
         for overlap in &plan.overlaps {
             debug!(network = %overlap.network, rule = %overlap.rule, name = &*overlap.name, range = %overlap.range,
-                "a rule of somebody else overlaps a CIDR of a Node");
+                "an unmanaged rule overlaps a Node's CIDR");
         }
         for Notice { note, nodes } in self.told_overlaps.news(&plan.overlaps, now) {
             warn!(reason = RANGE_TAKEN, "{note}");
@@ -122,8 +122,8 @@ impl Reporter {
     fn done(&self, action: &Action, done: Done) {
         let text = describe(action);
         match done {
-            Done::Written => info!("did {text}"),
-            Done::AlreadyGone => info!("{text}: it was gone already"),
+            Done::Written => info!("done: {text}"),
+            Done::AlreadyGone => info!("{text}: it was already deleted"),
         }
         let (node, reason, verb) = match action {
             Action::Create(wanted) => (Some(&wanted.node), CREATED, "Create"),
@@ -167,7 +167,7 @@ impl Reporter {
             note,
         };
         if self.events.try_send((node.clone(), event)).is_err() {
-            debug!(%node, reason, "too many Events at once; this one is not published");
+            debug!(%node, reason, "too many Events at once; dropping this one");
         }
     }
 }
@@ -178,19 +178,22 @@ pub fn node_note(name: &NodeName, state: NodeState) -> String {
         NodeState::Ready => format!("the rules of {name} are known"),
         NodeState::WithoutCidrs => format!("{name} has no podCIDRs"),
         NodeState::HostMissing => {
-            format!("no host named {name} is in a network of Netmaker; waiting for it")
+            format!("no Netmaker network has a host named {name}; waiting for it")
         }
         NodeState::Ambiguous => format!(
-            "several hosts of Netmaker are named {name}, and not exactly one of them is online; their rules stay as they are until the others are removed"
+            "several Netmaker hosts are named {name}, and not exactly one of them is online; \
+             their rules are left unchanged until the duplicates are removed"
         ),
         NodeState::Inconsistent => format!(
-            "Netmaker's lists do not agree about the host {name}; its rules stay as they are"
+            "Netmaker's lists are inconsistent about the host {name}; its rules are left unchanged"
         ),
         NodeState::UnreadableCidrs => {
-            format!("one of the podCIDRs of {name} is no CIDR; its rules stay as they are")
+            format!(
+                "one of the podCIDRs of {name} is not a valid CIDR; its rules are left unchanged"
+            )
         }
         NodeState::Refused => format!(
-            "one of the podCIDRs of {name} is outside of MESH_CIDRS; its rules stay as they are"
+            "one of the podCIDRs of {name} is outside MESH_CIDRS; its rules are left unchanged"
         ),
     }
 }
@@ -199,14 +202,16 @@ pub fn node_note(name: &NodeName, state: NodeState) -> String {
 pub fn withheld_note(reason: &Withheld, deletions: usize) -> String {
     match reason {
         Withheld::EmptyList(list) => format!(
-            "the list of {list} is empty; no rule is deleted for that ({deletions} would be)"
+            "the list of {list} is empty, so no rules are deleted as a precaution ({deletions} \
+             would have been)"
         ),
         Withheld::TooMany {
             deletions,
             ours,
             allowed,
         } => format!(
-            "{deletions} of {ours} rules would be deleted, and MESH_MAX_DELETES allows {allowed}: none is; look at `nico mesh plan`, and set MESH_MAX_DELETES=100% if it is right"
+            "{deletions} of {ours} rules would be deleted, but MESH_MAX_DELETES allows {allowed}, \
+             so none are; review `nico mesh plan`, and set MESH_MAX_DELETES=100% if it is correct"
         ),
     }
 }

@@ -6,7 +6,7 @@ pub struct Share(u8);
 
 /// A text is no share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("allowed are 0% to 100%")]
+#[error("expected 0% to 100%")]
 pub struct ShareError;
 
 impl Share {

@@ -106,7 +106,7 @@ async fn read<T: Send + 'static>(
         },
         None if error.is_eof() => ClientError::Broken {
             what,
-            detail: "the answer ends too early".to_owned(),
+            detail: "the response is truncated".to_owned(),
         },
         None => ClientError::Undecodable {
             what,

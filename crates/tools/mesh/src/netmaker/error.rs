@@ -16,7 +16,7 @@ pub enum ClientError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// No answer in time.
-    #[error("Netmaker did not answer {what} within {} s", after.as_secs_f32())]
+    #[error("Netmaker did not respond to {what} within {} s", after.as_secs_f32())]
     Timeout {
         /// What was asked.
         what: String,
@@ -24,7 +24,7 @@ pub enum ClientError {
         after: Duration,
     },
     /// The connection broke before the answer was whole.
-    #[error("the connection to Netmaker broke during {what}: {detail}")]
+    #[error("the connection to Netmaker was lost during {what}: {detail}")]
     Broken {
         /// What was asked.
         what: String,
@@ -32,7 +32,7 @@ pub enum ClientError {
         detail: String,
     },
     /// The answer does not end where answers do.
-    #[error("the answer to {what} is longer than {limit} bytes")]
+    #[error("the response to {what} is larger than {limit} bytes")]
     TooLong {
         /// What was asked.
         what: String,
@@ -40,7 +40,7 @@ pub enum ClientError {
         limit: u64,
     },
     /// Something else answers there.
-    #[error("NETMAKER_API_URL does not look like a Netmaker API: {what} was answered with {found}")]
+    #[error("NETMAKER_API_URL does not look like a Netmaker API: {what} returned {found}")]
     NotNetmaker {
         /// What was asked.
         what: String,
@@ -48,7 +48,7 @@ pub enum ClientError {
         found: String,
     },
     /// The answer is JSON, but not what it should be.
-    #[error("cannot understand Netmaker's answer to {what}")]
+    #[error("cannot parse Netmaker's response to {what}")]
     Undecodable {
         /// What was asked.
         what: String,
@@ -57,7 +57,8 @@ pub enum ClientError {
     },
     /// The user name or the password is wrong.
     #[error(
-        "Netmaker refuses the login of NETMAKER_USERNAME: {message}; check NETMAKER_USERNAME and NETMAKER_PASSWORD"
+        "Netmaker rejected the login of NETMAKER_USERNAME: {message}; check NETMAKER_USERNAME and \
+         NETMAKER_PASSWORD"
     )]
     LoginRefused {
         /// What Netmaker says.
@@ -65,22 +66,24 @@ pub enum ClientError {
     },
     /// The account needs a second factor, which a program cannot give.
     #[error(
-        "the account of NETMAKER_USERNAME needs a second factor: make an access token for it and set NETMAKER_TOKEN or NETMAKER_TOKEN_FILE"
+        "the NETMAKER_USERNAME account requires two-factor authentication; create an access token \
+         for it and set NETMAKER_TOKEN or NETMAKER_TOKEN_FILE"
     )]
     SecondFactor,
     /// The access token holds no longer.
     #[error(
-        "Netmaker refuses the access token: {message}; set a new one in NETMAKER_TOKEN or NETMAKER_TOKEN_FILE"
+        "Netmaker rejected the access token: {message}; set a new one in NETMAKER_TOKEN or \
+         NETMAKER_TOKEN_FILE"
     )]
     TokenRefused {
         /// What Netmaker says.
         message: String,
     },
     /// The file with the access token cannot be read.
-    #[error("cannot read the access token from the file of NETMAKER_TOKEN_FILE")]
+    #[error("cannot read the access token from NETMAKER_TOKEN_FILE")]
     TokenFile(#[source] std::io::Error),
     /// The account may not do this.
-    #[error("Netmaker forbids {what}: {message}; the account needs the role admin")]
+    #[error("Netmaker denied {what}: {message}; the account needs the admin role")]
     Forbidden {
         /// What was asked.
         what: String,
@@ -100,7 +103,7 @@ pub enum ClientError {
         what: String,
     },
     /// Netmaker does not accept the request.
-    #[error("Netmaker refuses {what} with {status}: {message}")]
+    #[error("Netmaker rejected {what} with {status}: {message}")]
     Refused {
         /// What was asked.
         what: String,
@@ -110,7 +113,7 @@ pub enum ClientError {
         message: String,
     },
     /// Netmaker, or what stands before it, has a fault.
-    #[error("Netmaker failed at {what} with {status}: {message}")]
+    #[error("Netmaker failed to handle {what} with {status}: {message}")]
     Server {
         /// What was asked.
         what: String,

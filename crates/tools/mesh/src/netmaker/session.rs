@@ -148,7 +148,7 @@ async fn understand(head: Head) -> Result<Secret, ClientError> {
         (Some(token), _) if !token.is_empty() => Ok(Secret::new(token)),
         (_, Some(_)) => Err(ClientError::SecondFactor),
         _ => Err(ClientError::LoginRefused {
-            message: "the answer has no token".to_owned(),
+            message: "the response contains no token".to_owned(),
         }),
     }
 }

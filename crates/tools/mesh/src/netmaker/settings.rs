@@ -59,7 +59,7 @@ impl std::str::FromStr for BaseUrl {
 
     fn from_str(text: &str) -> Result<Self, BaseUrlError> {
         let text = text.trim().trim_end_matches('/');
-        let url: Uri = text.parse().map_err(|_| BaseUrlError("it is no URL"))?;
+        let url: Uri = text.parse().map_err(|_| BaseUrlError("it is not a URL"))?;
         if !matches!(url.scheme_str(), Some("http" | "https")) {
             return Err(BaseUrlError("it does not begin with http:// or https://"));
         }
@@ -68,13 +68,13 @@ impl std::str::FromStr for BaseUrl {
             return Err(BaseUrlError("it has no host"));
         }
         if authority.contains('@') {
-            return Err(BaseUrlError("it has a user name in it"));
+            return Err(BaseUrlError("it contains a user name"));
         }
         if url.query().is_some() || text.contains('#') {
             return Err(BaseUrlError("it has a query or a fragment"));
         }
         if url.path().contains("//") {
-            return Err(BaseUrlError("it has a doubled slash"));
+            return Err(BaseUrlError("it has a double slash"));
         }
         Ok(Self(text.to_owned()))
     }

@@ -41,13 +41,13 @@ const AGENT: &str = concat!("nico-mesh/", env!("CARGO_PKG_VERSION"));
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// The file has none.
-    #[error("the file of NETMAKER_CA_FILE has no certificate in PEM")]
+    #[error("NETMAKER_CA_FILE contains no PEM certificate")]
     None,
     /// The file has something else.
-    #[error("the file of NETMAKER_CA_FILE is no list of certificates in PEM")]
+    #[error("NETMAKER_CA_FILE is not a list of PEM certificates")]
     Pem(#[from] rustls::pki_types::pem::Error),
     /// A certificate is none.
-    #[error("a certificate cannot be trusted")]
+    #[error("a CA certificate is invalid")]
     Certificate(#[from] rustls::Error),
 }
 
@@ -149,7 +149,7 @@ impl Transport {
             let mut value =
                 HeaderValue::try_from(format!("Bearer {}", token.reveal())).map_err(|_| {
                     ClientError::TokenRefused {
-                        message: "it has characters that no token has".to_owned(),
+                        message: "it contains characters that are not valid in a token".to_owned(),
                     }
                 })?;
             value.set_sensitive(true);
@@ -238,7 +238,7 @@ impl Head {
             if self.is_json() || is_text {
                 return Ok(self);
             }
-            let found = format!("{status} and the type {:?}", self.media_type());
+            let found = format!("{status} with content type {:?}", self.media_type());
             return Err(ClientError::NotNetmaker {
                 what: self.what,
                 found,
@@ -271,9 +271,9 @@ impl Head {
             message,
         };
         if !is_json {
-            let found = format!("{status} and the type {media_type:?}");
+            let found = format!("{status} with content type {media_type:?}");
             return if is_of_server {
-                server_failed(format!("an answer of the type {media_type:?}"))
+                server_failed(format!("a response with content type {media_type:?}"))
             } else {
                 ClientError::NotNetmaker { what, found }
             };

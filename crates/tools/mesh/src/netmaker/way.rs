@@ -33,7 +33,7 @@ pub(super) enum Way {
 
 /// There is no connection through the proxy.
 #[derive(Debug, thiserror::Error)]
-#[error("no connection through the proxy {proxy}")]
+#[error("cannot connect through the proxy {proxy}")]
 struct NoWay {
     proxy: Proxy,
     source: AnyError,

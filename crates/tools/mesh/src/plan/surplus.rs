@@ -29,9 +29,9 @@ impl Surplus {
     /// The words for logs and lists.
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Duplicate => "another rule is for the same",
+            Self::Duplicate => "it duplicates another rule",
             Self::Leftover => "the Node has fewer CIDRs",
-            Self::NodeGone => "there is no such Node",
+            Self::NodeGone => "the Node does not exist",
             Self::HostGone => "the Node has no host in the network",
         }
     }
@@ -118,9 +118,9 @@ pub(super) fn withheld(
         return None;
     }
     let lists = [
-        (observed.nodes.is_empty(), "Nodes of Kubernetes"),
-        (observed.hosts.is_empty(), "hosts of Netmaker"),
-        (observed.members.is_empty(), "nodes of Netmaker"),
+        (observed.nodes.is_empty(), "Kubernetes Nodes"),
+        (observed.hosts.is_empty(), "Netmaker hosts"),
+        (observed.members.is_empty(), "Netmaker nodes"),
     ];
     if let Some((_, list)) = lists.into_iter().find(|(is_empty, _)| *is_empty) {
         return Some(Withheld::EmptyList(list));

@@ -76,7 +76,7 @@ async fn a_write_and_a_node_that_waits_have_one_line_each() {
     running.await.unwrap();
     for text in [
         "create the rule for 10.42.1.0/24 of Node w-1 in network net",
-        "no host named w-2 is in a network of Netmaker",
+        "no Netmaker network has a host named w-2",
     ] {
         let lines = log.lines_with(text);
         assert_eq!(lines.len(), 1, "{lines:#?}");

@@ -94,7 +94,7 @@ fn d14_an_empty_list_deletes_nothing() {
     assert!(plan.actions.is_empty());
     assert!(matches!(
         plan.withheld,
-        Some((Withheld::EmptyList("hosts of Netmaker"), _))
+        Some((Withheld::EmptyList("Netmaker hosts"), _))
     ));
 
     let mut without_nodes = of_nodes(3).in_sync(1).in_sync(2).in_sync(3);
@@ -103,7 +103,7 @@ fn d14_an_empty_list_deletes_nothing() {
     assert!(plan.actions.is_empty());
     assert!(matches!(
         plan.withheld,
-        Some((Withheld::EmptyList("Nodes of Kubernetes"), _))
+        Some((Withheld::EmptyList("Kubernetes Nodes"), _))
     ));
 
     // Hosts without their nodes, and nodes without their hosts.
