@@ -150,7 +150,7 @@ impl fmt::Debug for Client {
 
 async fn unpack(archive: Vec<u8>, place: String) -> Result<Chart, Error> {
     let chart = aside(move || Chart::from_archive(archive)).await;
-    chart.map_err(|error| Error::broken(&place, &format!("is no chart: {error}")))
+    chart.map_err(|error| Error::broken(&place, &format!("is not a chart: {error}")))
 }
 
 /// Computes on another thread, so that the requests of the same task do not run out of time.

@@ -93,8 +93,8 @@ fn cause(error: &Error) -> String {
     let place = place.map_or("it".to_owned(), |at| format!("line {}", at.line()));
     match error {
         Error::Budget { .. } => "it is too large, or nested too deeply".to_owned(),
-        Error::ExternalMessage { msg, .. } => format!("{place} is not YAML: {msg}"),
-        _ => format!("{place} is not YAML"),
+        Error::ExternalMessage { msg, .. } => format!("{place} is not valid YAML: {msg}"),
+        _ => format!("{place} is not valid YAML"),
     }
 }
 

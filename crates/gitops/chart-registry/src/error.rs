@@ -16,7 +16,7 @@ pub enum Error {
         reason: String,
     },
     /// An answer did not begin, or did not end, in time.
-    #[error("{host} is too slow: {} within {timeout:?}", progress(*.received))]
+    #[error("{host} timed out: {} within {timeout:?}", progress(*.received))]
     Slow {
         /// The server.
         host: String,
@@ -26,7 +26,7 @@ pub enum Error {
         received: Option<u64>,
     },
     /// There is a connection, but no TLS on it.
-    #[error("no TLS with {host}: {reason}")]
+    #[error("cannot establish TLS with {host}: {reason}")]
     Tls {
         /// The server.
         host: String,
@@ -34,7 +34,7 @@ pub enum Error {
         reason: String,
     },
     /// 401 or 403.
-    #[error("{host} refuses access ({status}): {advice}")]
+    #[error("{host} denied access ({status}): {advice}")]
     Refused {
         /// The server.
         host: String,
@@ -44,7 +44,7 @@ pub enum Error {
         advice: String,
     },
     /// 429.
-    #[error("{host} limits the rate of requests (429): try again {}", when(*.retry_after))]
+    #[error("{host} is rate limiting requests (429); try again {}", when(*.retry_after))]
     RateLimited {
         /// The server.
         host: String,
@@ -52,13 +52,13 @@ pub enum Error {
         retry_after: Option<Duration>,
     },
     /// The source has no version of the chart.
-    #[error("there is no chart {chart}")]
+    #[error("cannot find the chart {chart}")]
     NoSuchChart {
         /// The source, as it is shown.
         chart: String,
     },
     /// The source does not have this version.
-    #[error("there is no version {version} of {chart}")]
+    #[error("cannot find version {version} of {chart}")]
     NoSuchVersion {
         /// The source, as it is shown.
         chart: String,
@@ -116,8 +116,8 @@ pub(crate) fn line(text: &str) -> String {
 
 fn progress(received: Option<u64>) -> String {
     match received {
-        None => "no answer".to_owned(),
-        Some(bytes) => format!("only {bytes} bytes of its answer"),
+        None => "no response".to_owned(),
+        Some(bytes) => format!("only {bytes} bytes of the response"),
     }
 }
 

@@ -16,7 +16,7 @@ const DEEPEST: usize = 2;
 /// The versions of a chart, each with its archive or folder.
 pub(crate) fn versions(folder: &Path, chart: &str) -> Result<Vec<(Listed, PathBuf)>, Error> {
     if let Err(error) = fs::read_dir(folder) {
-        let problem = format!("cannot read the folder {}: {error}", folder.display());
+        let problem = format!("cannot read the directory {}: {error}", folder.display());
         return Err(Error::invalid(&problem));
     }
     let mut found = Vec::new();
@@ -59,7 +59,7 @@ fn load(path: &Path) -> Result<Chart, Error> {
     } else {
         Chart::from_archive(fs::read(path).map_err(unreadable)?)
     };
-    chart.map_err(|error| broken(format!("is no chart: {error}")))
+    chart.map_err(|error| broken(format!("is not a chart: {error}")))
 }
 
 fn search(folder: &Path, chart: &str, depth: usize, found: &mut Vec<(Listed, PathBuf)>) {

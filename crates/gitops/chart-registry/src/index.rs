@@ -32,7 +32,7 @@ impl Index {
     /// The error is the cause for which the bytes are no index.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, String> {
         if document::is_html(bytes) {
-            return Err("it is a page of HTML".to_owned());
+            return Err("it is an HTML page".to_owned());
         }
         let text = document::decode(bytes)?;
         match sections(&text) {
@@ -180,7 +180,7 @@ generated: now
     #[test]
     fn other_texts_are_no_index() {
         for (text, expected) in [
-            ("\n<!DOCTYPE html>", "it is a page of HTML"),
+            ("\n<!DOCTYPE html>", "it is an HTML page"),
             ("", "it is empty"),
             ("Not Found", "it has no apiVersion"),
             ("entries:\n  web:\n  - {}\n", "it has no apiVersion"),

@@ -59,21 +59,23 @@ impl<'a> Oci<'a> {
     ) -> Result<Self, Error> {
         let shown = without_secrets(url.trim().trim_end_matches('/'));
         let wrong = |problem| Error::invalid(&format!("{shown} {problem}"));
-        let no_url = || wrong("is no URL such as oci://ghcr.io/owner/chart");
+        let no_url = || wrong("is not an OCI URL such as oci://ghcr.io/owner/chart");
         if user_of(url).is_some() {
-            return Err(wrong("has credentials in it: use `helm registry login`"));
+            return Err(wrong(
+                "contains credentials; use `helm registry login` instead",
+            ));
         }
         let rest = shown.strip_prefix("oci://");
         let (host, name) = rest.and_then(|it| it.split_once('/')).ok_or_else(no_url)?;
         if name.contains([':', '@']) {
             return Err(wrong(
-                "has a tag or a digest: name the version apart from it",
+                "contains a tag or a digest; specify the version separately",
             ));
         }
         let is_fit = |letter| matches!(letter, 'a'..='z' | '0'..='9' | '.' | '_' | '-' | '/');
         if !name.chars().all(is_fit) || name.split('/').any(|it| it.trim_matches('.').is_empty()) {
             return Err(wrong(
-                "is no name in a registry: those have a-z, 0-9 and ._-/",
+                "is not a valid repository name; use only a-z, 0-9 and ._-/",
             ));
         }
         let host = match host {
@@ -101,7 +103,7 @@ impl<'a> Oci<'a> {
             }
             let answer = answer.success()?;
             let page = answer.json("list of tags")?;
-            let no_list = || answer.broken("is no list of tags");
+            let no_list = || answer.broken("is not a list of tags");
             let tags = items(page.get("tags").ok_or_else(no_list)?);
             versions.extend(tags.iter().filter_map(|tag| listed(tag.as_str()?)));
             match answer.all("link").into_iter().find_map(next_page) {
@@ -109,7 +111,7 @@ impl<'a> Oci<'a> {
                 None => return Ok(versions),
             }
         }
-        let problem = format!("has pages without end: {} were read", seen.len());
+        let problem = format!("has too many pages; stopped after {}", seen.len());
         Err(Error::broken(&url, &problem))
     }
 
@@ -119,7 +121,7 @@ impl<'a> Oci<'a> {
         let tag = reference.replace('+', "_");
         let is_fit = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
         if pinned.is_none() && (tag.trim_matches('.').is_empty() || !tag.chars().all(is_fit)) {
-            let problem = format!("`{reference}` is no version, tag or digest");
+            let problem = format!("`{reference}` is not a version, tag or digest");
             return Err(Error::invalid(&problem));
         }
         let url = self.url(&format!("manifests/{}", pinned.unwrap_or(&tag)));
@@ -186,15 +188,15 @@ fn chart_layer(manifest: &Value) -> Result<&str, &'static str> {
         |it: &&Value| it["mediaType"] == CHART_LAYER || it["mediaType"] == OLD_CHART_LAYER;
     if let Some(layer) = items(&manifest["layers"]).iter().find(is_chart) {
         let digest = layer["digest"].as_str().filter(|it| digest::is_digest(it));
-        return digest.ok_or("has a manifest without a valid digest of the chart");
+        return digest.ok_or("has a manifest without a valid chart digest");
     }
     let config = manifest["config"]["mediaType"].as_str().unwrap_or_default();
     Err(if config.contains(".flux.") {
-        "is no chart, but an artifact of `flux push`"
+        "is not a chart but an artifact from `flux push`"
     } else if config.contains(".image.") || manifest["manifests"].is_array() {
-        "is no chart, but a container image"
+        "is not a chart but a container image"
     } else {
-        "is no chart: its manifest has no layer of Helm's type"
+        "is not a chart: its manifest has no layer with Helm's media type"
     })
 }
 
@@ -230,12 +232,15 @@ mod tests {
                 "oci://docker.io/a/b/",
                 "https://registry-1.docker.io/v2/a/b/",
             ),
-            ("https://ghcr.io/a", "is no URL such as"),
-            ("oci://ghcr.io", "is no URL such as"),
-            ("oci://ghcr.io/a:1.0.0", "has a tag"),
-            ("oci://ghcr.io/Owner/a", "is no name"),
-            ("oci://ghcr.io/../a", "is no name"),
-            ("oci://me:pw@ghcr.io/a", "oci://ghcr.io/a has credentials"),
+            ("https://ghcr.io/a", "is not an OCI URL such as"),
+            ("oci://ghcr.io", "is not an OCI URL such as"),
+            ("oci://ghcr.io/a:1.0.0", "contains a tag"),
+            ("oci://ghcr.io/Owner/a", "is not a valid repository name"),
+            ("oci://ghcr.io/../a", "is not a valid repository name"),
+            (
+                "oci://me:pw@ghcr.io/a",
+                "oci://ghcr.io/a contains credentials",
+            ),
         ] {
             assert!(read(url).contains(expected), "{}", read(url));
         }

@@ -28,7 +28,7 @@ impl<'a> Repository<'a> {
         let mut index = Url::parse(url).ok_or_else(|| {
             let url = without_secrets(url);
             Error::invalid(&format!(
-                "{url} is no URL such as https://charts.example.org"
+                "{url} is not a repository URL such as https://charts.example.org"
             ))
         })?;
         index.path = format!("{}/index.yaml", index.path.trim_end_matches('/'));
@@ -42,14 +42,14 @@ impl<'a> Repository<'a> {
     pub(crate) async fn index(&self) -> Result<Index, Error> {
         let answer = self.get(&self.index, INDEX).await?;
         if answer.status == StatusCode::NOT_FOUND {
-            let problem = "is not there (404): the URL is wrong, or the repository has moved";
+            let problem = "was not found (404): the URL is wrong, or the repository has moved";
             return Err(Error::broken(&self.index, problem));
         }
         Index::read(&answer.success()?.body).map_err(|problem| self.no_index(&problem))
     }
 
     pub(crate) fn no_index(&self, problem: &str) -> Error {
-        Error::broken(&self.index, &format!("is no index of charts: {problem}"))
+        Error::broken(&self.index, &format!("is not a chart index: {problem}"))
     }
 
     /// The archive of an entry, and its URL.
@@ -57,7 +57,7 @@ impl<'a> Repository<'a> {
         let reference = entry.url.as_deref().unwrap_or_default();
         let url = self.index.join(reference).filter(|_| !reference.is_empty());
         let mut url = url.ok_or_else(|| {
-            let problem = format!("has no URL of HTTP for version {}", entry.listed.tag);
+            let problem = format!("has no HTTP URL for version {}", entry.listed.tag);
             Error::broken(&self.index, &problem)
         })?;
         // Helm hands the query of a repository on to its relative URLs: it can be a signature.
@@ -90,7 +90,7 @@ impl<'a> Repository<'a> {
                 None => return Ok(answer),
             }
         }
-        Err(Error::broken(first, "redirects without end"))
+        Err(Error::broken(first, "redirects too many times"))
     }
 
     fn advice(&self, is_own: bool) -> String {
@@ -100,7 +100,7 @@ impl<'a> Repository<'a> {
             let command = format!("helm repo add NAME {url} --username USER");
             self.credentials.advice(&command)
         } else {
-            format!("{url} leads there, and its credentials are sent to no other host")
+            format!("{url} refers to this host, but its credentials are not sent to other hosts")
         }
     }
 }

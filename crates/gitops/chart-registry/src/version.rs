@@ -22,10 +22,10 @@ pub struct Version {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VersionError {
     /// It should be one version.
-    #[error("`{}` is no version such as 1.2.3", printable(.0))]
+    #[error("`{}` is not a version such as 1.2.3", printable(.0))]
     Version(String),
     /// It should be a range.
-    #[error("`{}` is no range of versions such as 1.x or >=1.2.0 <2.0.0", printable(.0))]
+    #[error("`{}` is not a version range such as 1.x or >=1.2.0 <2.0.0", printable(.0))]
     Constraint(String),
 }
 

@@ -54,7 +54,7 @@ pub async fn read(
         .get_opt(name)
         .await
         .map_err(|error| unread(&what, &error))?;
-    let cluster = cluster.ok_or_else(|| Error::Invalid(format!("there is no {what}")))?;
+    let cluster = cluster.ok_or_else(|| Error::Invalid(format!("cannot find {what}")))?;
     let secrets: Api<Secret> = Api::namespaced(management, namespace);
     let flux = cluster.spec.flux.clone().unwrap_or_default();
     let either = |one: &Option<String>, other: &Option<String>| {
@@ -66,7 +66,7 @@ pub async fn read(
     };
     let missing = |field: &str| {
         Error::Invalid(format!(
-            "{what} has no spec.flux.{field}, and no option gives one"
+            "{what} has no spec.flux.{field}, and it was not passed as an option"
         ))
     };
     let path = either(&overrides.path, &Some(flux.path)).ok_or_else(|| missing("path"))?;
@@ -128,7 +128,7 @@ async fn credentials(
         None => Credentials::Anonymous,
     };
     match (&overrides.token, &overrides.deploy_key) {
-        (Some(_), Some(_)) => return invalid("give a token or a deploy key, not both"),
+        (Some(_), Some(_)) => return invalid("specify a token or a deploy key, not both"),
         (Some(file), None) => credentials = Credentials::Token(text_of(file)?.trim().to_owned()),
         (None, Some(file)) => {
             credentials = Credentials::Key {
@@ -143,7 +143,7 @@ async fn credentials(
     }
     match (&mut credentials, given_hosts) {
         (Credentials::Key { known_hosts, .. }, Some(given)) => *known_hosts = Some(given),
-        (_, Some(_)) => return invalid("known_hosts is of use with a deploy key only"),
+        (_, Some(_)) => return invalid("known_hosts can only be used with a deploy key"),
         (_, None) => {}
     }
     Ok(credentials)
@@ -182,7 +182,7 @@ async fn secret(secrets: &Api<Secret>, name: &str, field: &str) -> Result<Secret
         .map_err(|error| unread(&format!("Secret {name}"), &error))?;
     found.ok_or_else(|| {
         Error::Invalid(format!(
-            "there is no Secret {name}, which spec.flux.{field} names"
+            "cannot find the Secret {name}, which spec.flux.{field} refers to"
         ))
     })
 }
@@ -210,7 +210,7 @@ fn text_of(path: &Path) -> Result<String, Error> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MOST_BYTES).read_to_end(&mut bytes));
     if read.map_err(|error| failed(&error.to_string()))? as u64 == MOST_BYTES {
-        return Err(failed("it has 1 MiB or more"));
+        return Err(failed("it is 1 MiB or larger"));
     }
     let text = nico_yaml::decode(bytes).ok_or_else(|| failed("it is not text"))?;
     match text

@@ -55,12 +55,12 @@ pub(crate) async fn of_object(target: &Target, object: &ObjectRef) -> Vec<String
     let causes = links.filter(|it| Some(&it.object) == chain.failing.as_ref());
     let causes = causes.map(|it| {
         format!(
-            "the cause is {}: {}",
+            "caused by {}: {}",
             it.object,
             without_credentials(&it.message)
         )
     });
     causes
-        .chain(chain.fix.iter().map(|fix| format!("to do: {fix}")))
+        .chain(chain.fix.iter().map(|fix| format!("fix: {fix}")))
         .collect()
 }

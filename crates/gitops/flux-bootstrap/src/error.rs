@@ -5,17 +5,15 @@
 pub enum Error {
     /// The repository does not say which charts come before Flux.
     #[error(
-        "the repository has no helmfile with the charts that start Flux: \
+        "the repository has no helmfile with the charts that install Flux; expected \
          bootstrap/helmfile/apps.yaml, bootstrap/helmfile.d/*.yaml or bootstrap/helmfile.yaml"
     )]
     NoHelmfile,
     /// The program `helm` is missing.
-    #[error(
-        "there is no `helm` on the PATH; install Helm 3 or 4: https://helm.sh/docs/intro/install/"
-    )]
+    #[error("`helm` is not in the PATH; install Helm 3 or 4: https://helm.sh/docs/intro/install/")]
     NoHelm,
     /// The operator has not published the kubeconfig of the cluster yet.
-    #[error("{name} has no kubeconfig yet; `nico status {name}` says what it waits for")]
+    #[error("{name} has no kubeconfig yet; run `nico status {name}` to see what it is waiting for")]
     NoKubeconfig {
         /// The name of the KubernetesCluster.
         name: String,

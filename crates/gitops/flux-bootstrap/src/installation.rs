@@ -164,7 +164,7 @@ impl Installation {
         let followed = self.followed.as_ref()?;
         let (path, reference) = (&followed.path, &followed.reference);
         let url = without_credentials(&followed.url);
-        Some(format!("Flux follows {path} of {url} at {reference}"))
+        Some(format!("Flux syncs {path} from {url} at {reference}"))
     }
 
     /// Text of another program, without the values of Secrets and without control characters.

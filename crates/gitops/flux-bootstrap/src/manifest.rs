@@ -47,7 +47,7 @@ impl Manifest {
             for (key, value) in entries(&written[field]) {
                 let text = value
                     .as_str()
-                    .ok_or_else(|| format!("{field}.{key} is no text; put it in quotes"))?;
+                    .ok_or_else(|| format!("{field}.{key} is not a string; quote it"))?;
                 let bytes = match field {
                     "data" => BASE64_STANDARD
                         .decode(text.replace(['\r', '\n'], ""))
@@ -218,7 +218,7 @@ mod tests {
         );
         assert_eq!(
             read(json!({"stringData": {"pin": 4711}})).unwrap_err(),
-            "stringData.pin is no text; put it in quotes"
+            "stringData.pin is not a string; quote it"
         );
         assert!(
             read(json!({"data": {"a": "not base"}}))

@@ -91,14 +91,12 @@ fn url_for_flux(written: &str) -> Result<String, String> {
         .next()
         .and_then(|host| host.rsplit_once('@'));
     if user.is_some_and(|(user, _)| user.contains(':') || scheme != "ssh") {
-        return Err(
-            "the URL of the repository has credentials in it; give them apart from it".to_owned(),
-        );
+        return Err("the repository URL contains credentials; specify them separately".to_owned());
     }
     if !matches!(scheme, "https" | "http" | "ssh") || url.parse::<GitUrl>().is_err() {
         let url = without_credentials(written);
         return Err(format!(
-            "Flux cannot read {url:?}: it takes https://, http://, ssh:// and USER@HOST:PATH"
+            "Flux cannot read {url:?}: it supports https://, http://, ssh:// and USER@HOST:PATH"
         ));
     }
     Ok(url)
@@ -107,16 +105,14 @@ fn url_for_flux(written: &str) -> Result<String, String> {
 fn full_reference(written: &str) -> Result<String, String> {
     if written.parse::<CommitId>().is_ok() {
         return Err(format!(
-            "Flux follows a branch or a tag, and {written} is a commit; \
-             name a branch, or tag the commit and name refs/tags/NAME"
+            "Flux needs a branch or a tag, but {written} is a commit; specify a branch, or tag \
+             the commit and specify refs/tags/NAME"
         ));
     }
     if written.is_empty()
         || written.contains(|it: char| it.is_whitespace() || "~^:?*[\\".contains(it))
     {
-        return Err(format!(
-            "{written:?} cannot be the name of a branch or a tag"
-        ));
+        return Err(format!("{written:?} is not a valid branch or tag name"));
     }
     Ok(match written.starts_with("refs/") {
         true => written.to_owned(),
@@ -132,7 +128,8 @@ pub(crate) async fn ask_remote(settings: &Settings, name: Option<&str>) -> Resul
     );
     let failed = |why: String| {
         format!(
-            "cannot find {wanted} for Flux: {why}. Name a branch, or refs/tags/NAME, in spec.flux.ref or as an option"
+            "cannot find {wanted} for Flux: {why}. Specify a branch or refs/tags/NAME in \
+             spec.flux.ref or as an option"
         )
     };
     pull_secret(&url_for_flux(&settings.url)?, &settings.credentials)?;
@@ -183,26 +180,28 @@ fn pull_secret(url: &str, credentials: &Credentials) -> Result<Option<Manifest>,
         ) => {
             if russh::keys::decode_secret_key(private_key, None).is_err() {
                 return Err(
-                    "the deploy key is no private key of SSH, or it has a passphrase".to_owned(),
+                    "the deploy key is not an SSH private key, or it has a passphrase".to_owned(),
                 );
             }
             [("identity", private_key), ("known_hosts", known_hosts)]
         }
         (Credentials::Key { .. }, true) => {
             return Err(format!(
-                "Flux needs the host keys for {url} as known_hosts beside the deploy key; \
-                 get them with `ssh-keyscan`, and compare them with those that the host's owner publishes"
+                "Flux needs the host keys for {url} as known_hosts along with the deploy key; get \
+                 them with `ssh-keyscan`, and compare them with those that the host's owner \
+                 publishes"
             ));
         }
         (Credentials::Key { .. }, false) => {
             return Err(format!(
-                "{url} takes a token or a password, and no deploy key"
+                "{url} needs a token or a password, not a deploy key"
             ));
         }
         (_, true) => {
             return Err(format!(
-                "Flux needs a deploy key and known_hosts for {url}, in the Secret of spec.flux.credentialsRef \
-                 or as files; the operator's own credentials are not copied unless they are named"
+                "Flux needs a deploy key and known_hosts for {url}, in the Secret of \
+                 spec.flux.credentialsRef or as files; the operator's own credentials are not \
+                 copied unless you specify them"
             ));
         }
     };
@@ -219,7 +218,7 @@ fn age_secret(keys: &BTreeMap<String, String>) -> Result<Option<Manifest>, Strin
         .find(|(_, text)| nico_sops::Identity::parse(text).is_err())
     {
         return Err(format!(
-            "{name} holds no age key: no line is a whole `AGE-SECRET-KEY-…`"
+            "{name} contains no age key: there is no complete `AGE-SECRET-KEY-…` line"
         ));
     }
     let entries: Vec<(&str, &str)> = keys.iter().map(|(name, text)| (&**name, &**text)).collect();
@@ -238,8 +237,12 @@ fn installation(
         .contains(|it: char| it.is_control() || ":#".contains(it));
     let path = nico_gitops::kustomize::join(".", settings.path.trim_start_matches('/'))
         .filter(|_| is_plain);
-    let path =
-        path.ok_or_else(|| format!("{:?} cannot be a folder in the repository", settings.path))?;
+    let path = path.ok_or_else(|| {
+        format!(
+            "{:?} is not a valid directory in the repository",
+            settings.path
+        )
+    })?;
     let path = if path == "." {
         "./".to_owned()
     } else {
@@ -330,8 +333,14 @@ mod tests {
                 Ok("ssh://git@host.test:2222/home"),
             ),
             ("https://host.test/me@home", Ok("https://host.test/me@home")),
-            ("https://me:hunter2@host.test/home", Err("has credentials")),
-            ("https://hunter2@host.test/home", Err("has credentials")),
+            (
+                "https://me:hunter2@host.test/home",
+                Err("contains credentials"),
+            ),
+            (
+                "https://hunter2@host.test/home",
+                Err("contains credentials"),
+            ),
             ("file:///srv/home", Err("Flux cannot read")),
             ("", Err("Flux cannot read")),
         ] {
@@ -368,8 +377,8 @@ mod tests {
             ),
             ("ssh://git@a/b", token.clone(), "needs a deploy key"),
             ("ssh://git@a/b", key(None), "ssh-keyscan"),
-            ("ssh://git@a/b", key(Some("a")), "no private key"),
-            ("https://a/b", key(Some("a")), "no deploy key"),
+            ("ssh://git@a/b", key(Some("a")), "not an SSH private key"),
+            ("https://a/b", key(Some("a")), "not a deploy key"),
         ] {
             let error = pull_secret(url, &credentials).err().unwrap();
             assert!(

@@ -47,7 +47,7 @@ impl Target {
             |why: String| Error::Invalid(format!("cannot use the cluster's kubeconfig: {why}"));
         // The parser's message would quote the text, which holds a key.
         let parsed = Kubeconfig::from_yaml(&kubeconfig)
-            .map_err(|_| unusable("it is not YAML of that form".into()))?;
+            .map_err(|_| unusable("it is not valid kubeconfig YAML".into()))?;
         let config = Config::from_custom_kubeconfig(parsed, &KubeConfigOptions::default()).await;
         let config = config.map_err(|error| unusable(causes::chain(&error)))?;
         let client = Client::try_from(config).map_err(|error| unusable(causes::chain(&error)))?;
@@ -140,13 +140,13 @@ impl Target {
             else {
                 return Err(failed(
                     None,
-                    format!("no answer within {} s", ANSWER.as_secs()),
+                    format!("no response within {} s", ANSWER.as_secs()),
                 ));
             };
             let error = match answer {
                 Ok(text) => {
                     return serde_json::from_str(&text)
-                        .map_err(|_| failed(None, "the answer is not JSON".into()));
+                        .map_err(|_| failed(None, "the response is not JSON".into()));
                 }
                 Err(error) => error,
             };

@@ -32,9 +32,9 @@ pub(crate) async fn unpushed(installation: &Installation) -> Option<String> {
         |branch| format!("--remotes=*/{branch}"),
     );
     let problem = match git(root, &["status", "--porcelain", "--", folder]).await {
-        None => "Git finds no repository in this folder; commit and push it".to_owned(),
+        None => "this directory is not a Git repository; commit and push it".to_owned(),
         Some(changed) if !changed.is_empty() => {
-            format!("{folder}/ has changes that are not committed; commit and push them")
+            format!("{folder}/ has uncommitted changes; commit and push them")
         }
         Some(_) => {
             let commits = git(
@@ -49,7 +49,9 @@ pub(crate) async fn unpushed(installation: &Installation) -> Option<String> {
             format!("{folder}/ has commits that are not pushed{to}; push them")
         }
     };
-    Some(format!("Flux reads the remote, not this folder: {problem}"))
+    Some(format!(
+        "Flux reads the remote repository, not this directory: {problem}"
+    ))
 }
 
 async fn git(root: &Path, arguments: &[&str]) -> Option<String> {
@@ -85,8 +87,8 @@ mod tests {
             ..Installation::default()
         };
         for (commands, expected) in [
-            ("", Some("no repository")),
-            ("init", Some("not committed")),
+            ("", Some("not a Git repository")),
+            ("init", Some("uncommitted changes")),
             (
                 "add kubernetes;-c user.name=t -c user.email=t@example.org -c commit.gpgsign=false commit -m a",
                 Some("not pushed"),

@@ -82,7 +82,7 @@ pub fn open(text: &str, file: &str, keys: &Keys) -> Result<Option<Decrypted>, Er
         // An encrypted Secret may be quoted in a manifest; a value that is encrypted itself is of no use.
         return if documents.iter().any(|root| root.any(&cipher::is_encrypted)) {
             let problem =
-                "it has encrypted values, but no field `sops` with their key; restore the file";
+                "it has encrypted values, but no `sops` field with their key; restore the file";
             Err(failed(problem.to_owned()))
         } else {
             Ok(None)
@@ -105,11 +105,11 @@ pub fn open(text: &str, file: &str, keys: &Keys) -> Result<Option<Decrypted>, Er
         }
     }
     if !metadata.others.is_empty() {
-        reasons.push(format!("it has keys of {}", metadata.others.join(", ")));
+        reasons.push(format!("it has keys for {}", metadata.others.join(", ")));
     }
     if reasons.is_empty() {
         return Err(failed(
-            "its field `sops` names no key; restore the file".to_owned(),
+            "its `sops` field lists no keys; restore the file".to_owned(),
         ));
     }
     let secrets = program::decrypt(&mut documents, text, keys)
@@ -125,7 +125,7 @@ fn in_place(
 ) -> Result<Vec<String>, String> {
     let key = key.try_into();
     let mut walk = Walk {
-        cipher: Cipher::new(key.map_err(|_| "its data key does not have 32 bytes")?),
+        cipher: Cipher::new(key.map_err(|_| "its data key is not 32 bytes long")?),
         selection: &metadata.selection,
         path: Vec::new(),
         mac: Mac::new(metadata.selection.mac_only_encrypted),
@@ -179,12 +179,12 @@ impl Walk<'_> {
         let line = fields::line(node);
         if !cipher::is_encrypted(node) {
             return Err(format!(
-                "the value in line {line} is not encrypted: {CHANGED}"
+                "the value on line {line} is not encrypted: {CHANGED}"
             ));
         }
         let opened = self.cipher.open(text, &cipher::associated(&self.path));
         let (plain, kind) = opened.ok_or_else(|| {
-            format!("the value in line {line} is damaged or was moved: {CHANGED}")
+            format!("the value on line {line} is corrupt or was moved: {CHANGED}")
         })?;
         let is_boolean = kind == "bool";
         *node = node.with(cipher::from_plain(&plain, kind));

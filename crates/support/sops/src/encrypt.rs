@@ -21,14 +21,18 @@ pub(crate) fn read(text: &str, file: &str) -> Result<Vec<Node>, Error> {
             return Err(Error::at(document, problem));
         }
         if let Some(sops) = document.get("sops") {
-            let problem = "the field `sops` is that of an encrypted file; decrypt the file, or rename the field";
+            let problem = "the field `sops` is reserved for encrypted files; decrypt the file, or rename \
+                 the field";
             return Err(Error::at(sops, problem));
         }
         let mut mistake = None;
         document.visit(&mut |node| {
             let (plain, kind) = cipher::to_plain(node);
             if kind == "int" && plain.parse::<i64>().is_err() {
-                mistake = Some(Error::at(node, "SOPS takes no number this large; quote it"));
+                mistake = Some(Error::at(
+                    node,
+                    "SOPS does not support numbers this large; quote the value",
+                ));
             }
         });
         mistake.map_or(Ok(()), Err)?;

@@ -52,7 +52,7 @@ pub enum Error {
         rules: String,
     },
     /// A text has no age key.
-    #[error("there is no age key in it: {0}")]
+    #[error("it contains no age key: {0}")]
     NoIdentity(&'static str),
 }
 

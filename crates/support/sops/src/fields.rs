@@ -11,7 +11,7 @@ pub(crate) fn field<'a>(owner: &'a Node, key: &str) -> Option<&'a Node> {
 
 /// The text of a field, if it is set.
 pub(crate) fn text<'a>(owner: &'a Node, key: &str) -> Result<Option<&'a str>, Error> {
-    let wrong = |found| Error::at(found, format!("`{key}` must be a single value"));
+    let wrong = |found| Error::at(found, format!("`{key}` must be a scalar"));
     let text = field(owner, key).map(|found| found.text().ok_or_else(|| wrong(found)));
     text.transpose()
 }

@@ -46,7 +46,7 @@ impl Identity {
     /// # Errors
     /// If it has none.
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let advice = "no line is a whole `AGE-SECRET-KEY-…`; restore the file";
+        let advice = "there is no complete `AGE-SECRET-KEY-…` line; restore the file";
         Self::all(text).next().ok_or(Error::NoIdentity(advice))
     }
 

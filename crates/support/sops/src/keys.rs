@@ -85,7 +85,7 @@ impl Keys {
     /// If no key fits, or the file is damaged. The message names the places that were tried.
     pub fn open(&self, file: &[u8]) -> Result<Zeroizing<Vec<u8>>, String> {
         let opened = self.first(&[""], &|identities| decrypt(file, identities));
-        opened.map_err(|places| format!("no key opens it, or it is damaged. {places}"))
+        opened.map_err(|places| format!("no key can decrypt it, or it is corrupt. {places}"))
     }
 
     /// Decrypts the data key of a file. The error names its recipients and the places that were tried.
@@ -98,7 +98,7 @@ impl Keys {
         self.first(&recipients, &unwrap).map_err(|places| {
             let recipients = Vec::from_iter(recipients.iter().map(|it| Recipient::shorten(it)));
             format!(
-                "no key fits its age recipients {}. {places}",
+                "no key matches its age recipients {}. {places}",
                 recipients.join(", ")
             )
         })
@@ -118,7 +118,7 @@ impl Keys {
             let outcome = match found.and_then(|text| identities(&text)) {
                 Ok(identities) => match decrypt(&identities) {
                     Some(plain) => return Ok(plain),
-                    None => "other keys".to_owned(),
+                    None => "no matching key".to_owned(),
                 },
                 Err(reason) => reason,
             };
@@ -126,7 +126,7 @@ impl Keys {
         }
         tried.dedup();
         Err(format!(
-            "Looked in: {}. Set {KEY_FILE} to the file with the key",
+            "Looked in: {}. Set {KEY_FILE} to the file that contains the key",
             tried.join(", ")
         ))
     }
@@ -161,7 +161,7 @@ impl Keys {
             // A key in the wrong variable must not be printed.
             Some(path) if path.to_string_lossy().contains("AGE-SECRET-KEY") => (
                 KEY_FILE.to_owned(),
-                Err(format!("a key, not a path; that belongs into {KEY}")),
+                Err(format!("contains a key, not a path; put the key in {KEY}")),
             ),
             Some(path) => (format!("{KEY_FILE}={}", path.display()), read(path)),
             None => (KEY_FILE.to_owned(), Err(unset())),
@@ -193,7 +193,7 @@ impl Keys {
                 .output_blocking(&mut command);
             let output = output.map_err(|error| format!("cannot be started: {error}"))?;
             if !output.status.success() {
-                return Err(format!("ended with {}", output.status));
+                return Err(format!("failed with {}", output.status));
             }
             text(output.stdout)
         });
@@ -229,7 +229,7 @@ fn text(bytes: Vec<u8>) -> Found {
 fn identities(text: &str) -> Result<Vec<Identity>, String> {
     let identities: Vec<_> = Identity::all(text).collect();
     if identities.is_empty() {
-        return Err("no valid line AGE-SECRET-KEY-…".to_owned());
+        return Err("no valid AGE-SECRET-KEY-… line".to_owned());
     }
     Ok(identities)
 }

@@ -129,7 +129,7 @@ impl Selection {
             [] => ("unencrypted_suffix", "_unencrypted"),
             [setting] => setting,
             [(one, _), (other, _), ..] => {
-                let problem = format!("`{one}` and `{other}` exclude each other; keep one");
+                let problem = format!("`{one}` and `{other}` are mutually exclusive; keep one");
                 return Err(Error::at(owner, problem));
             }
         };
@@ -138,7 +138,7 @@ impl Selection {
         } else {
             value.to_owned()
         };
-        let wrong = |_| Error::at(owner, format!("`{name}` is not a regular expression"));
+        let wrong = |_| Error::at(owner, format!("`{name}` is not a valid regular expression"));
         Ok(Self {
             setting: (name, value.to_owned()),
             keys: Regex::new(&pattern).map_err(wrong)?,

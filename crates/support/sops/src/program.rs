@@ -12,7 +12,7 @@ use crate::keys::Keys;
 /// Encrypts the text of a file. `rules` is the text of a `.sops.yaml`, and `file` the path from there.
 pub(crate) fn encrypt(text: &str, file: &str, rules: &str) -> Result<String, String> {
     // The rules need not be in their own file yet.
-    let unwritable = |error| format!("the rules cannot be copied to a temporary folder: {error}");
+    let unwritable = |error| format!("cannot copy the rules to a temporary directory: {error}");
     let folder = tempfile::tempdir().map_err(unwritable)?;
     let copy = folder.path().join(".sops.yaml");
     fs::write(&copy, rules).map_err(unwritable)?;
@@ -32,7 +32,7 @@ pub(crate) fn decrypt(
     let mut command = keys.sops();
     command.args(["--decrypt", "--input-type", "yaml", "--output-type", "yaml"]);
     let output = run(command, text)?;
-    let unexpected = || "the program sops printed something else than this file".to_owned();
+    let unexpected = || "the output of sops does not match this file".to_owned();
     let plain = nico_yaml::read(&output, "", 1).map_err(|_| unexpected())?;
     let mut secrets = Vec::new();
     let fits = plain.len() == documents.len()
@@ -45,9 +45,9 @@ fn run(mut command: Command, text: &str) -> Result<String, String> {
     let output = runner.output_blocking(command.arg("/dev/stdin"));
     let output = output.map_err(|error| match error.kind() {
         ErrorKind::NotFound => {
-            "that needs the program sops, which is not in the PATH; install it".to_owned()
+            "this requires the sops binary, which is not in the PATH; install it".to_owned()
         }
-        _ => format!("that needs the program sops, which cannot be started: {error}"),
+        _ => format!("this requires the sops binary, which cannot be started: {error}"),
     })?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
@@ -55,9 +55,9 @@ fn run(mut command: Command, text: &str) -> Result<String, String> {
             .split_whitespace()
             .filter(|word| *word != "|")
             .collect();
-        return Err(format!("the program sops says: {}", words.join(" ")));
+        return Err(format!("sops failed: {}", words.join(" ")));
     }
-    String::from_utf8(output.stdout).map_err(|_| "the program sops printed no text".to_owned())
+    String::from_utf8(output.stdout).map_err(|_| "the output of sops is not text".to_owned())
 }
 
 /// Copies the decrypted values into the encrypted document, which has the right lines. False if they differ in shape.

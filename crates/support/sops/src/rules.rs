@@ -109,7 +109,7 @@ impl Rules {
         };
         let is_json = file.ends_with(".json");
         if !is_json && !file.ends_with(".yaml") && !file.ends_with(".yml") {
-            let problem = "its name ends neither in .yaml, .yml nor .json; encrypt it with sops";
+            let problem = "its name does not end in .yaml, .yml or .json; encrypt it with sops";
             return Err(failed(&file, problem));
         }
         let (names, selection) = (recipients(rule)?.age, Selection::of(rule)?);
@@ -123,13 +123,13 @@ impl Rules {
         for name in &names {
             let wrong = || {
                 let name = Recipient::shorten(name);
-                let advice = "write what `age-keygen -y age.key` prints";
-                Error::at(rule, format!("{name} is no age recipient; {advice}"))
+                let advice = "use the output of `age-keygen -y age.key`";
+                Error::at(rule, format!("{name} is not an age recipient; {advice}"))
             };
             keys.push((name.as_str(), Recipient::parse(name).ok_or_else(wrong)?));
         }
         if keys.is_empty() {
-            let problem = format!("the rule for {file} names no key; add `age: PUBLIC_KEY`");
+            let problem = format!("the rule for {file} has no key; add `age: PUBLIC_KEY`");
             return Err(Error::at(rule, problem));
         }
         encrypt::encrypt(text, &file, &keys, &selection, self.indent)
@@ -150,7 +150,7 @@ impl Rules {
     fn rule(&self, file: &str) -> Result<Option<&Node>, Error> {
         for rule in &self.rules {
             let pattern = Regex::new(fields::text(rule, "path_regex")?.unwrap_or_default());
-            let wrong = |_| Error::at(rule, "`path_regex` is not a regular expression");
+            let wrong = |_| Error::at(rule, "`path_regex` is not a valid regular expression");
             if pattern.map_err(wrong)?.is_match(file) {
                 return Ok(Some(rule));
             }
@@ -192,7 +192,7 @@ fn recipients(rule: &Node) -> Result<Recipients, Error> {
             std::slice::from_ref(field)
         };
         for item in items {
-            let wrong = || Error::at(item, "`age` must be a text or a list of texts");
+            let wrong = || Error::at(item, "`age` must be a string or a list of strings");
             let text = item.text().ok_or_else(wrong)?;
             if text.to_ascii_uppercase().contains("AGE-SECRET-KEY") {
                 let problem =
@@ -224,5 +224,5 @@ fn beyond_us(rule: &Node, names: &[String]) -> Result<Option<String>, Error> {
         }
     }
     let foreign = names.iter().find(|name| !is_native(name));
-    Ok(foreign.map(|name| format!("{} is no key of `age-keygen`", Recipient::shorten(name))))
+    Ok(foreign.map(|name| format!("{} is not an `age-keygen` key", Recipient::shorten(name))))
 }

@@ -315,9 +315,9 @@ mod tests {
         for (bytes, expected) in [
             (
                 secret(b"data: [hunter2"),
-                "f:4: this is not YAML: unclosed bracket",
+                "f:4: invalid YAML: unclosed bracket",
             ),
-            (secret(b"data: *hunter2"), "f:4: this is not YAML: "),
+            (secret(b"data: *hunter2"), "f:4: invalid YAML: "),
             (
                 secret(b"data: hunter2"),
                 "f:4: data must be a map of strings",

@@ -37,7 +37,7 @@ pub(crate) fn read_as(
     let text = text.trim_start_matches('\u{feff}');
     let start = Origin::new(file, first_line);
     if text.contains('\0') {
-        let message = "the text has NUL bytes, as UTF-16 has; save it as UTF-8";
+        let message = "the text contains NUL bytes and may be UTF-16; save it as UTF-8";
         return Err(Error::new(Some(&start), message));
     }
     let mut reader = Reader {
@@ -56,7 +56,7 @@ pub(crate) fn read_as(
             Some(Ok((event, span))) => reader.event(event, &span)?,
             Some(Err(error)) => {
                 let origin = reader.origin(error.marker().line());
-                let message = format!("this is not YAML: {}", error.info());
+                let message = format!("invalid YAML: {}", error.info());
                 return Err(Error::new(Some(&origin), message));
             }
         }
@@ -158,7 +158,7 @@ impl Reader<'_> {
             }
             Event::Alias(anchor) => {
                 let Some(node) = self.anchors.get(&anchor) else {
-                    return Err(here.error("the alias stands inside its own anchor"));
+                    return Err(here.error("the alias is used inside its own anchor"));
                 };
                 let (bytes, depth) = extent(node);
                 self.alias_bytes += bytes;
@@ -203,7 +203,9 @@ impl Reader<'_> {
 
     fn begin(&mut self, node: Node, anchor: usize) -> Result<(), Error> {
         if self.open.len() >= MAX_DEPTH {
-            return Err(node.error(format!("values are nested more than {MAX_DEPTH} deep")));
+            return Err(node.error(format!(
+                "values are nested more than {MAX_DEPTH} levels deep"
+            )));
         }
         self.open.push(Open {
             node,
@@ -240,8 +242,8 @@ fn scalar(text: &str, is_plain: bool, tag: Option<&str>) -> Result<Value, &'stat
         None if !is_plain => Ok(Value::Text(text.to_owned())),
         Some("" | "str") => Ok(Value::Text(text.to_owned())),
         None | Some("int" | "float" | "bool" | "null") => Ok(Value::unquoted(text)),
-        Some("binary") => Err("a YAML tag is not read here; remove it"),
-        Some(_) => Err("a YAML tag is not read here; remove it, or quote the value"),
+        Some("binary") => Err("YAML tags are not supported here; remove the tag"),
+        Some(_) => Err("YAML tags are not supported here; remove the tag, or quote the value"),
     }
 }
 
@@ -253,11 +255,11 @@ fn fields(children: Vec<Node>) -> Result<Vec<(String, Node)>, Error> {
     while let (Some(key), Some(mut value)) = (children.next(), children.next()) {
         let Some(name) = key.text() else {
             return Err(
-                key.error("a key must be a text; is this a template that was not filled in?")
+                key.error("a key must be a string; is this a template that was not rendered?")
             );
         };
         if !seen.insert(name.to_owned()) {
-            return Err(key.error(format!("the key {name:?} is there twice; keep one")));
+            return Err(key.error(format!("duplicate key {name:?}; keep only one")));
         }
         if matches!(&key.value, Value::Plain(text) if text == "<<") {
             match value.value {

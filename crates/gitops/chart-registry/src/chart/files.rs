@@ -36,13 +36,15 @@ fn too_large() -> io::Error {
 /// The files of an archive, without the folder that they are all in.
 pub(super) fn unpack(archive: &[u8], room: &mut Room) -> io::Result<Files> {
     if !archive.starts_with(&[0x1f, 0x8b]) {
-        return Err(io::Error::other("it is no archive of gzip"));
+        return Err(io::Error::other("it is not a gzip archive"));
     }
     // As a whole, so that the limit also holds for headers, and the checksum at the end is read.
     let mut plain = Vec::new();
     let mut unzipped = MultiGzDecoder::new(archive).take(room.0 + 1);
     let read = unzipped.read_to_end(&mut plain);
-    read.map_err(|error| io::Error::other(format!("the archive is cut or damaged ({error})")))?;
+    read.map_err(|error| {
+        io::Error::other(format!("the archive is truncated or corrupt ({error})"))
+    })?;
     room.take(plain.len() as u64)?;
 
     let mut files = Files::new();
@@ -56,7 +58,7 @@ pub(super) fn unpack(archive: &[u8], room: &mut Room) -> io::Result<Files> {
         let below = name.split_once('/').map_or("", |(_, below)| below);
         let parts = Vec::from_iter(below.split('/').filter(|part| !matches!(*part, "" | ".")));
         if parts.is_empty() || parts.contains(&"..") || below.starts_with('/') {
-            let problem = format!("its file {name} is outside of the chart's folder");
+            let problem = format!("its file {name} is outside the chart's directory");
             return Err(io::Error::other(problem));
         }
         let mut content = Vec::new();
@@ -74,7 +76,7 @@ pub(super) fn read(
     files: &mut Files,
 ) -> io::Result<()> {
     if prefix.matches('/').count() > DEEPEST {
-        let problem = format!("it has folders more than {DEEPEST} deep");
+        let problem = format!("its directories are nested more than {DEEPEST} levels deep");
         return Err(io::Error::other(problem));
     }
     for entry in fs::read_dir(folder)? {

@@ -167,7 +167,7 @@ fn subcharts(files: &Files, room: &mut Room, depth: usize) -> Result<Vec<Chart>,
         }
     }
     if depth == DEEPEST && !found.is_empty() {
-        let problem = format!("it has subcharts more than {DEEPEST} deep");
+        let problem = format!("its subcharts are nested more than {DEEPEST} levels deep");
         return Err(ChartError(problem));
     }
     found

@@ -67,15 +67,15 @@ fn a_refusal_names_the_file() {
         archive(&[HEAD, ("charts/a.tgz", &inner)])
     });
     for (bytes, expected) in [
-        (b"<html>".to_vec(), "no archive of gzip"),
-        (whole[..whole.len() - 4].to_vec(), "cut or damaged"),
+        (b"<html>".to_vec(), "not a gzip archive"),
+        (whole[..whole.len() - 4].to_vec(), "truncated or corrupt"),
         (archive(&[("a", b"")]), "no Chart.yaml"),
         (archive(&[("Chart.yaml", b"name: a")]), "has no version"),
         (archive(&[HEAD, ("values.yaml", b"[")]), "values.yaml: "),
         (archive(&[HEAD, ("values.yaml", b"[1]")]), "not a mapping"),
-        (archive(&[HEAD, ("..\\x", b"")]), "outside of the chart"),
+        (archive(&[HEAD, ("..\\x", b"")]), "outside the chart"),
         (archive(&[HEAD, ("charts/a.tgz", b"")]), "charts/a.tgz: "),
-        (nested, "more than 16 deep"),
+        (nested, "more than 16 levels deep"),
     ] {
         let found = refusal(bytes);
         assert!(found.contains(expected), "{found}");

@@ -59,9 +59,9 @@ impl Answer {
     /// The target of a reference in a header. It may not lead out of TLS.
     pub(crate) fn follow(&self, reference: &str) -> Result<Url, Error> {
         match self.url.join(reference).filter(|_| !reference.is_empty()) {
-            None => Err(self.broken("leads on to something that is no URL")),
+            None => Err(self.broken("refers to an invalid URL")),
             Some(next) if self.url.is_tls && !next.is_tls => {
-                Err(self.broken(&format!("leads on to {next}, which has no TLS")))
+                Err(self.broken(&format!("refers to {next}, which does not use TLS")))
             }
             Some(next) => Ok(next),
         }
@@ -82,7 +82,7 @@ impl Answer {
                 let body: Value = serde_json::from_slice(&self.body).unwrap_or_default();
                 let message = body["errors"][0]["message"].as_str();
                 let message = message.map_or_else(String::new, |text| format!(": {text}"));
-                Err(self.broken(&format!("answers {}{message}", self.status)))
+                Err(self.broken(&format!("responded with {}{message}", self.status)))
             }
         }
     }
@@ -92,9 +92,9 @@ impl Answer {
         match serde_json::from_slice(&self.body) {
             Ok(value @ Value::Object(_)) => Ok(value),
             _ if document::is_html(&self.body) => {
-                Err(self.broken(&format!("is no {what}: it is a page of HTML")))
+                Err(self.broken(&format!("is not a valid {what}: it is an HTML page")))
             }
-            _ => Err(self.broken(&format!("is no {what}: it is no object of JSON"))),
+            _ => Err(self.broken(&format!("is not a valid {what}: it is not a JSON object"))),
         }
     }
 }
@@ -135,6 +135,6 @@ mod tests {
         };
         assert!(answer.follow("https://cdn.example.org/a").is_ok());
         let error = answer.follow("http://example.org/a?sig=1").err().unwrap();
-        assert!(error.to_string().ends_with("/a, which has no TLS"));
+        assert!(error.to_string().ends_with("/a, which does not use TLS"));
     }
 }

@@ -71,7 +71,7 @@ impl Transport {
             let mut plain = Vec::new();
             let mut unzipped = MultiGzDecoder::new(answer.body.as_slice()).take(wanted.limit + 1);
             let read = unzipped.read_to_end(&mut plain);
-            if read.map_err(|_| answer.broken("is cut off or damaged"))? as u64 > wanted.limit {
+            if read.map_err(|_| answer.broken("is truncated or corrupt"))? as u64 > wanted.limit {
                 return Err(failed(nico_http::Error::TooLarge));
             }
             answer.body = plain;
@@ -106,8 +106,8 @@ fn failure(url: &Url, wanted: Wanted, error: nico_http::Error) -> Error {
         Http::NotTls => Error::Tls {
             host,
             reason: format!(
-                "{reason}; for that, an OCI source needs `insecure: true` (--plain-http for a new app), and a \
-                 Helm repository needs a URL with http://"
+                "{reason}; use `insecure: true` for an OCI source (--plain-http for a new app), \
+                 or an http:// URL for a Helm repository"
             ),
         },
         Http::NoResponse(cause) => Error::broken(url, &format!("sent no response: {cause}")),
@@ -116,7 +116,7 @@ fn failure(url: &Url, wanted: Wanted, error: nico_http::Error) -> Error {
             timeout,
             received,
         },
-        Http::Truncated(bytes) => Error::broken(url, &format!("is cut off after {bytes} bytes")),
+        Http::Truncated(bytes) => Error::broken(url, &format!("was truncated after {bytes} bytes")),
         Http::TooLarge => Error::broken(url, &format!("is larger than {} MiB", wanted.limit >> 20)),
     }
 }

@@ -49,13 +49,13 @@ impl Credentials {
     /// The reason for a refusal, and the command that helps.
     pub(crate) fn advice(&self, command: &str) -> String {
         line(&match self {
-            Self::None => format!("if the name is right, log in with `{command}`"),
+            Self::None => format!("if the name is correct, log in with `{command}`"),
             Self::Found(_, place) => format!(
-                "the credentials of {place} do not open it; if the name is right, log in again \
+                "the credentials from {place} were rejected; if the name is correct, log in again \
                  with `{command}`"
             ),
             Self::Unreadable(problem) => {
-                format!("{problem}; mend that, or log in with `{command}`")
+                format!("{problem}; fix that, or log in with `{command}`")
             }
         })
     }
@@ -129,7 +129,7 @@ fn helm_file(options: &Options, variable: &str, name: &str) -> Option<PathBuf> {
 fn read(path: &Path, parse: fn(&[u8]) -> Result<Value, String>) -> Result<Value, String> {
     match std::fs::read(path) {
         Ok(bytes) if bytes.trim_ascii().is_empty() => Ok(Value::Null),
-        Ok(bytes) => parse(&bytes).map_err(|_| format!("{} has wrong syntax", path.display())),
+        Ok(bytes) => parse(&bytes).map_err(|_| format!("{} has a syntax error", path.display())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Value::Null),
         Err(error) => Err(format!("{} cannot be read: {error}", path.display())),
     }
@@ -210,10 +210,10 @@ async fn ask_helper(options: &Options, program: &str, host: &str) -> Result<Cred
         return if String::from_utf8_lossy(&output.stdout).contains("credentials not found") {
             Ok(Credentials::None)
         } else {
-            Err(failed(&format!("ends with {}", output.status)))
+            Err(failed(&format!("failed with {}", output.status)))
         };
     }
-    let answer = json(&output.stdout).map_err(|_| failed("prints no JSON"))?;
+    let answer = json(&output.stdout).map_err(|_| failed("did not print JSON"))?;
     let secret = match (text(&answer["Username"]), text(&answer["Secret"])) {
         (Some(user), Some(token)) if user == "<token>" => Secret::Identity(token),
         (user, Some(password)) => basic(&user.unwrap_or_default(), &password),

@@ -77,7 +77,7 @@ impl Logins {
                 None => return Ok(answer),
             }
         }
-        Err(Error::broken(first, "redirects without end"))
+        Err(Error::broken(first, "redirects too many times"))
     }
 
     fn granted(&self) -> MutexGuard<'_, BTreeMap<(String, String), HeaderValue>> {
@@ -97,7 +97,8 @@ impl Logins {
         let plain = if url.is_tls { "" } else { " --plain-http" };
         answer.refused(match (&credentials, realm) {
             (Credentials::Found(_, place), Some(realm)) if !is_own_service(url, &realm) => format!(
-                "it wants the credentials of {place} to be sent to {}, which they are not for",
+                "it asks for the credentials from {place} to be sent to {}, but they are not \
+                 meant for that host",
                 realm.origin()
             ),
             _ => credentials.advice(&format!("helm registry login {}{plain}", url.host)),
@@ -210,11 +211,11 @@ async fn token(
         let body = answer.json("token")?;
         let token = text(&body["token"]).or_else(|| text(&body["access_token"]));
         let value = token.and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
-        let mut value = value.ok_or_else(|| answer.broken("hands out no token"))?;
+        let mut value = value.ok_or_else(|| answer.broken("did not return a token"))?;
         value.set_sensitive(true);
         return Ok(Some(value));
     }
-    Err(Error::broken(realm, "redirects without end"))
+    Err(Error::broken(realm, "redirects too many times"))
 }
 
 #[cfg(test)]

@@ -139,7 +139,7 @@ fn a_pin_that_cannot_move_says_why() {
     for (text, expected) in [
         (classic("", "1.x"), "version ranges"),
         (classic("", "'1.0'"), "version ranges"),
-        (classic("", "soon"), "`soon` is no range"),
+        (classic("", "soon"), "`soon` is not a version range"),
         (
             classic("", "${SEALED}"),
             "its `version` uses a variable whose value is encrypted",

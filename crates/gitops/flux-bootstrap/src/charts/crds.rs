@@ -83,7 +83,7 @@ pub(super) async fn first_late<'a>(
         if accepted["status"] == "False" {
             let why = accepted["message"].as_str().unwrap_or_default();
             return Err(Error::Failed(format!(
-                "the names of the CRD {name} are not accepted: {why}"
+                "the names of the CRD {name} were not accepted: {why}"
             )));
         }
         if condition(&crd, "Established")["status"] != "True" {
@@ -133,7 +133,8 @@ pub(super) async fn curl(arguments: &[&str], timeout: Duration) -> Result<String
         }
         Ok(output) => Err(Error::Failed(program::complaint(&output))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(Error::Invalid(
-            "there is no `curl` on the PATH, which fetches the CRDs of scripts/bootstrap-apps.sh"
+            "`curl` is not in the PATH; it is needed to fetch the CRDs listed in \
+             scripts/bootstrap-apps.sh"
                 .to_owned(),
         )),
         Err(error) => Err(Error::Failed(format!("curl: {error}"))),
@@ -173,7 +174,7 @@ fn among(text: &str) -> Result<Vec<Value>, String> {
         crds.extend(documents.into_iter().filter(|it| it["kind"] == KIND));
     }
     match crds.is_empty() {
-        true => Err("there are none".to_owned()),
+        true => Err("no CRDs found".to_owned()),
         false => Ok(crds),
     }
 }

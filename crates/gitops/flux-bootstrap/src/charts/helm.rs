@@ -27,7 +27,7 @@ impl Helm {
             Some("3") => Ok(Self { major: 3 }),
             Some("4") => Ok(Self { major: 4 }),
             _ => Err(Error::Invalid(format!(
-                "Helm 3 or 4 is needed, and `helm` is {:?}",
+                "Helm 3 or 4 is required, but `helm` is {:?}",
                 printed.trim()
             ))),
         }
@@ -125,7 +125,7 @@ fn common(release: &Release, values: &Memory) -> Vec<String> {
 
 fn memory(text: &str) -> Result<Memory, Error> {
     Memory::new(text)
-        .map_err(|error| Error::Failed(format!("cannot prepare the input of helm: {error}")))
+        .map_err(|error| Error::Failed(format!("cannot prepare the input for helm: {error}")))
 }
 
 async fn run(arguments: &[String], deadline: Duration) -> Result<String, Error> {

@@ -52,7 +52,7 @@ impl Lock {
                 }
             }
             if seen.is_none() {
-                tell("another run installs charts, or did so a moment ago; waiting for it");
+                tell("another run is installing charts, or did so a moment ago; waiting for it");
             }
             if start.elapsed() > timeout.max(DURATION * 2) {
                 return Err(Error::Late(format!(
@@ -75,7 +75,7 @@ impl Lock {
             if let Ok(Some(live)) = target.get(&format!("{LEASES}/{NAME}")).await {
                 if live["spec"]["holderIdentity"] != holder {
                     return Error::Failed(format!(
-                        "another run has taken the Lease kube-system/{NAME}"
+                        "another run has taken over the Lease kube-system/{NAME}"
                     ));
                 }
                 self.0 = live;

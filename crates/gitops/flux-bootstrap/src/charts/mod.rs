@@ -192,7 +192,7 @@ async fn observe(release: &Release, target: &Target) -> Result<(Action, Option<H
         release.name
     );
     let history = History::of(target.list(&path).await?).map_err(|secret| {
-        Error::Failed(format!("Helm's Secret {secret} of {release} is damaged"))
+        Error::Failed(format!("Helm's Secret {secret} of {release} is corrupt"))
     })?;
     let mut action = history::next(release, history.as_ref(), false);
     if !matches!(action, Action::Nothing | Action::Install) {
@@ -238,9 +238,7 @@ async fn deploy(
     let (action, history) = observe(release, target).await?;
     let Some(change) = words(release, action, history.as_ref()) else {
         if action == Action::LeaveToFlux {
-            tell(&format!(
-                "{release} is left to Flux, which has taken it over"
-            ));
+            tell(&format!("skipping {release}, which Flux now manages"));
         }
         return Ok(());
     };

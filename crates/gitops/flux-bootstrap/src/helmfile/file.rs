@@ -105,14 +105,14 @@ impl<'a> File<'a> {
     fn add(&mut self, path: &str, depth: usize) -> Result<(), String> {
         if path.ends_with(".gotmpl") {
             return Err(format!(
-                "{path}: a helmfile that is a template as a whole is not supported"
+                "{path}: fully templated helmfiles are not supported"
             ));
         }
         let repository = self.repository;
         let file = repository
             .sources
             .find(path)
-            .ok_or_else(|| format!("there is no file {path}"))?;
+            .ok_or_else(|| format!("the file {path} does not exist"))?;
         if let Some(finding) = repository
             .findings
             .iter()
@@ -128,7 +128,7 @@ impl<'a> File<'a> {
                 let path = path.ok_or_else(|| {
                     self.wrong(
                         base.at,
-                        "the base includes itself, or is outside of the repository",
+                        "the base includes itself, or is outside the repository",
                     )
                 })?;
                 self.add(&path, depth + 1)?;
@@ -150,14 +150,14 @@ impl<'a> File<'a> {
 
     pub fn text(&self, node: &'a Node) -> Result<&'a str, String> {
         node.scalar_text()
-            .ok_or_else(|| self.wrong(node.at, "a text is expected here"))
+            .ok_or_else(|| self.wrong(node.at, "expected a string"))
     }
 
     pub fn flag(&self, node: Option<&Node>) -> Result<Option<bool>, String> {
         match node.map(|node| (node.at, &node.value)) {
             None => Ok(None),
             Some((_, Value::Bool(flag))) => Ok(Some(*flag)),
-            Some((at, _)) => Err(self.wrong(at, "true or false is expected here")),
+            Some((at, _)) => Err(self.wrong(at, "expected true or false")),
         }
     }
 
@@ -177,7 +177,7 @@ impl<'a> File<'a> {
             "except",
         ];
         if !matches!(node.value, Value::Mapping(_)) {
-            return Err(self.wrong(node.at, "a mapping is expected here"));
+            return Err(self.wrong(node.at, "expected a mapping"));
         }
         for field in node.fields().iter().filter(|field| !field.node.is_null()) {
             let key = &*field.key;
@@ -264,7 +264,7 @@ impl<'a> File<'a> {
             .iter()
             .rev()
             .find_map(|part| part.path(&["templates", text]));
-        found.ok_or_else(|| self.wrong(name.at, &format!("there is no template {text:?}")))
+        found.ok_or_else(|| self.wrong(name.at, &format!("the template {text:?} does not exist")))
     }
 
     fn inherit(
@@ -275,7 +275,7 @@ impl<'a> File<'a> {
         depth: usize,
     ) -> Result<(), String> {
         if depth > DEEPEST {
-            return Err(self.wrong(node.at, "the template inherits itself"));
+            return Err(self.wrong(node.at, "the template inherits from itself"));
         }
         self.check(node, &[RELEASE, MANNER, OFF, WITHOUT_EFFECT])?;
         for entry in node.items_of("inherit") {

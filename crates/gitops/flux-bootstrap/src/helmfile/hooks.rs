@@ -5,8 +5,8 @@ use crate::installation::Task;
 use crate::manifest::Manifest;
 use crate::values;
 
-const SUPPORTED: &str = "this hook is not supported, only `kubectl wait` for CRDs, \
-    `until kubectl get crd …; do sleep …; done` and `kubectl apply --filename FILE`";
+const SUPPORTED: &str = "this hook is not supported; the supported hooks are `kubectl wait` for CRDs, `until kubectl \
+     get crd …; do sleep …; done` and `kubectl apply --filename FILE`";
 
 /// The tasks that do what a command does.
 pub(super) fn tasks(scope: &Scope<'_>, command: &[String]) -> Result<Vec<Task>, String> {

@@ -57,7 +57,7 @@ pub(crate) fn entries(
         for node in file.list("releases") {
             let (release, entry) = release::read(root, &file, node)?;
             if needy.iter().any(|other| other.name == release.name) {
-                return Err(file.wrong(node.at, &format!("{} is there twice", release.name)));
+                return Err(file.wrong(node.at, &format!("{} is declared twice", release.name)));
             }
             needy.push(release);
             entries.push(entry);
@@ -96,7 +96,7 @@ pub(crate) fn crd_urls(repository: &Repository) -> Result<Vec<String>, String> {
             let url = word.trim_matches(['"', '\'']);
             if url.contains('$') || !url.starts_with("https://") && !url.starts_with("http://") {
                 return Err(format!(
-                    "{SCRIPT}:{}: only plain URLs are supported among the CRDs",
+                    "{SCRIPT}:{}: only plain URLs are supported in the list of CRDs",
                     index + 1
                 ));
             }

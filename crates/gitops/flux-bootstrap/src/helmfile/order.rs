@@ -21,7 +21,7 @@ pub(super) fn sorted(releases: &[Needy], earlier: &[String]) -> Result<Vec<usize
                 None if earlier.contains(&full) => {}
                 None => {
                     return Err(format!(
-                        "{place}: {} needs {full}, and there is no such release",
+                        "{place}: {} needs {full}, but there is no such release",
                         release.name
                     ));
                 }
@@ -40,7 +40,9 @@ pub(super) fn sorted(releases: &[Needy], earlier: &[String]) -> Result<Vec<usize
                     .chain([next])
                     .map(|it| releases[*it].name.as_str());
                 let cycle = cycle.collect::<Vec<_>>().join(" → ");
-                return Err(format!("{place}: releases need each other: {cycle}"));
+                return Err(format!(
+                    "{place}: releases have a dependency cycle: {cycle}"
+                ));
             }
             at = *next;
             way.push(at);
@@ -72,13 +74,16 @@ mod tests {
             ("n/a c; m/b; n/c context/m/b n/earlier", Ok(vec![1, 2, 0])),
             (
                 "n/a m/b; n/b",
-                Err("here: n/a needs m/b, and there is no such release"),
+                Err("here: n/a needs m/b, but there is no such release"),
             ),
             (
                 "n/a b; n/b c; n/c b",
-                Err("here: releases need each other: n/b → n/c → n/b"),
+                Err("here: releases have a dependency cycle: n/b → n/c → n/b"),
             ),
-            ("n/a a", Err("here: releases need each other: n/a → n/a")),
+            (
+                "n/a a",
+                Err("here: releases have a dependency cycle: n/a → n/a"),
+            ),
         ] {
             let needy = releases.split("; ").map(|release| {
                 let mut words = release.split(' ').map(str::to_owned);

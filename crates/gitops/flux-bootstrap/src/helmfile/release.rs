@@ -49,7 +49,7 @@ pub(super) fn read<'a>(
             .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || ".-".contains(it));
         match is_name && text.starts_with(char::is_alphanumeric) {
             true => Ok(text),
-            false => Err(file.wrong(written.at, &format!("{text:?} cannot be a {key}"))),
+            false => Err(file.wrong(written.at, &format!("{text:?} is not a valid {key}"))),
         }
     };
     let (name, namespace) = (name_in("name")?, name_in("namespace")?);
@@ -115,10 +115,7 @@ impl<'a> Reader<'a> {
     fn manner(&self) -> Result<Manner, String> {
         let timeout = self.layers.get("timeout").map(|node| {
             let seconds = self.file.text(node)?.parse::<u32>();
-            seconds.map_err(|_| {
-                self.file
-                    .wrong(node.at, "a number of seconds is expected here")
-            })
+            seconds.map_err(|_| self.file.wrong(node.at, "expected a number of seconds"))
         });
         let timeout = timeout.transpose()?.filter(|seconds| *seconds > 0);
         Ok(Manner {
@@ -176,7 +173,8 @@ impl<'a> Reader<'a> {
             .read(&format!("{written}/Chart.yaml"))
             .map_err(|_| {
                 let problem = format!(
-                    "{written} is neither oci://…, nor in `repositories`, nor a chart's folder"
+                    "{written} is not an oci://… URL, a chart from `repositories`, or a chart \
+                     directory"
                 );
                 file.wrong(node.at, &problem)
             })?;
@@ -193,7 +191,7 @@ impl<'a> Reader<'a> {
         if node.text().is_none() {
             let mut inline = node.to_json();
             if !inline.is_object() {
-                return Err(wrong("a file or a mapping is expected here".to_owned()));
+                return Err(wrong("expected a file or a mapping".to_owned()));
             }
             self.render_all(&mut inline).map_err(wrong)?;
             return Ok((None, inline));
@@ -229,9 +227,7 @@ impl<'a> Reader<'a> {
             self.file.check(entry, &[&["name", "value"]])?;
             let (path, text) = (self.field(entry, "name")?, self.field(entry, "value")?);
             let done = match path.contains('[') {
-                true => {
-                    Err("an item of a list cannot be set; write the list in `values`".to_owned())
-                }
+                true => Err("a list item cannot be set; put the whole list in `values`".to_owned()),
                 false => values::set(&mut set, &path, &text),
             };
             done.map_err(|why| self.file.wrong(entry.at, &why))?;
@@ -251,10 +247,9 @@ impl<'a> Reader<'a> {
                 "presync" => &mut entry.before,
                 "postsync" => &mut entry.after,
                 _ => {
-                    return Err(file.wrong(
-                        event.at,
-                        "only hooks for presync and postsync are supported",
-                    ));
+                    return Err(
+                        file.wrong(event.at, "only presync and postsync hooks are supported")
+                    );
                 }
             };
             tasks.extend(

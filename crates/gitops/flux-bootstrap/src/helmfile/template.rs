@@ -37,7 +37,7 @@ impl Scope<'_> {
             Some(rest) => join(".", rest),
             None => join(self.folder, written),
         };
-        path.ok_or_else(|| format!("{written} is outside of the repository"))
+        path.ok_or_else(|| format!("{written} is outside the repository"))
     }
 
     /// The text of a file.
@@ -79,7 +79,7 @@ fn render(scope: &Scope<'_>, template: &str, dot: Value, depth: usize) -> Result
         if action.takes("-}}") {
             action.rest = action.rest.trim_start();
         } else if !action.takes("}}") {
-            return Err("a template lacks its `}}`".to_owned());
+            return Err("a template is missing its closing `}}`".to_owned());
         }
     }
     Ok(made + action.rest)
@@ -131,7 +131,9 @@ impl<'a> Action<'a> {
     fn pipeline(&mut self) -> Result<Value, String> {
         self.depth += 1;
         if self.depth > DEEPEST {
-            return Err(format!("templates are nested more than {DEEPEST} deep"));
+            return Err(format!(
+                "templates are nested more than {DEEPEST} levels deep"
+            ));
         }
         let mut value = self.command(None)?;
         while self.takes("|") {
@@ -149,7 +151,7 @@ impl<'a> Action<'a> {
         let function = self.word();
         if !FUNCTIONS.contains(&function) {
             return Err(format!(
-                "`{function}` is not supported in templates, only {}",
+                "`{function}` is not supported in templates; supported functions: {}",
                 FUNCTIONS.join(", ")
             ));
         }
@@ -165,7 +167,7 @@ impl<'a> Action<'a> {
         if self.takes("(") {
             let value = self.pipeline()?;
             if !self.takes(")") {
-                return Err("a template lacks a `)`".to_owned());
+                return Err("a template is missing a `)`".to_owned());
             }
             return field(&value, self.word());
         }
@@ -174,16 +176,14 @@ impl<'a> Action<'a> {
             let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter::<Value>();
             let string = strings.next().and_then(Result::ok);
             self.rest = &self.rest[strings.byte_offset()..];
-            return string.ok_or_else(|| "a text in a template does not end".to_owned());
+            return string.ok_or_else(|| "a template has an unterminated string".to_owned());
         }
         let word = self.word();
         let (variable, path) = word.split_at(word.find('.').unwrap_or(word.len()));
         match self.variables.get(variable).filter(|_| !word.is_empty()) {
             Some(value) => field(value, path),
-            None if word.is_empty() => {
-                Err("a template has something else where a value belongs".to_owned())
-            }
-            None => Err(format!("`{word}` is not known in templates")),
+            None if word.is_empty() => Err("expected a value in a template".to_owned()),
+            None => Err(format!("`{word}` is not supported in templates")),
         }
     }
 
@@ -213,12 +213,14 @@ impl<'a> Action<'a> {
             ("requiredEnv" | "env", ["KUBERNETES_DIR"]) => "/kubernetes".into(),
             ("requiredEnv" | "env", [name]) => {
                 return Err(format!(
-                    "the variable {name} is not known, only ROOT_DIR and KUBERNETES_DIR"
+                    "unknown variable {name}; only ROOT_DIR and KUBERNETES_DIR are supported"
                 ));
             }
             ("exec", ["yq", _]) => self.yq(&items(&arguments[1]).map(text).collect::<Vec<_>>())?,
             ("exec", [program, ..]) => {
-                return Err(format!("the program {program} is not run for a template"));
+                return Err(format!(
+                    "running {program} from a template is not supported"
+                ));
             }
             _ => {
                 return Err(format!(
@@ -231,7 +233,7 @@ impl<'a> Action<'a> {
     /// `yq 'select(.kind == "KIND").PATH' FILE`, with or without the selection.
     fn yq(&self, arguments: &[String]) -> Result<Value, String> {
         let unsupported = || {
-            "of yq only `select(.kind == \"…\").a.b FILE` and `.a.b FILE` are supported".to_owned()
+            "yq is supported only as `select(.kind == \"…\").a.b FILE` and `.a.b FILE`".to_owned()
         };
         let [expression, file] = arguments else {
             return Err(unsupported());
@@ -271,7 +273,7 @@ fn field(value: &Value, path: &str) -> Result<Value, String> {
     let found = keys.try_fold(value, |value, key| value.get(key));
     found
         .cloned()
-        .ok_or_else(|| format!("a template asks for `{path}`, which is not there"))
+        .ok_or_else(|| format!("a template refers to `{path}`, which does not exist"))
 }
 
 fn text(value: &Value) -> String {

@@ -15,7 +15,8 @@ pub(super) fn advice(installation: &Installation, message: &str) -> Option<Strin
     let message = message.to_lowercase();
     if message.contains("knownhosts") {
         return Some(
-            "known_hosts lacks the key of the Git server; compare it with the published one".into(),
+            "known_hosts does not contain the Git server's key; compare it with the published key"
+                .into(),
         );
     }
     REFUSALS.iter().find(|words| message.contains(*words))?;
@@ -25,11 +26,25 @@ pub(super) fn advice(installation: &Installation, message: &str) -> Option<Strin
     });
     let identity = secret.and_then(|secret| secret.text("identity"));
     let key = identity.and_then(|text| russh::keys::decode_secret_key(&text, None).ok());
-    Some(match (key.and_then(|key| key.public_key().to_openssh().ok()), &followed.pull_secret) {
-        (Some(key), _) => format!("add this deploy key, which needs to read only, {}:\n{key}", place(&followed.url)),
-        (None, Some(name)) => format!("the credentials in the Secret {name} must be allowed to read the repository"),
-        (None, None) => "Flux has no credentials: the repository must exist and be public, or Flux needs some".into(),
-    })
+    Some(
+        match (
+            key.and_then(|key| key.public_key().to_openssh().ok()),
+            &followed.pull_secret,
+        ) {
+            (Some(key), _) => format!(
+                "add this deploy key, with read-only access, {}:\n{key}",
+                place(&followed.url)
+            ),
+            (None, Some(name)) => format!(
+                "the credentials in the Secret {name} must be allowed to read the repository"
+            ),
+            (None, None) => {
+                "Flux has no credentials; check that the repository exists and is public, or add \
+             credentials"
+                    .into()
+            }
+        },
+    )
 }
 
 fn place(url: &str) -> String {

@@ -104,7 +104,7 @@ async fn look(installation: &Installation, target: &Target) -> Result<Vec<Obstac
         let report = status(&world, Timestamp::now());
         if !report.unread.is_empty() {
             return Err(Error::Api {
-                doing: "read the objects of Flux".to_owned(),
+                doing: "read the Flux resources".to_owned(),
                 code: None,
                 problem: report.unread.join("; "),
             });
@@ -146,7 +146,9 @@ async fn verdict(
     match first.reason {
         _ if advice.is_some() => {}
         Reason::NotInRemote => {
-            lines.push("to do: push the folder, or pull what is newer in the remote".to_owned());
+            lines.push(
+                "fix: push your local commits, or pull newer commits from the remote".to_owned(),
+            );
         }
         _ if first.reason == Reason::Missing || first.object.kind == "FluxInstance" => {
             lines.extend(diagnosis::of_namespace(target, &first.object.namespace).await);

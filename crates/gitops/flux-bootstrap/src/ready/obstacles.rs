@@ -58,7 +58,7 @@ pub(super) fn obstacles(
                 Some(parent) if parent.state == State::Ready => (
                     Reason::NotInRemote,
                     format!(
-                        "it is in this folder, and not in the revision {} that Flux has applied",
+                        "it exists locally, but not in the revision {} that Flux has applied",
                         parent.revision
                     ),
                 ),
@@ -77,7 +77,7 @@ pub(super) fn obstacles(
         obstacles.push(Obstacle {
             object: ObjectRef::new("Kustomization", "flux-system", "flux-system"),
             reason: Reason::Missing,
-            message: "Flux has no objects yet".to_owned(),
+            message: "there are no Flux resources yet".to_owned(),
         });
     }
     obstacles.sort_by_key(|obstacle| obstacle.reason);
@@ -93,7 +93,7 @@ fn of_row(row: &FluxRow, stalled: &[ObjectRef]) -> Option<Obstacle> {
         State::Waiting => Reason::Waiting,
     };
     let message = if row.message.is_empty() {
-        "Flux has not looked at it yet"
+        "Flux has not reconciled it yet"
     } else {
         &row.message
     };
@@ -127,7 +127,7 @@ fn of_instance(instance: &Value) -> Option<Obstacle> {
         ),
         reason,
         message: without_credentials(
-            message.unwrap_or("the Flux Operator has not looked at it yet"),
+            message.unwrap_or("the Flux Operator has not reconciled it yet"),
         ),
     })
 }

@@ -95,8 +95,8 @@ fn check_storage(object: &Object, release: &Release) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "{} looks for its release in {storage}, and helm records it in {target}; \
-         set `storageNamespace: {target}` in the HelmRelease, so that Flux takes the release over",
+        "{} looks for its release in {storage}, but Helm records it in {target}; set \
+         `storageNamespace: {target}` in the HelmRelease, so that Flux adopts the release",
         object.display_name()
     ))
 }
@@ -158,7 +158,8 @@ fn merged(
             }
             (None, _) => {
                 let note = format!(
-                    "{what} is not in the repository; the release starts without these values"
+                    "{what} is not in the repository; the release is first installed without \
+                     these values"
                 );
                 notes.extend((!from.is_set("optional")).then_some(note));
                 Ok(())
@@ -195,7 +196,8 @@ fn note_variables(
     }
     notes.extend(applier.variables.absent.iter().map(|(kind, name, _)| {
         format!(
-            "{release} starts with variables in its values: {kind} {name} is not in the repository"
+            "{release} is first installed with unsubstituted variables in its values: {kind} \
+             {name} is not in the repository"
         )
     }));
     Ok(())

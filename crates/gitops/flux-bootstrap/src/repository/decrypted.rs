@@ -68,13 +68,13 @@ impl Decrypted {
             // A finding might quote the text.
             if repository.is_broken(file) {
                 return Err(format!(
-                    "{path} cannot be read as YAML; `nico check` shows the place"
+                    "{path} is not valid YAML; run `nico check` to find the error"
                 ));
             }
             let roots = repository.documents_of(file).iter().map(|it| &it.root);
             for root in roots.filter(|root| !root.is_null()) {
                 if root.text_of("kind") != Some("Secret") {
-                    return Err(format!("{path} holds something else than a Secret"));
+                    return Err(format!("{path} contains something other than a Secret"));
                 }
                 let secret = Manifest::written_secret(&root.to_json(), FLUX_SYSTEM);
                 let secret = secret.map_err(|why| format!("{path}: {why}"))?;
@@ -85,7 +85,7 @@ impl Decrypted {
                     Some(other) if other.0["data"] == secret.0["data"] => {}
                     Some(_) => {
                         return Err(format!(
-                            "{path}: another file has {secret} too, with other content"
+                            "{path}: another file also defines {secret}, with different content"
                         ));
                     }
                     None => secrets.push(secret),

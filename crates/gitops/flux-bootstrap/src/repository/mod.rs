@@ -109,7 +109,8 @@ fn read(root: &Path, files: &Decrypted, paths: &[String]) -> Result<Installation
         let name = format!("{}/{name}", source.namespace);
         if !secrets.iter().any(|secret| secret.full_name() == name) {
             let note = format!(
-                "Flux reads the repository with the Secret {name}, which no bootstrap/*.sops.yaml has"
+                "Flux reads the repository with the Secret {name}, which is not in any \
+                 bootstrap/*.sops.yaml"
             );
             installation.notes.push(note);
         }

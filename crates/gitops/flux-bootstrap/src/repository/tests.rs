@@ -262,20 +262,23 @@ fn whatever_is_not_understood_is_an_error_with_its_line() {
         ("  needs: a", "must be a list"),
         ("  needs: [dns]", "needs net/dns"),
         ("  needs: [cni]", "net/cni → net/cni"),
-        ("  inherit: [{template: a}]", "no template"),
+        ("  inherit: [{template: a}]", "\" does not exist"),
         (
             "  values: [none.yaml]",
             "bootstrap/none.yaml: there is no such file",
         ),
-        ("  values: [../../up.yaml]", "outside of the repository"),
+        ("  values: [../../up.yaml]", "outside the repository"),
         ("  values: ['{{ if .Values.a }}']", "`if` is not supported"),
         ("  values: ['{{ .Values.a }}']", "`.Values.a`"),
         (
             "  values: ['{{ requiredEnv \"HOME\" }}']",
-            "HOME is not known",
+            "unknown variable HOME",
         ),
-        ("  values: ['{{ exec \"op\" (list) }}']", "op is not run"),
-        ("  values: ['{{ readFile (']", "where a value belongs"),
+        (
+            "  values: ['{{ exec \"op\" (list) }}']",
+            "running op from a template is not supported",
+        ),
+        ("  values: ['{{ readFile (']", "expected a value"),
         (
             "  hooks: [{events: [postsync], command: kubectl, args: [wait, --for=delete, crd/a.b]}]",
             "hook is not supported",
@@ -287,7 +290,7 @@ fn whatever_is_not_understood_is_an_error_with_its_line() {
         ("- {name: cni, namespace: net, chart: 'oci://a/b'}", "twice"),
         (
             "- {name: b, namespace: net, chart: stable/b}",
-            "neither oci://",
+            "not an oci://",
         ),
         ("- {name: b, chart: 'oci://a/b'}", "no `namespace`"),
         ("bases: [helmfile.yaml]", "includes itself"),

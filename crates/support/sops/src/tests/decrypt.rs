@@ -72,7 +72,7 @@ fn a_file_that_was_changed_is_refused() {
         ),
         (
             text.replace("whole:", "renamed:"),
-            "line 5 is damaged or was moved",
+            "line 5 is corrupt or was moved",
         ),
         (
             text.replace(line("whole:"), "whole: 3"),
@@ -80,7 +80,7 @@ fn a_file_that_was_changed_is_refused() {
         ),
         (
             text.split("sops:").next().unwrap().to_owned(),
-            "no field `sops`",
+            "no `sops` field",
         ),
     ] {
         let error = decrypt(&changed, &classic()).unwrap_err();
@@ -166,7 +166,7 @@ fn without_a_key_the_error_names_the_recipients_and_the_places() {
             identity.recipient(),
             "SOPS_AGE_KEY (not set)",
             "talos/age.key (missing)",
-            "age.key (other keys)",
+            "age.key (no matching key)",
         ],
     );
 
@@ -183,7 +183,7 @@ fn other_kinds_of_keys_need_the_program() {
     let error = decrypt(&text, &classic()).unwrap_err();
     assert_has(
         &error,
-        &["keys of pgp", "needs the program sops", "install it"],
+        &["keys for pgp", "requires the sops binary", "install it"],
     );
 }
 
@@ -253,7 +253,7 @@ fn what_the_real_sops_encrypts_is_decrypted() {
             ]);
             assert_has(
                 &decrypt(&text, &half).unwrap_err(),
-                &["several key groups", "sops says"],
+                &["several key groups", "sops failed"],
             );
         }
     }

@@ -178,14 +178,14 @@ fn mistakes_are_named_without_secrets() {
     for (rule, text, expected) in [
         ("path_regex: b", good, r"add `- {path_regex: 'a\.yaml', age"),
         ("path_regex: (", good, ".sops.yaml:1: `path_regex` is not"),
-        ("path_regex: a", good, "names no key"),
-        ("age: age1qq", good, "age1qq is no age recipient"),
+        ("path_regex: a", good, "has no key"),
+        ("age: age1qq", good, "age1qq is not an age recipient"),
         (&secret, good, "a secret key is among"),
         ("encrypted_regex: a, encrypted_suffix: b", good, "keep one"),
         ("age: CLASSIC", "# hunter2", "it is empty"),
         ("age: CLASSIC", "hunter2", "a.yaml:1: only a mapping"),
-        ("age: CLASSIC", "a: 1\nb: \"hunter2", "this is not YAML"),
-        ("age: CLASSIC", "a: 18446744073709551615", "quote it"),
+        ("age: CLASSIC", "a: 1\nb: \"hunter2", "invalid YAML"),
+        ("age: CLASSIC", "a: 18446744073709551615", "quote the value"),
         ("age: CLASSIC", &data("patch.sops.yaml"), "decrypt the file"),
     ] {
         let error = encrypt(&format!("creation_rules: [{{{rule}}}]"), "a.yaml", text);
@@ -216,7 +216,7 @@ fn other_rules_and_json_go_to_the_program() {
     let error = encrypt("creation_rules: [{age: 'ssh-ed25519 A'}]", "a.yaml", text);
     assert_has(
         &error.unwrap_err(),
-        &["no key of `age-keygen`", "sops says"],
+        &["not an `age-keygen` key", "sops failed"],
     );
 }
 

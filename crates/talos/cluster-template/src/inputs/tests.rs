@@ -115,7 +115,7 @@ fn the_rules_hold_for_the_two_yaml_files_too() {
         --- | node_vlan_tag: | :1: node_vlan_tag: the field is empty; fill it in or remove it
         --- | cilium_bgp_node_asn: "1" | :1: cilium_bgp_node_asn: BGP also requires cilium_bgp_router_addr and
         --- | Repository_Branch: main | :1: Repository_Branch: unknown field; did you mean repository_branch?
-        --- | - list | :2: this is not YAML
+        --- | - list | :2: invalid YAML
         repository_name | # | : repository_name: the field is missing
         1.5 | 1.4 | :6: cloudflare_gateway_addr: 192.168.1.4 is cluster_dns_gateway_addr already
         example.com | Example.COM |

@@ -43,7 +43,8 @@ pub struct Context {
 pub enum TalosconfigError {
     /// No file was named, and none is at the usual places.
     #[error(
-        "there is no talosconfig: give --talosconfig, set TALOSCONFIG, or put one at ~/.talos/config"
+        "cannot find a talosconfig; pass --talosconfig, set TALOSCONFIG, or put one at \
+         ~/.talos/config"
     )]
     Missing,
     /// The file cannot be read.
@@ -164,7 +165,7 @@ fn choose(
         Some(Value::Object(_) | Value::Null) => return Ok(None),
         None if is_blank => return Ok(None),
         _ if file["kind"] == "Config" => return Err("it is a kubeconfig".to_owned()),
-        _ => return Err("it has no map `contexts`".to_owned()),
+        _ => return Err("it has no `contexts` map".to_owned()),
     };
     let name = name.map_or_else(|| yaml::text(&file["context"]), str::to_owned);
     let Some(context) = contexts.get(&name) else {
@@ -174,7 +175,7 @@ fn choose(
             name => format!("no context {name:?}"),
         };
         return Err(format!(
-            "it has {lack}; give --talos-context with one of: {}",
+            "it has {lack}; pass --talos-context with one of: {}",
             names.join(", ")
         ));
     };
@@ -221,7 +222,7 @@ fn read(name: &str, context: &Value) -> Result<Context, String> {
 
 fn addresses(context: &Value, field: &str) -> Result<Vec<Address>, String> {
     if !matches!(context[field], Value::Null | Value::Array(_)) {
-        return Err(format!("`{field}` is no list"));
+        return Err(format!("`{field}` is not a list"));
     }
     let parse = |item| yaml::text(item).parse();
     let all: Result<_, _> = yaml::items(&context[field]).iter().map(parse).collect();

@@ -99,7 +99,7 @@ fn a_file_that_cannot_be_used_is_refused_with_its_cause_and_never_quoted() {
         (String::new(), "has no contexts"),
         ("context: \"\"\ncontexts: {}\n".into(), "has no contexts"),
         ("kind: Config\ncontexts: []".into(), "is a kubeconfig"),
-        ("version: v1alpha1".into(), "no map `contexts`"),
+        ("version: v1alpha1".into(), "no `contexts` map"),
         (with("key: hunter2") + "sops: {}", "encrypted with SOPS"),
         (with("key: hunter2 ]"), "line 3"),
         ("contexts: {a: {}, b: {}}".into(), "no current context"),
@@ -115,7 +115,7 @@ fn a_file_that_cannot_be_used_is_refused_with_its_cause_and_never_quoted() {
         (with(&fields(&certificate, "hunter2")), "private key in PEM"),
         (with(&fields(&certificate, &old_key)), "does not match"),
         (with(&fields(&old, &old_key)), "expired on 2020-01-02"),
-        (and("endpoints: a"), "`endpoints` is no list"),
+        (and("endpoints: a"), "`endpoints` is not a list"),
         (and("nodes: [192.0.2.1/24]"), "`nodes`: \"192.0.2.1/24\""),
         (and("proxy-url: 'ftp://me:hunter2@a'"), "`proxy-url`"),
     ] {

@@ -127,7 +127,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "machine:\n  env:\n    a: 1\n    a: 2",
-        "4: the key \"a\" is there twice",
+        "4: duplicate key \"a\"",
     ),
     (
         "kind: HostnameConfig",
@@ -182,9 +182,9 @@ fn patches_do_what_they_do_in_talosctl() {
 #[test]
 fn a_refused_patch_is_named_with_its_line() {
     let others = [
-        ("machine: [a", "1: this is not YAML"),
-        ("m\0a\0", "1: the text has NUL bytes, as UTF-16 has"),
-        ("machine: {type: {{ .Role }}}", "1: a key must be a text"),
+        ("machine: [a", "1: invalid YAML"),
+        ("m\0a\0", "1: the text contains NUL bytes and may be UTF-16"),
+        ("machine: {type: {{ .Role }}}", "1: a key must be a string"),
         (
             "machine: {time: {$$patch: delete}}",
             "1: `$$patch` is for tools",
@@ -199,7 +199,7 @@ fn a_refused_patch_is_named_with_its_line() {
         ),
         (
             "machine: &a {time: *a}",
-            "1: the alias stands inside its own anchor",
+            "1: the alias is used inside its own anchor",
         ),
         ("- machine: {}", "1: a list is read as a JSON patch"),
         ("a text", "1: a document must be a map"),

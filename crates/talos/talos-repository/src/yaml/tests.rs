@@ -66,9 +66,9 @@ fn mistakes_have_their_line() {
         bomb += &format!("a{level}: &a{level} [{aliases}]\n");
     }
     for (text, expected) in [
-        ("a: 1\na: 2", "a.yaml:2: the key \"a\" is there twice"),
-        ("a: 1\nb: {{ c }}", "a.yaml:2: a key must be a text"),
-        ("a: 1\nb: c: d", "a.yaml:2: this is not YAML"),
+        ("a: 1\na: 2", "a.yaml:2: duplicate key \"a\""),
+        ("a: 1\nb: {{ c }}", "a.yaml:2: a key must be a string"),
+        ("a: 1\nb: c: d", "a.yaml:2: invalid YAML"),
         (&bomb, "a.yaml:6: the aliases expand"),
     ] {
         let error = parse(text, "a.yaml").err().unwrap().to_string();

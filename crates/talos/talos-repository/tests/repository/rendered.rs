@@ -93,7 +93,7 @@ fn a_folder_that_is_not_one_whole_cluster_is_refused() {
             "crt: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCk1K",
             "secrets differ from those in out/home-one.yaml",
         ),
-        ("machine:", "machine: [", "not YAML"),
+        ("machine:", "machine: [", "invalid YAML"),
     ] {
         let error = read(rendered().replace("out/home-two.yaml", old, new)).unwrap_err();
         assert_has(&error, &["out/home-two.yaml", expected]);

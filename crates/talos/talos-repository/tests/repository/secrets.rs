@@ -137,7 +137,7 @@ fn secrets_that_would_be_lost_or_readable_are_not_written() {
             r"add `- {path_regex: 'talos/talsecret\.sops\.yaml'",
         ),
         ("age: CLASSIC, encrypted_regex: ^key$", "in plain text"),
-        (&foreign, "no key fits"),
+        (&foreign, "no key matches"),
         ("", "there is no .sops.yaml"),
     ] {
         let folder = new_cluster(rule);

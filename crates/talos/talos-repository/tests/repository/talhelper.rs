@@ -309,7 +309,7 @@ fn a_mistake_is_named_with_its_line() {
         ("domain: ${unset}", "`unset` is not set"),
         ("patches: ['@gone.yaml']", "cannot read talos/gone.yaml"),
         ("patches: [{machine: {}}]", "must be a string"),
-        ("patches: ['a: [']", "not YAML"),
+        ("patches: ['a: [']", "invalid YAML"),
         (
             "patches: ['[{op: remove, path: /machine/$FROM_OUTSIDE}]']",
             "/machine/(secret)",
