@@ -203,8 +203,8 @@ async fn each_kind_of_break_is_found_and_a_harmless_change_is_none() {
         "→ 1.1.0",
         "2 errors",
         "apps/app.yaml:8",
-        "no `helm`",
-        "Kubernetes is not known",
+        "`helm` is not in the PATH",
+        "Kubernetes version is unknown",
     ] {
         assert!(
             text.contains(part) && !text.contains('\x1b'),
@@ -212,8 +212,8 @@ async fn each_kind_of_break_is_found_and_a_harmless_change_is_none() {
         );
     }
     for (arguments, part) in [
-        ("ap", "the nearest are web/app"),
-        ("app --to 9.0.0", "no version 9.0.0"),
+        ("ap", "closest matches: web/app"),
+        ("app --to 9.0.0", "cannot find version 9.0.0"),
         ("--to 2.0.0", "specify the app"),
     ] {
         let (code, text) = site.run(arguments);
@@ -248,7 +248,7 @@ async fn a_source_that_fails_is_named_and_hides_no_other() {
     assert_eq!(code, 3);
     let (_, text) = site.run("c-refusing");
     assert!(
-        text.contains(&format!("{} refuses access (403", registry.host())),
+        text.contains(&format!("{} denied access (403", registry.host())),
         "{text}"
     );
 }
@@ -326,8 +326,8 @@ fn write_leaves_errors_ranges_and_what_another_pin_shares() {
     site.keep(&breaking("1.1.0"));
     for (arguments, expected, part) in [
         ("app", 2, "not written: it has errors"),
-        ("range", 1, "not written: a range"),
-        ("left", 1, "not written: the same text pins web/right"),
+        ("range", 1, "not written: version ranges"),
+        ("left", 1, "not written: the same value also pins web/right"),
         ("left right", 0, "2 written"),
         ("app --force", 2, "1 written"),
     ] {

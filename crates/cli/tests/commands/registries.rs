@@ -127,7 +127,7 @@ async fn versions_and_charts_come_through_tokens_pages_and_redirects() {
         assert_eq!(chart.unwrap().digest.as_ref(), Some(&digest));
     }
     for source in both(&registry, "other") {
-        assert_has(&failure(&client, &source).await, "there is no chart ");
+        assert_has(&failure(&client, &source).await, "cannot find the chart ");
     }
     assert_eq!(count(&registry, "index.yaml"), 1);
 }
@@ -147,15 +147,19 @@ async fn an_index_is_fetched_once_for_charts_that_are_asked_for_together() {
 async fn a_failure_says_what_is_wrong_with_the_registry() {
     let registry = registry(registry::Options::default()).await;
     for (part, fault, expected) in [
-        ("", Fault::Status(503), "answers 503 Service Unavailable"),
-        ("", Fault::Status(401), "refuses access (401): if the name"),
+        (
+            "",
+            Fault::Status(503),
+            "responded with 503 Service Unavailable",
+        ),
+        ("", Fault::Status(401), "denied access (401): if the name"),
         ("", Fault::Status(403), "log in with `helm re"),
-        ("", Fault::Status(429), "(429): try again in 30 s"),
-        ("", Fault::Garbage, "it is a page of HTML"),
-        ("", Fault::Cut, "is cut off after"),
+        ("", Fault::Status(429), "(429); try again in 30 s"),
+        ("", Fault::Garbage, "it is an HTML page"),
+        ("", Fault::Cut, "was truncated after"),
         ("", Fault::WrongDigest, "has the wrong digest"),
-        ("", Fault::EndlessRedirects, "redirects without end"),
-        (".tgz", Fault::Status(404), "answers 404"),
+        ("", Fault::EndlessRedirects, "redirects too many times"),
+        (".tgz", Fault::Status(404), "responded with 404"),
     ] {
         registry.mend();
         registry.fail_at(part, fault);
@@ -167,14 +171,14 @@ async fn a_failure_says_what_is_wrong_with_the_registry() {
 
     registry.fail(Fault::EndlessPages);
     let error = client().versions(&oci(&registry, "web")).await.unwrap_err();
-    assert_has(&error.to_string(), "has pages without end");
+    assert_has(&error.to_string(), "has too many pages");
     registry.push_image("image", "1.0.0");
     let found = failure(&client(), &oci(&registry, "image")).await;
-    assert_has(&found, "is no chart, but a container image");
+    assert_has(&found, "is not a chart but a container image");
 
     let with_tls = registry.repository_url().replace("http", "https");
     let found = failure(&client(), &repository(&with_tls, "web")).await;
-    assert_has(&found, "it seems to speak plain HTTP");
+    assert_has(&found, "the server seems to speak plain HTTP");
 
     // The port is ours, and nobody listens on it.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
@@ -195,8 +199,8 @@ async fn the_timeout_holds_for_a_silent_registry_and_for_one_that_trickles() {
     });
     let [oci, classic] = both(&registry, "web");
     let found = tokio::join!(failure(&client, &oci), failure(&client, &classic));
-    assert_has(&found.0, "is too slow: no answer within 2s");
-    assert_has(&found.1, "bytes of its answer within 2s");
+    assert_has(&found.0, "timed out: no response within 2s");
+    assert_has(&found.1, "bytes of the response within 2s");
 }
 
 #[tokio::test]
@@ -221,7 +225,7 @@ async fn logins_of_helm_and_docker_open_their_own_registry_only() {
             let config = format!(r#"{{"auths": {{"{host}": {{"auth": "{LOGIN}"}}}}}}"#);
             write(home.path(), file, config.replace("Mg==", "Mw=="));
             let found = failure(&client_of(&home), &oci(&ours, "web")).await;
-            assert_has(&found, &format!("{file} do not open it"));
+            assert_has(&found, &format!("{file} were rejected"));
 
             write(home.path(), file, format!("\u{feff}{config}"));
             let list =
@@ -233,7 +237,7 @@ async fn logins_of_helm_and_docker_open_their_own_registry_only() {
                 client.chart(&source, "1.0.0").await.unwrap();
             }
             for source in both(&other, "web") {
-                assert_has(&failure(&client, &source).await, "refuses access (401)");
+                assert_has(&failure(&client, &source).await, "denied access (401)");
             }
         }
         assert!(other.requests().iter().all(|it| it.authorization.is_none()));
@@ -268,14 +272,17 @@ async fn a_credential_helper_is_asked_and_a_bad_login_does_not_close_public_char
         (refresh.as_str(), None),
         (
             &refresh.replace("hunter2", "hunter3"),
-            Some("do not open it"),
+            Some("were rejected"),
         ),
         (r#"{"credsStore": "ring"}"#, None),
         (
             r#"{"credsStore": "x"}"#,
             Some("credential-x cannot be started"),
         ),
-        (r#"{"auths": hunter2"#, Some("config.json has wrong syntax")),
+        (
+            r#"{"auths": hunter2"#,
+            Some("config.json has a syntax error"),
+        ),
     ] {
         write(home.path(), ".docker/config.json", config);
         let (client, source) = (client_of(&home), oci(&private, "web"));
@@ -307,7 +314,10 @@ async fn behind_a_proxy_credentials_do_not_go_to_the_token_service_of_another_ho
         url: "oci://charts.test/charts/web".to_owned(),
         insecure: true,
     };
-    assert_has(&failure(&client, &source).await, "which they are not for");
+    assert_has(
+        &failure(&client, &source).await,
+        "they are not meant for that host",
+    );
     let requests = registry.requests();
     assert!(requests.len() == 2 && requests.iter().all(|it| it.authorization.is_none()));
 }
@@ -336,6 +346,9 @@ async fn a_folder_has_archives_and_unpacked_charts() {
         assert_eq!(client.chart(&web, version).await.unwrap().values["of"], of);
     }
     let error = client.chart(&web, "0.9.0").await.unwrap_err();
-    assert_has(&error.to_string(), "web-0.9.0.tgz is no chart");
-    assert_has(&failure(&client, &source("db")).await, "no chart db in ");
+    assert_has(&error.to_string(), "web-0.9.0.tgz is not a chart");
+    assert_has(
+        &failure(&client, &source("db")).await,
+        "cannot find the chart db in ",
+    );
 }

@@ -18,8 +18,8 @@ fn charts_come_from_registries_whose_faults_are_named() {
         registry.repository_url().trim_end_matches('/')
     );
     for (fault, more, words) in [
-        (Fault::Slow, " --timeout 200ms", "too slow"),
-        (Fault::Status(403), "", "refuses access"),
+        (Fault::Slow, " --timeout 200ms", "timed out"),
+        (Fault::Status(403), "", "denied access"),
         (Fault::Garbage, "", &registry.host()),
     ] {
         registry.fail(fault);
@@ -88,7 +88,7 @@ fn the_schemas_of_subcharts_refuse_what_they_refuse_in_helm() {
         ("store: {n: 1}", Some("does not allow `store.false`")),
         ("store: {user: null}", Some("requires `store.user`")),
         ("store: {enabled: no, other: 1}", None),
-        ("global: {zone: 1}", Some("refuses `store.global.zone`")),
+        ("global: {zone: 1}", Some("rejects `store.global.zone`")),
     ] {
         home.write("../values.yaml", values);
         let line = format!("shop/web {OCI} --dry-run --values ../values.yaml");

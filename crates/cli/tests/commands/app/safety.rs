@@ -23,7 +23,7 @@ fn an_app_is_never_external_unless_that_is_asked_for() {
     home.refuses(
         &format!("base/web {HTTP} --ingress internal"),
         3,
-        "--class takes one of: external, nginx",
+        "--class with one of: external, nginx",
     );
     home.refuses(
         &format!("base/web {HTTP} --class external"),
@@ -48,11 +48,11 @@ fn a_secret_for_sops_is_never_readable() {
     home.refuses(
         &format!("network/web {OCI} --secret TOKEN"),
         3,
-        "no safe place",
+        "cannot be stored safely",
     );
     for (fields, words) in [
-        ("^data$", "leaves `stringData` readable"),
-        (".", "hides kind and name"),
+        ("^data$", "leaves `stringData` unencrypted"),
+        (".", "encrypts the kind and name"),
     ] {
         with_sops(&home, fields);
         home.refuses(&format!("network/web {OCI} --secret TOKEN"), 3, words);
@@ -61,7 +61,7 @@ fn a_secret_for_sops_is_never_readable() {
     let mut said = home.refuses(
         &format!("network/web {OCI} --secret TOKEN=hunter2"),
         3,
-        "has a value",
+        "includes a value",
     );
     said += &home.nico(&line, "hunter2\n", 3);
     let input = "\u{feff}TOKEN=hunter2 ${A}=\r\n";
@@ -95,7 +95,7 @@ fn an_app_that_would_bring_an_error_changes_nothing() {
     home.refuses(
         &format!("{line} --version 2"),
         2,
-        "wants Kubernetes >=1.34.0",
+        "requires Kubernetes >=1.34.0",
     );
     home.write("../values.yaml", "licence: ${UNKNOWN}\n");
     home.write(".nico.yaml", "strictSubstitution: true\n");
@@ -104,7 +104,7 @@ fn an_app_that_would_bring_an_error_changes_nothing() {
 
     home.write("../values.yaml", "licence: free\n");
     home.write("kubernetes/apps/shop/web/app/helmrelease.yaml", "# mine\n");
-    home.refuses(&line, 3, "helmrelease.yaml exists already");
+    home.refuses(&line, 3, "helmrelease.yaml already exists");
     fs::remove_dir_all(home.path("kubernetes/apps/shop")).unwrap();
     home.refuses(
         &format!("{line} --dry-run"),
@@ -136,14 +136,11 @@ fn no_app_is_written_where_flux_would_not_apply_it() {
         "resources: [../base/wiki, gone.yaml]\n",
     );
     let output = home.new_app(&format!("shop/web {HTTP} --cluster test"));
-    has(
-        &output,
-        &["only once Kustomization flux-system/apps builds"],
-    );
+    has(&output, &["until Kustomization flux-system/apps builds"]);
 
     let home = Home::new(PATCHES);
     fs::remove_dir_all(home.path("kubernetes/flux")).unwrap();
-    home.refuses(&format!("shop/web {OCI}"), 3, "nothing would apply");
+    home.refuses(&format!("shop/web {OCI}"), 3, "would not be applied");
 }
 
 #[test]
@@ -172,7 +169,7 @@ fn an_overlay_that_changes_the_new_release_is_named() {
     home.refuses(
         &line,
         2,
-        "apps/test/wiki.yaml would replace the version 1.2.0 by 1.0.0",
+        "apps/test/wiki.yaml would replace the version 1.2.0 with 1.0.0",
     );
     home.refuses(&line, 2, "also applies to this app");
     home.write("apps/live/kustomization.yaml", "resources: [../test]\n");
@@ -183,7 +180,7 @@ fn an_overlay_that_changes_the_new_release_is_named() {
         &output,
         &[
             "sets `chart.spec.version`, `values.ingress.className`",
-            "clusters/live reads these files too",
+            "clusters/live also reads these files",
             "IngressClass nginx",
         ],
     );

@@ -174,7 +174,7 @@ fn a_template_that_fails_is_an_error_if_there_is_a_helm() {
         command.env("PATH", std::env::var_os("PATH").unwrap());
         let (code, text) = answer(command);
         assert!(
-            code == expected && text.contains(part) && !text.contains("no `helm`"),
+            code == expected && text.contains(part) && !text.contains("`helm` is not in the PATH"),
             "{text}"
         );
     }

@@ -270,7 +270,7 @@ async fn the_client_reads_what_helm_pushed_to_a_real_registry_with_tls_and_a_pas
     let pulled = client.chart(&web, "1.2.0+up3").await.unwrap();
     assert_eq!(pulled.archive, chart.archive());
     assert_has(&pushed, &pulled.digest.unwrap());
-    assert_has(&failure(&client, &web).await, "there is no version 1.0.0");
+    assert_has(&failure(&client, &web).await, "cannot find version 1.0.0");
     let other = source(&host, "other");
-    assert_has(&failure(&client, &other).await, "there is no chart");
+    assert_has(&failure(&client, &other).await, "cannot find the chart");
 }

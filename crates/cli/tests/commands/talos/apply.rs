@@ -44,9 +44,10 @@ async fn a_change_that_needs_a_reboot_is_staged_and_drained_also_after_a_kill() 
     let first = lab.start("apply --yes");
     rebooting.reached().await;
     lab.kill(first).await;
-    lab.nico("status")
-        .await
-        .has(3, &["another configuration waits for the next boot"]);
+    lab.nico("status").await.has(
+        3,
+        &["a different configuration will be loaded on the next boot"],
+    );
     rebooting.release();
     lab.nico("apply --yes").await.has(0, &["drain, reboot"]);
     assert!(
@@ -69,7 +70,7 @@ async fn a_change_of_the_network_is_tried_and_then_made_for_good() {
     );
     lab.nico("apply --yes --node worker-1")
         .await
-        .has(0, &["tried first"]);
+        .has(0, &["try mode"]);
     assert_eq!(
         lab.calls("ApplyConfiguration"),
         ["NO_REBOOT", "TRY", "NO_REBOOT"].map(|mode| format!("worker-1 {mode}"))
@@ -92,7 +93,7 @@ async fn a_try_is_made_for_good_after_a_kill_too() {
         "        dhcp: false\n        mtu: 9000",
     );
     let mut first = lab.start("apply --node worker-1 -y --settle 1m");
-    first.until("takes up its configuration").await;
+    first.until("is loading its configuration").await;
     lab.kill(first).await;
     lab.nico("apply --yes --node worker-1")
         .await
@@ -117,14 +118,16 @@ async fn a_change_is_confirmed_only_over_a_new_connection() {
         "        dhcp: false\n        mtu: 9000",
     );
     let mut apply = lab.start("apply -y --settle 5s");
-    apply.until("worker-1: try the configuration").await;
+    apply
+        .until("worker-1: apply the configuration in try mode")
+        .await;
     lab.talos
         .until("the try", |it| {
             it.node("worker-1").configuration.unwrap().contains("9000")
         })
         .await;
     lab.talos.power_off("worker-1").await;
-    apply.until("worker-1 is cut off").await;
+    apply.until("worker-1 is unreachable until").await;
     assert_eq!(
         lab.calls("ApplyConfiguration").last().unwrap(),
         "worker-1 TRY"
@@ -138,7 +141,7 @@ async fn a_cluster_whose_api_is_down_is_mended_only_on_nodes_that_are_accepted()
     lab.talos.power_off("cp-3").await;
     lab.edit("talos/patches/sysctls.yaml", "1024", "2048");
     let refused = lab.nico("apply --yes --accept cp-2,cp-3").await;
-    refused.has(1, &["the Kubernetes API does not answer"]);
+    refused.has(1, &["the Kubernetes API is unreachable"]);
     lab.assert_is_untouched();
     lab.nico("apply --yes --accept cp-1,cp-2,cp-3")
         .await

@@ -221,8 +221,8 @@ async fn neither_a_disk_nor_a_file_of_a_person_is_overwritten_without_an_answer(
     asked.has(
         1,
         &[
-            "onto /dev/",
-            "recognises no data",
+            "on /dev/",
+            "detects no data",
             "deletes data",
             "a new, empty etcd",
             "use --yes",
@@ -297,8 +297,8 @@ async fn a_worker_that_is_off_waits_and_running_nodes_keep_their_configuration_a
     lost.has(
         1,
         &[
-            "cp-1, worker-1: configured already",
-            "bring its secrets file back",
+            "cp-1, worker-1: already configured",
+            "restore the secrets file",
         ],
     );
     assert!(!secrets.exists());
@@ -380,10 +380,10 @@ async fn a_kubernetes_cluster_is_waited_for_and_gets_flux_from_its_spec_and_the_
         .patch_status("home", &PatchParams::default(), &status)
         .await
         .unwrap();
-    let question = ["flux-operator", "Flux follows ./apps of", "use --yes"];
+    let question = ["flux-operator", "Flux syncs ./apps from", "use --yes"];
     asking.end().await.has(1, &question);
     let wrong = bootstrap(&lab, &format!("{arguments} --age-key apps/first.yaml")).await;
-    wrong.has(1, &["cannot use apps/first.yaml: there is no age key"]);
+    wrong.has(1, &["cannot use apps/first.yaml: it contains no age key"]);
 
     let done = bootstrap(&lab, &format!("{arguments} --yes --wait 2m")).await;
     done.has(0, &["all Flux resources are ready"]);

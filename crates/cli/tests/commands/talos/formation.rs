@@ -27,7 +27,11 @@ async fn each_machine_gets_its_own_configuration_over_its_own_connection() {
         let lab = empty(version).await;
         lab.nico("apply --yes").await.has(
             0,
-            &["onto /dev/sda (", "deletes data", "There is no etcd yet"],
+            &[
+                "on /dev/sda (",
+                "deletes data",
+                "etcd is not bootstrapped yet",
+            ],
         );
         assert!(lab.talos.calls().iter().all(|it| it.node == it.endpoint));
         assert_eq!(
@@ -117,7 +121,7 @@ async fn a_learner_is_waited_for_and_closes_the_gate() {
     lab.nico("reset cp-3 --yes").await.has(0, &[]);
     lab.talos.add_defect("cp-3", Defect::LearnerNotPromoted);
     let mut joining = lab.start("apply --yes");
-    joining.until("cp-3 is a learner of etcd").await;
+    joining.until("cp-3 is an etcd learner").await;
     lab.kill(joining).await;
     lab.nico("status")
         .await
@@ -125,6 +129,6 @@ async fn a_learner_is_waited_for_and_closes_the_gate() {
     lab.want_talos("v1.14.1");
     lab.nico("upgrade --yes")
         .await
-        .has(1, &["cp-3 is a learner of etcd"]);
+        .has(1, &["cp-3 is an etcd learner"]);
     assert_eq!(lab.calls("Reboot"), [""; 0]);
 }

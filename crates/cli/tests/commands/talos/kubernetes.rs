@@ -26,7 +26,7 @@ async fn components_are_upgraded_in_order_without_the_virtual_ip_also_after_a_ki
     let mut second = lab.start(UPGRADE);
     second.until("upgrade kube-controller-manager").await;
     lab.talos.power_off(&holder).await;
-    second.until(&format!("{holder} does not answer")).await;
+    second.until(&format!("{holder} is unreachable")).await;
     lab.talos.power_on(&holder);
     let ended = second.end().await;
     let steps = ended
@@ -65,7 +65,7 @@ async fn components_are_upgraded_in_order_without_the_virtual_ip_also_after_a_ki
     );
     lab.nico("plan")
         .await
-        .has(0, &["Kubernetes 1.36.1 stays", "Nothing to do."]);
+        .has(0, &["Kubernetes 1.36.1 (unchanged)", "Nothing to do."]);
 }
 
 /// t#7697: the kubelet was stopped for an image that could not be had.

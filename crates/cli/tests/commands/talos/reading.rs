@@ -11,7 +11,9 @@ use super::lab::Lab;
 async fn a_cluster_that_is_as_its_repository_says_has_nothing_to_do_in_each_version() {
     for version in ["1.10", "1.12", "1.13", "1.14"] {
         let lab = Lab::new(version, 1, 1).await;
-        lab.nico("plan").await.has(0, &["stays", "Nothing to do."]);
+        lab.nico("plan")
+            .await
+            .has(0, &["(unchanged)", "Nothing to do."]);
         lab.nico("status")
             .await
             .has(0, &["cp-1", "leader", "worker-1", version]);
@@ -66,7 +68,7 @@ async fn a_reader_sees_all_but_the_configuration_and_cannot_write() {
     let plan = lab
         .nico("plan --talosconfig reader --kubeconfig kubeconfig")
         .await;
-    plan.has(3, &["1.13.9 -> 1.14.1", "Configurations are not compared"]);
+    plan.has(3, &["1.13.9 -> 1.14.1", "Configurations were not compared"]);
     lab.nico("status --talosconfig reader")
         .await
         .has(0, &["worker-1"]);
@@ -97,10 +99,10 @@ async fn maintenance_mode_and_other_secrets_are_told_apart() {
     lab.nico("status --node worker-1")
         .await
         .has(3, &["maintenance"])
-        .lacks("other secrets");
+        .lacks("different secrets");
     lab.nico("status")
         .await
-        .has(3, &["foreign", "other secrets", "alarm NOSPACE"]);
+        .has(3, &["foreign", "different secrets", "alarm NOSPACE"]);
     lab.nico("apply --yes")
         .await
         .has(1, &["worker-2 refused it is not in maintenance mode"]);
@@ -158,7 +160,7 @@ async fn a_host_name_is_neither_said_twice_nor_changed_on_a_control_plane() {
     );
     lab.nico("apply --yes")
         .await
-        .has(1, &["a control plane cannot be renamed"]);
+        .has(1, &["cannot rename a control plane node"]);
     lab.assert_is_untouched();
 }
 
@@ -187,7 +189,7 @@ async fn an_image_without_the_extensions_that_run_is_refused() {
     let lab = Lab::with(options).await;
     lab.edit("talos/talconfig.yaml", STORAGE_SCHEMATIC, PLAIN_SCHEMATIC);
     let refusal = [
-        "the new image lacks iscsi-tools",
+        "the new image is missing extensions that the node runs: iscsi-tools",
         "37656798… instead of 613e1592…",
     ];
     lab.nico("upgrade --yes").await.has(1, &refusal);
@@ -206,22 +208,24 @@ async fn versions_that_are_older_too_far_or_no_pair_are_found_in_the_plan() {
         (
             "v1.12.1",
             "v1.34.4",
-            "Talos 1.12.1 of the repository is older than 1.12.7",
+            "the repository's Talos 1.12.1 is older than the running 1.12.7",
         ),
         ("v1.14.1", "v1.34.4", "from 1.12.7 to 1.13 first"),
         (
             "v1.12.7",
             "v1.36.0",
-            "Talos 1.12.7 runs Kubernetes 1.30 to 1.35, not 1.36.0",
+            "Talos 1.12.7 supports Kubernetes 1.30 to 1.35, not 1.36.0",
         ),
         (
             "v1.12.7",
             "v1.33.0",
-            "Kubernetes 1.33.0 of the repository is older",
+            "the repository's Kubernetes 1.33.0 is older",
         ),
     ] {
         lab.talos.want(Some(talos), Some(kubernetes)).unwrap();
-        lab.nico("plan").await.has(3, &[refusal, "Nothing begins"]);
+        lab.nico("plan")
+            .await
+            .has(3, &[refusal, "Nothing will be changed"]);
         lab.nico("upgrade --yes").await.has(1, &[refusal]);
     }
     lab.assert_is_untouched();

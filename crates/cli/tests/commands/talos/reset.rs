@@ -30,7 +30,7 @@ async fn a_control_plane_is_reset_only_if_the_others_are_well_and_may_be_ill_its
     lab.talos.add_defect("cp-3", Defect::EtcdDown);
     lab.nico("reset cp-2 --yes")
         .await
-        .has(1, &["cp-3 has an etcd that does not answer"]);
+        .has(1, &["cp-3 has an etcd member that does not respond"]);
     lab.assert_is_untouched();
     lab.nico("reset cp-3 --yes")
         .await

@@ -52,11 +52,11 @@ async fn a_rolling_upgrade_ends_after_a_budget_and_a_ctrl_c_with_each_node_insta
 
     let blocked = [
         "default/database-",
-        "is held by PodDisruptionBudget database",
+        "is blocked by PodDisruptionBudget database",
         "worker-2: uncordon",
     ];
     let mut second = lab.start(upgrade);
-    second.until("is held by").await;
+    second.until("is blocked by").await;
     second.interrupt();
     second.end().await.has(1, &blocked);
     lab.nico("upgrade --yes --drain-timeout 1s")
@@ -101,12 +101,9 @@ async fn the_old_call_comes_after_our_drain_and_after_pulls_and_an_encrypted_sna
             .starts_with(b"age-encryption.org/v1")
     );
     let other = lab.nico("upgrade --yes").await;
-    other.has(1, &["is at work on this cluster"]);
+    other.has(1, &["is already working on this cluster"]);
     called.release();
-    upgrade
-        .end()
-        .await
-        .has(0, &["hand over the leadership of etcd"]);
+    upgrade.end().await.has(0, &["transfer etcd leadership"]);
     assert_all_installed_once(&lab, "v1.13.9");
     lab.assert_is_tidy().await;
 }
@@ -146,7 +143,7 @@ async fn a_node_boots_what_is_installed_before_it_gets_another_version_or_anothe
     assert_eq!(lab.cordoned().await, [""; 0]);
     lab.nico("rollback worker-1 --yes")
         .await
-        .has(1, &["`nico talos upgrade` goes on"]);
+        .has(1, &["`nico talos upgrade` to resume it"]);
     lab.want_talos("v1.14.1");
     lab.nico("upgrade --yes").await.has(0, &[]);
     let worker = lab.talos.node("worker-1");
@@ -165,9 +162,10 @@ async fn a_node_is_judged_by_version_and_boot_id_and_not_by_the_answer() {
         lab.want_talos(to);
         lab.talos
             .add_fault(FaultRule::new(call, Fault::BrokenAfter));
-        lab.nico("upgrade --yes")
-            .await
-            .has(0, &["no answer", "Kubernetes is down while it reboots"]);
+        lab.nico("upgrade --yes").await.has(
+            0,
+            &["no response", "Kubernetes API is down while it reboots"],
+        );
         assert_all_installed_once(&lab, to);
         lab.assert_is_tidy().await;
     }
@@ -212,7 +210,7 @@ async fn a_node_that_is_ill_after_its_upgrade_is_rolled_back_as_offered() {
     lab.want_talos("v1.14.1");
     lab.talos
         .add_defect_once("worker-1", Defect::IllAfterUpgrade);
-    let offer = "`nico talos rollback worker-1` takes it back";
+    let offer = "`nico talos rollback worker-1` to roll it back";
     lab.nico("upgrade --yes --reboot-timeout 4s")
         .await
         .has(1, &[offer]);
@@ -259,8 +257,11 @@ async fn etcd_is_checked_at_the_start_and_again_before_each_reboot() {
     lab.talos.move_leader("cp-1");
     lab.want_talos("v1.14.1");
     for (defect, doubt) in [
-        (Defect::EtcdDown, "cp-3 has an etcd that does not answer"),
-        (Defect::EtcdLagging, "entries behind the leader"),
+        (
+            Defect::EtcdDown,
+            "cp-3 has an etcd member that does not respond",
+        ),
+        (Defect::EtcdLagging, "entries behind the etcd leader"),
         (Defect::EtcdAlarm, "NOSPACE"),
     ] {
         lab.talos.add_defect("cp-3", defect.clone());
@@ -276,7 +277,7 @@ async fn etcd_is_checked_at_the_start_and_again_before_each_reboot() {
     installing.reached().await;
     lab.talos.add_defect("cp-3", Defect::EtcdDown);
     installing.release();
-    upgrade.until("cp-2 has to wait: cp-3").await;
+    upgrade.until("cp-2 is blocked: cp-3").await;
     assert_eq!(lab.calls("Reboot"), [""; 0]);
     lab.talos.cure("cp-3", &Defect::EtcdDown);
     upgrade.end().await.has(0, &[]);
@@ -307,7 +308,7 @@ async fn the_cordon_of_somebody_else_holds_an_upgrade_up_and_outlasts_it() {
     lab.want_talos("v1.14.1");
     lab.nico("upgrade --yes")
         .await
-        .has(1, &["worker-2 is cordoned by somebody else"]);
+        .has(1, &["worker-2 was cordoned by someone else"]);
     lab.nico("upgrade --yes --accept worker-2")
         .await
         .has(0, &[]);

@@ -80,7 +80,7 @@ fn the_status_has_the_distribution_the_members_and_the_leader() {
 fn a_member_without_a_node_or_machine_is_reported() {
     assert_eq!(
         condition_text(&healthy(&[1, 2, 3, 9]), ETCD_HEALTHY),
-        "EtcdDegraded: the etcd member member-9 (ID 9) belongs to no machine of the cluster and does not answer"
+        "EtcdDegraded: the etcd member member-9 (ID 9) belongs to no machine of the cluster and does not respond"
     );
 }
 
@@ -90,7 +90,7 @@ fn another_etcd_on_a_control_plane_does_not_replace_the_member_list() {
     inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
     assert_eq!(
         condition_text(&world, ETCD_HEALTHY),
-        "EtcdDegraded: the etcd member of cp-03 does not answer"
+        "EtcdDegraded: the etcd member of cp-03 does not respond"
     );
 }
 
