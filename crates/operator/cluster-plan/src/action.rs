@@ -251,7 +251,8 @@ impl Action {
             Self::Adopt { orphan, .. } => step(
                 None,
                 format!("adopt NixosConfiguration {}", orphan.name),
-                "the cluster created it before being restored from a backup".to_owned(),
+                "it belonged to this cluster before the cluster was restored from a backup"
+                    .to_owned(),
             ),
             Self::SetSecretOwner {
                 secret,

@@ -146,7 +146,7 @@ async fn inspect(hosts: &dyn Hosts, machine: &Machine) -> Outcome {
     if output.status != 0 {
         let stderr = String::from_utf8_lossy(&output.stderr);
         return Err(format!(
-            "the inspection exited with code {}: {}",
+            "the script that inspects the host exited with code {}: {}",
             output.status,
             stderr.trim()
         ));

@@ -1,8 +1,8 @@
-//! The hash that identifies a rollout.
+//! The hash that identifies one attempt at a rollout, called `attempt` in the planner.
 //!
 //! Failures and drains are recorded with this hash, so a rollout with another hash starts afresh.
-//! The fields are listed by name: if the hash covered whatever `spec.rollout` serializes to, a new
-//! field would make an upgrade of NICO retry every failed rollout.
+//! The hashed fields of `spec.rollout` are listed explicitly. If the whole struct were hashed, a
+//! NICO version that adds a field would change every hash and so retry every failed rollout.
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{Revision, RolloutStrategy};
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
     use crate::fixtures::cluster;
 
-    /// The hashes are those of released versions, and stored in users' clusters.
+    /// Existing clusters store these hashes. If they changed, failed rollouts would be retried.
     #[test]
     fn the_hash_of_a_rollout_never_changes() {
         let target = Revision::new(&"a".repeat(40), "sha256:0");

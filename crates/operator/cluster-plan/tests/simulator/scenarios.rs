@@ -100,7 +100,7 @@ fn a_dead_machine_in_maintenance_does_not_block_staging() {
 }
 
 #[test]
-fn a_control_plane_that_fails_during_the_drain_of_another_is_repaired() {
+fn a_control_plane_node_that_fails_during_the_drain_of_another_is_repaired() {
     let minute = Event::Run {
         rounds: 20,
         seconds: 3,

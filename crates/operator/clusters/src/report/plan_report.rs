@@ -379,7 +379,9 @@ fn caveats(observed: &Observed) -> Vec<String> {
     }
     if matches!(observed.workload, Workload::Unreachable { .. }) {
         caveats.push(
-            "the operator may decide differently if it can reach the workload cluster".to_owned(),
+            "this preview cannot reach the workload cluster; if the operator can, it may decide \
+             differently"
+                .to_owned(),
         );
     }
     caveats

@@ -91,7 +91,7 @@ async fn rollout_with_one_control_plane() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rollout_with_one_control_plane_and_one_worker() {
+async fn rollout_with_one_control_plane_node_and_one_worker() {
     run_lifecycle(1, 1).await;
 }
 

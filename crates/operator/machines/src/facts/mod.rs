@@ -1,7 +1,7 @@
 //! Gathers facts about a host: provides the script and converts its output to JSON.
 //!
 //! The output is untrusted: unknown lines are ignored, numbers are validated and strings are
-//! truncated. The parser fails only if the last line is missing.
+//! truncated. The parser fails only if the script's final `end` line is missing.
 
 mod lists;
 #[cfg(test)]
@@ -83,7 +83,7 @@ const FACTS: &[(&str, Kind)] = &[
 /// An error while parsing the script's output.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub(crate) enum FactsError {
-    /// The last line is missing.
+    /// The script's final `end` line is missing.
     #[error(
         "the output of the fact-gathering script is truncated; a command may have hung, or the \
          disk may be full"

@@ -1,4 +1,4 @@
-//! Tests mirrors with the real `git`.
+//! Tests the operator's local mirrors of Git repositories with the real `git`.
 
 use std::path::Path;
 use std::process::Command;
@@ -179,7 +179,7 @@ async fn a_commit_is_exported_once_and_removed_after_its_last_use() {
 }
 
 #[tokio::test]
-async fn a_fetched_commit_is_still_exported_after_it_becomes_unreachable() {
+async fn a_fetched_commit_is_still_exported_after_the_origin_prunes_it() {
     if git_is_missing() {
         return;
     }
@@ -471,7 +471,7 @@ async fn unused_commits_are_removed_from_a_mirror_that_is_in_use() {
 }
 
 #[tokio::test]
-async fn a_missing_reference_commit_and_repository_have_distinct_errors() {
+async fn missing_references_commits_and_repositories_have_distinct_errors() {
     if git_is_missing() {
         return;
     }
@@ -512,7 +512,7 @@ async fn a_missing_reference_commit_and_repository_have_distinct_errors() {
     let again = mirror.resolve("main", Freshness::Shared).await.unwrap_err();
     assert!(
         std::sync::Arc::ptr_eq(&again.error, &failure.error),
-        "a failure is shared too"
+        "a failed lookup is cached too"
     );
 }
 

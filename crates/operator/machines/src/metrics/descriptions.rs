@@ -47,18 +47,18 @@ pub const CONFIGURATIONS: &[Metric] = &[
     Metric::counter(
         "nio_git_lookups_total",
         &["result"],
-        "requests to Git servers to resolve a branch or tag to a commit; `success` or `failure`",
+        "requests to Git servers to resolve a branch or tag to a commit; `result` is `success` or `failure`",
     ),
     Metric::counter(
         "nio_git_clones_total",
         &["result"],
-        "fetches from Git repositories; `success` or `failure`",
+        "fetches from Git repositories; `result` is `success` or `failure`",
     ),
     Metric::histogram("nio_git_clone_duration_seconds", &[], "duration of a fetch"),
     Metric::counter(
         "nio_nixos_builds_total",
         &["build_type", "result"],
-        "runs of Nix or nixos-anywhere: `evaluate`, `build`, `copy` or `install`; `success` or `failure`",
+        "runs of Nix or nixos-anywhere; `build_type` is `evaluate`, `build`, `copy` or `install`; `result` is `success` or `failure`",
     ),
     Metric::histogram(
         "nio_nixos_build_duration_seconds",

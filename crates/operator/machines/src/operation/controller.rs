@@ -81,7 +81,7 @@ async fn wait_until_installed(operations: &Api<Guarded>) {
         let listed = operations.list(&ListParams::default().limit(1)).await;
         let advice = match listed {
             Err(kube::Error::Api(status)) if status.code == 404 => {
-                "MachineOperation is not installed; run: nico crds | kubectl apply -f -"
+                "the CRD for MachineOperation is not installed; run: nico crds | kubectl apply -f -"
             }
             Err(kube::Error::Api(status)) if status.code == 403 => {
                 "the operator lacks permission to list machineoperations; upgrade the chart, or \

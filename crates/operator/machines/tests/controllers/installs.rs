@@ -192,7 +192,7 @@ async fn a_machine_is_installed_once_and_its_new_host_key_is_pinned() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_object_without_status_erases_an_installed_disk_only_on_request() {
+async fn a_configuration_that_lost_its_status_reinstalls_the_machine_only_on_request() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -228,7 +228,7 @@ async fn an_object_without_status_erases_an_installed_disk_only_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_marker_names_its_owner_and_protects_the_disk_until_it_is_removed() {
+async fn an_installation_marker_file_blocks_reinstalling_and_the_refusal_names_its_owner() {
     let Some(lab) = Lab::start().await else {
         return;
     };

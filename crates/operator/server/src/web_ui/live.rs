@@ -25,7 +25,8 @@ use super::state::{Cache, WebUi};
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The marker at which a view is split into pieces. It cannot occur in escaped text.
+/// The start of a table row, at which a view's HTML is split into pieces. Text in a view cannot
+/// contain it, because `<` is escaped.
 const ROW: &str = "<tr";
 
 #[derive(Deserialize)]
@@ -96,8 +97,8 @@ impl Tab {
     }
 }
 
-/// Encodes each piece of `after` as its index in `before` if it is unchanged, and as text
-/// otherwise.
+/// Splits both renderings at [`ROW`] and returns an array with one entry for each piece of `after`:
+/// the index of the same piece in `before`, which the browser already has, or else the piece's HTML.
 fn difference(before: &str, after: &str) -> Value {
     let known: HashMap<&str, usize> = before.split(ROW).zip(0..).collect();
     after

@@ -85,7 +85,7 @@ fn a_member_without_a_node_or_machine_is_reported() {
 }
 
 #[test]
-fn another_etcd_on_a_control_plane_does_not_replace_the_member_list() {
+fn another_etcd_on_a_control_plane_node_does_not_replace_the_member_list() {
     let mut world = healthy(&[1, 2, 3]);
     inspect(&mut world, "cp-03", running(7, Some(7), &[7]));
     assert_eq!(

@@ -1,4 +1,7 @@
 //! The stage of a machine in a rollout.
+//!
+//! A [`Stage`] is any step of the update. *Staging* is one of them: building the new system and
+//! copying it to the machine.
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -7,11 +10,12 @@ use super::super::readiness::{ConfigurationState, MachineState, NodeState};
 /// The stage of a machine in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// The machine has never run a configuration, so it is not updated.
+    /// The machine has never run a configuration, so the rollout skips it.
     Joining,
     /// The machine's configuration is being deleted.
     Leaving,
-    /// The machine's configuration does not specify the desired revision, or was lost.
+    /// The machine's NixosConfiguration does not specify the desired revision, or is missing
+    /// although the machine's Node is Ready.
     Outdated,
     /// The desired revision is being staged; the machine still runs the previous one.
     Staging,

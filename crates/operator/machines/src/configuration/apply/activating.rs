@@ -9,8 +9,9 @@ use super::copying::Copied;
 use super::{Run, StepError};
 use crate::nix::host::{self, Activation, Cause, HostState, Record, RecordState};
 
-/// Timeout for an unresponsive SSH server. It is short because the new system may have changed the
-/// host's address, and NICO must reconnect there within the confirm timeout.
+/// Time after which an unanswered SSH ping counts as a lost connection. It is short because the new
+/// system may have changed the host's address: NICO must connect to the new address and confirm the
+/// activation before the host rolls back by itself.
 const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A request that is repeated until the host responds.

@@ -10,7 +10,7 @@ fn request_reboot(case: &mut Case, index: usize) -> &mut Operation {
 }
 
 #[test]
-fn a_control_plane_with_a_failed_api_server_blocks_the_others_and_is_repaired_first() {
+fn a_control_plane_node_with_a_failed_api_server_blocks_the_others_and_is_repaired_first() {
     let with_failed_second = |second| {
         let lines = ["cp-01 staged ready", second, "cp-03 staged ready"];
         let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &THREE);

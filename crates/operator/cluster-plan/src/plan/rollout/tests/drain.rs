@@ -90,7 +90,7 @@ fn a_drain_timeout_stops_the_rollout_and_uncordons_the_node() {
 }
 
 #[test]
-fn a_control_plane_is_drained_if_another_node_can_take_its_pods() {
+fn a_control_plane_node_is_drained_if_another_node_can_take_its_pods() {
     for (is_tainted, is_other_tainted, expected) in [
         (true, false, "drain cp-01"),
         (true, true, "drain cp-01"),

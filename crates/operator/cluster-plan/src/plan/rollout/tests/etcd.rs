@@ -38,7 +38,7 @@ fn the_leader_is_updated_last() {
 }
 
 #[test]
-fn a_control_plane_is_stopped_only_after_its_member_has_left() {
+fn a_control_plane_node_is_stopped_only_after_its_member_has_left() {
     let leaving = || Case::of(&TWO).leaving(&["cp-03 current ready"]);
     let k3s = leaving().observed(Distribution::K3s, &three(Healthy));
     assert_eq!(k3s.moves(), ["delete node of cp-03"]);
@@ -58,7 +58,7 @@ fn a_control_plane_is_stopped_only_after_its_member_has_left() {
 }
 
 #[test]
-fn a_control_plane_that_has_left_etcd_is_stopped_even_if_the_api_went_with_it() {
+fn a_control_plane_node_that_has_left_etcd_is_stopped_even_if_the_api_went_with_it() {
     let case = Case::of(&TWO).drained().leaving(&["cp-03 draining ready"]);
     let mut case = case
         .observed(Distribution::K3s, &three(Healthy)[..2])

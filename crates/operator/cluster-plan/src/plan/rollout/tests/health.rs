@@ -1,4 +1,4 @@
-//! A node counts as updated only with evidence from after its activation.
+//! Tests the health check: a node counts as updated only if it is seen healthy after its activation.
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn a_ready_status_from_before_the_update_does_not_advance_the_rollout() {
 }
 
 #[test]
-fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
+fn a_control_plane_node_is_rolled_back_if_its_api_server_etcd_or_kubelet_version_check_fails() {
     assert_eq!(with_renewed_lease().moves(), ["record health of cp-01"]);
     type Fault = fn(&mut Case);
     let faults: [(Fault, &str); 4] = [
@@ -72,7 +72,7 @@ fn a_control_plane_needs_its_own_api_server_its_etcd_member_and_its_version() {
 }
 
 #[test]
-fn the_timeout_spares_a_healthy_node_unless_its_lease_is_overdue() {
+fn a_healthy_node_is_rolled_back_after_the_timeout_only_if_its_lease_renewal_is_overdue() {
     let mut case = Case::of(&["w-01 activated ready"]);
     case.members[0].annotations.changing_since = Some(at(NOW - 5_000));
     assert_eq!(case.moves(), ["record health of w-01"]);
@@ -98,7 +98,7 @@ fn a_machine_that_keeps_its_system_needs_no_health_check() {
 }
 
 #[test]
-fn a_worker_that_was_never_verified_gets_the_next_revision_first_and_is_not_drained() {
+fn a_worker_with_an_unfinished_update_gets_the_next_revision_first_without_a_drain() {
     let mut case = Case::of(&["w-01 staged ready", "w-02 staged ready"]).drained();
     case.members[1].annotations.changing_since = Some(at(NOW - 20));
     assert_eq!(case.moves(), ["record health of w-02", "activate w-02"]);
