@@ -26,8 +26,8 @@ pub use nico_drain::DrainedPod;
 pub struct Observed {
     /// The KubernetesCluster, as stored in the management cluster.
     pub cluster: KubernetesCluster,
-    /// All Machines of the namespace. Those that the cluster has claimed are as fresh as the
-    /// snapshot. The others may be slightly stale, so a claim counts only once its write succeeds.
+    /// All Machines of the namespace. Those that the cluster has claimed are up to date. The others
+    /// may be slightly stale, so one that looks free is only claimed once the write has succeeded.
     pub machines: BTreeMap<MachineName, Arc<Machine>>,
     /// The Machines that exist but cannot be deserialized, each with its error.
     pub unreadable_machines: BTreeMap<String, String>,
@@ -40,7 +40,8 @@ pub struct Observed {
     /// The NixosConfigurations whose owner uid no longer exists, because the cluster was restored
     /// from a backup or copied from another management cluster.
     pub orphans: Vec<ObjectVersion>,
-    /// The cluster's Secrets whose owner reference does not match [`crate::secrets::have_owner`].
+    /// The cluster's Secrets whose owner reference has to be added or removed.
+    /// [`crate::secrets::have_owner`] decides whether they should have one.
     pub misowned_secrets: Vec<ObjectVersion>,
     /// The machines with a NixosConfiguration that this cluster did not create, each with that
     /// configuration's name. May be slightly stale.
@@ -87,7 +88,8 @@ pub struct OtherCluster {
     pub control_plane: Plane,
     /// The cluster's `spec.dataPlane`.
     pub data_plane: Plane,
-    /// Whether the cluster has configured a machine. From then on it yields no claims to others.
+    /// Whether the cluster has configured a machine. From then on, it no longer gives up its
+    /// claimed machines to a competing cluster.
     pub started: bool,
 }
 
@@ -279,7 +281,8 @@ pub struct Node {
     pub kubelet_version: Option<String>,
     /// The content of `/etc/machine-id`, which changes with each installation.
     pub machine_id: Option<String>,
-    /// The `renewTime` of the kubelet's Lease, by the node's clock. Read only during changes.
+    /// The `renewTime` of the kubelet's Lease, by the node's clock. Fetched only while the
+    /// cluster is being changed.
     pub lease: Option<Timestamp>,
     /// Whether the Node has been deleted, and only waits for a finalizer.
     pub is_deleted: bool,

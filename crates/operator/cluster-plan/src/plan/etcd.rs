@@ -43,7 +43,7 @@ pub struct Peer {
     pub is_leader: bool,
     /// Whether the member follows a leader, and so counts toward the quorum.
     pub is_up: bool,
-    /// The reason why the member is unhealthy, worded to follow its name.
+    /// The reason why the member is unhealthy. The caller prepends the member's name.
     pub problem: Option<String>,
 }
 

@@ -46,7 +46,7 @@ pub fn decide(
     }
 }
 
-/// The message for a machine that cannot be installed, worded to follow its name.
+/// Explains why NixOS cannot be installed on a machine. The caller prepends the machine's name.
 pub fn advice(machine: &Machine, installation: Installation) -> Option<String> {
     match installation {
         Installation::Full | Installation::OntoNixos => None,

@@ -47,14 +47,14 @@ pub struct MachineState {
     pub observed_node: Option<Node>,
     /// Whether the configuration has `spec.hold` set: it is staged but not activated.
     pub is_on_hold: bool,
-    /// The facts that matter if the machine starts with an empty disk.
+    /// How the machine is installed, and how it enters the cluster from an empty disk.
     pub disk: EmptyDisk,
     /// Whether the configuration references a Secret directly, as earlier versions of NICO did,
     /// instead of a copy.
     pub references_secret_directly: bool,
     /// Whether the machine runs with an outdated join token.
     pub has_old_token: bool,
-    /// Whether the applied system only runs after the next reboot.
+    /// Whether the machine needs a reboot to start running the applied system.
     pub awaits_reboot: bool,
     /// The state of the machine's host.
     pub host: Host,
@@ -64,12 +64,14 @@ pub struct MachineState {
     pub annotations: RolloutAnnotations,
 }
 
-/// The facts that matter when a machine starts with an empty disk.
+/// How a machine is installed, and how it enters the cluster from an empty disk: on its first
+/// installation or after a reinstall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EmptyDisk {
     /// Whether the machine would initialize the cluster instead of joining it.
     pub initializes: bool,
-    /// Whether the join target in the machine's configuration has to be replaced.
+    /// Whether the machine's configuration needs a new join target: the control plane node through
+    /// which the machine joins the cluster.
     pub has_old_join_target: bool,
     /// Whether the machine's first configuration wipes the disk.
     pub is_wiped: bool,
@@ -181,7 +183,8 @@ impl MachineState {
         }
     }
 
-    /// Whether the Node is Ready, and that status is not from before a change.
+    /// Whether the Node is Ready and the machine has passed the health check of its last change.
+    /// Without that check, `Ready` could be left over from before the change.
     pub fn runs_pods(&self) -> bool {
         self.is_verified() && self.node_is_ready()
     }
@@ -213,7 +216,8 @@ impl MachineState {
         self.disk.has_old_join_target && self.updated && !self.is_on_hold && runs_something
     }
 
-    /// The reason why the machine is not ready, worded to follow its name; `None` if it is ready.
+    /// The reason why the machine is not ready; `None` if it is ready. The caller prepends the
+    /// machine's name.
     pub fn waits_for(&self) -> Option<String> {
         match &self.configuration {
             ConfigurationState::Absent => Some("has no configuration yet".to_owned()),
@@ -342,8 +346,10 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
 }
 
-/// A healthy machine needs a new join target only if the old one would make it initialize a second
-/// cluster.
+/// Determines how a machine would start from an empty disk.
+///
+/// An outdated join target is replaced if the machine is down, or if the target is the machine
+/// itself: a reinstall would then initialize a second cluster.
 fn empty_disk(
     view: &MachineView<'_>,
     machine: &MachineName,

@@ -12,8 +12,8 @@
 //! - [`invariants`]: the properties that must hold; [`coverage`]: the situations that runs must reach
 //! - [`run`]: plays and shrinks one run; [`scenarios`]: scripted runs
 //!
-//! Each random run has its own seed. `NICO_SIMULATOR_SEED` sets the first, and
-//! `NICO_SIMULATOR_STEPS` the number of steps after which no further run starts.
+//! Each random run has its own seed. `NICO_SIMULATOR_SEED` sets the seed of the first run.
+//! `NICO_SIMULATOR_STEPS` sets the total number of steps; a run that has started is always finished.
 
 #![allow(clippy::unwrap_used, reason = "a test may panic here")]
 

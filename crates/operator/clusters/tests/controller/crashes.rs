@@ -35,8 +35,8 @@ const EVERY: u64 = 7;
 /// Interval between checks of whether a run has finished.
 const POLL: Duration = Duration::from_millis(300);
 
-/// The operator's requeue intervals. They are longer than in other tests, because reconciles cost
-/// CPU time, whereas other runs make progress during a wait.
+/// The operator's requeue intervals. They are longer than in other tests, because the runs are
+/// concurrent: frequent reconciles in one run would take CPU time from the others.
 const INTERVALS: Intervals = Intervals {
     starting: Duration::from_millis(300),
     unready: Duration::from_secs(1),
@@ -159,7 +159,8 @@ async fn configurations(lab: &Lab) -> Configurations {
         .items
         .into_iter()
         .map(|mut configuration| {
-            // The join target annotation is permanent, and the spec contains the same information.
+            // A settled configuration must have no annotations, except for the join target. That
+            // one can be dropped, because the spec names the join target too.
             let mut annotations = configuration.annotations().clone();
             annotations.remove(nico_api::labels::JOIN_TARGET);
             for file in &mut configuration.spec.additional_files {
@@ -229,8 +230,9 @@ async fn may_have_converged(lab: &Lab, desired: &FinalState) -> bool {
 
 impl Scenario {
     /// Runs the scenario with an operator that crashes at `at`, and then with its successor.
-    /// Returns the first operator's writes, whether it crashed, and the final state. If the run
-    /// never converges to `baseline`, that is the state at the timeout.
+    /// Returns the first operator's writes, whether it crashed, and the final state. `baseline` is
+    /// the final state of a run without a crash. If this run never reaches it, the state at the
+    /// timeout is returned.
     async fn run(&self, at: CrashPoint, baseline: Option<&FinalState>) -> Run {
         let mut lab = Lab::start_embedded(self.machines).await;
         lab.intervals = INTERVALS;

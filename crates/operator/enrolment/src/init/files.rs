@@ -57,7 +57,7 @@ pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, E
     if !workers.is_empty() {
         cluster["spec"]["dataPlane"] = json!({"machines": workers});
     }
-    let delivery = "  # Flake puts the join token and SSH key into the Nix store; Host copies them to each machine instead.\n  \
+    let delivery = "  # With `Flake`, the join token and SSH key go into the Nix store. With `Host`, they are copied to each machine.\n  \
                     secretDelivery: Flake\n";
     files.insert(
         "manifests/cluster.yaml".to_owned(),

@@ -181,7 +181,7 @@ impl fmt::Display for Blocker {
             ),
             Self::VersionSkew(name) => write!(
                 out,
-                "{name} may run an older Kubernetes version than the desired commit and must be updated first"
+                "{name} must be updated first: its Kubernetes version might be older than the one in the desired commit"
             ),
             Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
             Self::Draining(Some(pods)) => write!(out, "{pods}"),

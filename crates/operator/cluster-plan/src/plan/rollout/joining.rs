@@ -100,7 +100,8 @@ fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutN
     running.find(|node| are_settled && node.machine.references_secret_directly)
 }
 
-/// Blocks all joins while a control plane node may run an older Kubernetes than the desired commit.
+/// Blocks all joins while a control plane node's Kubernetes version might be older than the one in
+/// the desired commit.
 pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
     let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .of_role(Role::ControlPlane)

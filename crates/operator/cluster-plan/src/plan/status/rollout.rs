@@ -50,8 +50,9 @@ impl Report<'_> {
         ConditionState::new(is_rolling_out, reason, format!("{progress}; {rest}"))
     }
 
-    /// Whether the last rollout had not finished. A joining machine counts as part of the rollout that
-    /// adds it to the other machines' `cluster.nix`, but does not start a rollout itself.
+    /// Whether the last rollout had not finished. Adding a machine changes the other machines'
+    /// `cluster.nix`, and that rollout lasts until the machine has joined. A join alone is not
+    /// reported as a rollout.
     fn was_rolling_out(&self) -> bool {
         let conditions = last_status(self.observed).conditions;
         let last = condition::find(&conditions, ROLLING_OUT);
