@@ -120,7 +120,7 @@ async fn the_simulated_demo_ends_with_success_and_leaves_nothing() -> Result<()>
         return Ok(());
     }
     let mut demo = Demo::simulated()?;
-    demo.read_until("all answer on port 22")?;
+    demo.read_until("all respond on port 22")?;
     let id = demo.id()?;
     let (status, output) = demo.end()?;
     ensure!(status.success(), "{status}\n{output}");
@@ -203,7 +203,7 @@ async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained()
         return Ok(());
     }
     let mut demo = Demo::start(&[])?;
-    demo.read_until("all answer on port 22")?;
+    demo.read_until("all respond on port 22")?;
     let id = demo.id()?;
     let (status, output) = demo.end()?;
     say(&output);
@@ -211,9 +211,9 @@ async fn on_real_kubernetes_a_good_commit_rolls_out_and_a_bad_one_is_contained()
     for claim in [
         "The hosts run real Kubernetes",
         "✓ every node runs the commit, and no request failed",
-        "which was rolled back and serves again",
-        "served throughout",
-        "✓ the cluster is gone",
+        "which was rolled back and is serving again",
+        "stayed available",
+        "✓ the cluster is deleted",
     ] {
         ensure!(output.contains(claim), "the output lacks: {claim}");
     }
@@ -260,7 +260,7 @@ async fn without_the_binaries_of_kubernetes_the_demo_says_why_and_simulates() ->
         "Real Kubernetes cannot run here: no directory in the PATH has all of kubeadm",
     )?;
     demo.read_until("The hosts run a simulated k3s")?;
-    demo.read_until("all answer on port 22")?;
+    demo.read_until("all respond on port 22")?;
     demo.signal("INT")?;
     demo.end().map(drop)
 }

@@ -324,7 +324,7 @@ async fn a_skip_of_two_minor_versions_is_refused(lab: &Lab) -> Result<()> {
     let commit = push_version(lab, "1.35.0+k3s1").await?;
     let refused = rolling(lab, "VersionChangeRefused").await?;
     ensure!(
-        refused.contains("from Kubernetes 1.33.2 to 1.35.0, more than one minor version"),
+        refused.contains("from Kubernetes 1.33.2 to 1.35.0, which is more than one minor version"),
         "{refused}"
     );
     ensure!(

@@ -84,7 +84,12 @@ async fn every_example_is_accepted_also_in_the_form_of_the_reference() -> Result
 
 /// A spec that cannot work, and the words that must be in the refusal.
 const REFUSED: &[(&str, &str, &str, &str)] = &[
-    ("nio", "Machine", "{}", "set hostname or ipAddress"),
+    (
+        "nio",
+        "Machine",
+        "{}",
+        "either hostname or ipAddress must be set",
+    ),
     (
         "nio",
         "Machine",
@@ -113,7 +118,7 @@ const REFUSED: &[(&str, &str, &str, &str)] = &[
         "nio",
         "NixosConfiguration",
         "{flake: '#a', machineRef: {name: a}}",
-        "gitRepo is needed",
+        "gitRepo is required",
     ),
     (
         "nio",
@@ -145,19 +150,19 @@ const REFUSED: &[(&str, &str, &str, &str)] = &[
         "NixosConfiguration",
         "{flake: '#a', gitRepo: 'https://g/r', machineRef: {name: a}, \
          additionalFiles: [{path: a, valueType: SecretRef}]}",
-        "valueType SecretRef needs secretRef",
+        "secretRef is required if valueType is SecretRef",
     ),
     (
         "nico",
         "KubernetesCluster",
         "{controlPlane: {}}",
-        "controlPlane needs machines",
+        "controlPlane requires either machines",
     ),
     (
         "nico",
         "KubernetesCluster",
         "{controlPlane: {count: 3}}",
-        "needs machineSelector",
+        "requires machineSelector",
     ),
     (
         "nico",
@@ -175,7 +180,7 @@ const REFUSED: &[(&str, &str, &str, &str)] = &[
         "nico",
         "KubernetesCluster",
         "{controlPlane: {machines: [a]}, dataPlane: {machines: [b, a]}}",
-        "cannot be in controlPlane and in dataPlane",
+        "cannot be listed in both controlPlane and dataPlane",
     ),
     (
         "nico",

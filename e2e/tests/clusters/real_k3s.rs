@@ -24,7 +24,7 @@ fn a_good_commit_rolls_out_and_a_bad_one_is_contained() -> Result<()> {
     say(&output);
     let errors = String::from_utf8_lossy(&demo.stderr);
     ensure!(demo.status.success(), "{}: {errors}", demo.status);
-    for claim in ["The hosts run the real k3s", "served throughout"] {
+    for claim in ["The hosts run the real k3s", "stayed available"] {
         ensure!(output.contains(claim), "the output lacks: {claim}");
     }
     Ok(())

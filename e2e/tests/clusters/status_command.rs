@@ -106,7 +106,7 @@ async fn the_exit_code_and_the_json_are_for_scripts() -> Result<()> {
     );
     let (_, said) = run(kubeconfig, &["status", "other"], 1)?;
     ensure!(
-        said.contains("no KubernetesCluster default/other"),
+        said.contains("KubernetesCluster default/other not found"),
         "{said}"
     );
     run(kubeconfig, &["status", "--namespace", "kube-system"], 0)?;
@@ -114,7 +114,7 @@ async fn the_exit_code_and_the_json_are_for_scripts() -> Result<()> {
 
     let (printed, _) = run(kubeconfig, &["plan", "home"], 3)?;
     ensure!(
-        printed.contains("put the finalizer on the cluster"),
+        printed.contains("add the finalizer to the cluster"),
         "{printed}"
     );
     let (printed, _) = run(kubeconfig, &["plan", "home", "-o", "json"], 3)?;
@@ -122,7 +122,7 @@ async fn the_exit_code_and_the_json_are_for_scripts() -> Result<()> {
     ensure!(plan["target"]["shortCommit"] == "1111111", "{plan:#}");
     let (_, said) = run(kubeconfig, &["plan", "other"], 1)?;
     ensure!(
-        said.contains("no KubernetesCluster default/other"),
+        said.contains("KubernetesCluster default/other not found"),
         "{said}"
     );
     for command in ["status", "plan"] {
@@ -262,7 +262,7 @@ async fn where_nothing_can_be_drawn_a_watch_writes_a_line_for_each_change() -> R
         is_told("default/home: Pending").await
     })
     .await?;
-    let machine = "default/home cp-01: Missing; there is no Machine of that name";
+    let machine = "default/home cp-01: Missing; the Machine does not exist";
     eventually("its machine is told", async || is_told(machine).await).await?;
     let clusters: Api<KubernetesCluster> = Api::namespaced(client, NAMESPACE);
     clusters.delete("home", &DeleteParams::default()).await?;

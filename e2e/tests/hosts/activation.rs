@@ -99,7 +99,10 @@ async fn a_host_that_is_cut_off_heals_by_itself_while_the_operator_is_stopped_or
         one.lab.stack.kill_operator();
         one.lab.restart_operator()?;
         let message = rolled_back(&one, &bad).await?;
-        ensure!(message.contains("nobody confirmed it"), "{message}");
+        ensure!(
+            message.contains("was not confirmed over a new SSH connection"),
+            "{message}"
+        );
         one.no_guard_is_left().await?;
         let good = one.push("first", "")?;
         one.applied(&good).await?;
@@ -115,7 +118,10 @@ async fn a_host_that_cuts_itself_off_is_reported_by_an_operator_that_watched() -
     let one = start(guarded()).await?;
     let bad = one.push("bad", CUT_OFF)?;
     let message = rolled_back(&one, &bad).await?;
-    ensure!(message.contains("nobody confirmed it"), "{message}");
+    ensure!(
+        message.contains("was not confirmed over a new SSH connection"),
+        "{message}"
+    );
     ensure!(one.running()? == "first");
     one.no_guard_is_left().await
 }
@@ -132,8 +138,11 @@ async fn a_switch_that_fails_is_undone_and_not_tried_for_ever() -> Result<()> {
     )])?;
     let bad = one.push("bad", "")?;
     let message = rolled_back(&one, &bad).await?;
-    ensure!(message.contains("before: nginx.service ("), "{message}");
-    ensure!(message.contains("ended with status 4"), "{message}");
+    ensure!(
+        message.contains("after the activation: nginx.service ("),
+        "{message}"
+    );
+    ensure!(message.contains("exited with code 4"), "{message}");
     ensure!(message.contains("no such file: nginx.conf"), "{message}");
     ensure!(one.running()? == "first");
     one.web("nothing more is tried", |web| {
@@ -180,7 +189,7 @@ async fn a_host_that_is_rebooted_before_it_confirmed_comes_up_as_it_was_and_says
     one.on_host("rm /var/block")?;
     one.lab.restart_operator()?;
     let message = rolled_back(&one, &bad).await?;
-    ensure!(message.contains("was rebooted before"), "{message}");
+    ensure!(message.contains("the host rebooted before"), "{message}");
     // It is tried again, and then goes well.
     one.applied(&bad).await?;
     one.no_guard_is_left().await

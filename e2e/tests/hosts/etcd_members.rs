@@ -18,7 +18,7 @@ const EXPORTER: &str = "Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/test -
 /// The activation of a system without Kubernetes.
 const EMPTY: &str = "rm -rf /var/lib/rancher";
 
-const KEPT: &str = "was not rolled back, because the host holds etcd data";
+const KEPT: &str = "was not rolled back, because the host has etcd data";
 
 /// A host that runs `empty`.
 async fn start() -> Result<OneHost> {
@@ -126,7 +126,7 @@ async fn an_unconfirmed_member_is_rolled_back_only_if_it_has_left_etcd() -> Resu
     let message = failed(&one, &joined, 1).await?;
     for words in [
         KEPT,
-        "nobody confirmed",
+        "was not confirmed over a new SSH connection",
         "removal of the etcd member failed",
     ] {
         ensure!(message.contains(words), "{message}");

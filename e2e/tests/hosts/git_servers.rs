@@ -96,7 +96,7 @@ async fn a_repository_over_ssh_needs_the_key_and_the_right_host_key() -> Result<
     one.web("the key is refused", |web| {
         let status = web.status.clone().unwrap_or_default();
         let ready = nico_api::condition::find(&status.conditions, "Ready");
-        ready.is_some_and(|it| it.message.contains("does not let us in"))
+        ready.is_some_and(|it| it.message.contains("cannot authenticate to"))
     })
     .await?;
     ensure!(one.switches()?.is_empty());

@@ -109,7 +109,10 @@ async fn a_clock_that_is_wrong_by_a_year_holds_up_nothing() -> Result<()> {
     let took = started.elapsed();
     ensure!(took.as_secs() >= 3 && took.as_secs() < 15, "{took:?}");
     let message = one.reason("RolledBack").await?;
-    ensure!(message.contains("nobody confirmed it"), "{message}");
+    ensure!(
+        message.contains("was not confirmed over a new SSH connection"),
+        "{message}"
+    );
     Ok(())
 }
 
@@ -133,7 +136,12 @@ async fn a_host_with_another_key_is_told_nothing_until_somebody_names_that_key()
     let changed = nico_e2e::reason(&machines, "m", "Reachable", "HostKeyChanged").await?;
     ensure!(changed.message.contains(&shown), "{changed:?}");
     ensure!(changed.message.contains("reset-host-key"), "{changed:?}");
-    trouble(&one, "MachineNotReachable", &[&shown, "is trusted"]).await?;
+    trouble(
+        &one,
+        "MachineNotReachable",
+        &[&shown, "but the trusted key is"],
+    )
+    .await?;
     ensure!(one.running()? == "first");
     ensure!(!one.switches()?.contains(&"test second".to_owned()));
 

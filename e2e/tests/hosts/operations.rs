@@ -50,7 +50,7 @@ async fn operations_run_once_and_never_together_with_an_activation() -> Result<(
 
     // A sandbox host that reboots stays off until the test powers it on.
     create(&one, "reboot", "Reboot").await?;
-    until(&one, "reboot", "Running: The host does not answer").await?;
+    until(&one, "reboot", "Running: The host is unreachable").await?;
     let second = one.push("second", "")?;
     one.web("the activation waits", |web| {
         let conditions = web.status.clone().unwrap_or_default().conditions;

@@ -72,7 +72,7 @@ async fn a_machine_of_another_architecture_than_the_operator_builds_for_itself()
         Ok(one
             .lab
             .operator_log()
-            .find("Nix builds for riscv64-linux here"))
+            .find("Nix on this machine builds for riscv64-linux"))
     };
     nico_e2e::eventually("the warning at the start", warned)
         .await

@@ -49,7 +49,10 @@ async fn a_removal_that_cuts_the_host_off_goes_back_and_ends_once_it_is_repaired
     one.applied(&bad).await?;
     delete(&one, "web").await?;
     let message = one.reason("RolledBack").await?;
-    ensure!(message.contains("nobody confirmed it"), "{message}");
+    ensure!(
+        message.contains("was not confirmed over a new SSH connection"),
+        "{message}"
+    );
     ensure!(message.contains("force-remove=true"), "{message}");
     one.until("ip link show eth0 | grep -q LOWER_UP").await?;
     ensure!(one.running()? == "first");

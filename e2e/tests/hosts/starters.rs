@@ -41,7 +41,10 @@ async fn heals_by_itself(one: &mut OneHost) -> Result<()> {
     one.until("ip link show eth0 | grep -q LOWER_UP").await?;
     one.lab.restart_operator()?;
     let message = one.reason("RolledBack").await?;
-    ensure!(message.contains("nobody confirmed it"), "{message}");
+    ensure!(
+        message.contains("was not confirmed over a new SSH connection"),
+        "{message}"
+    );
     let good = one.push("good", "")?;
     one.applied(&good).await?;
     one.no_guard_is_left().await

@@ -70,11 +70,11 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
     ensure!(status.failed_units == ["data.service"], "{status:?}");
     for kind in ["Ready", "Activated"] {
         let message = message(&status, kind);
-        ensure!(message.contains("still do: data.service"), "{message}");
+        ensure!(message.contains("still failing: data.service"), "{message}");
     }
     let events = events(&one).await?;
     ensure!(
-        events.contains("ActivationNotPerfect units that failed"),
+        events.contains("ActivationNotPerfect units that had failed"),
         "{events}"
     );
     ensure!(!events.contains("RolledBack"), "{events}");
@@ -95,7 +95,10 @@ async fn a_unit_that_failed_before_undoes_no_change_and_is_named() -> Result<()>
     ])?;
     one.push("fourth", "")?;
     let message = one.reason("RolledBack").await?;
-    ensure!(message.contains("not before: bad.service ("), "{message}");
+    ensure!(
+        message.contains("units failed after the activation: bad.service ("),
+        "{message}"
+    );
     ensure!(message.contains("no such flag"), "{message}");
     ensure!(one.running()? == "third");
     Ok(())
@@ -148,7 +151,10 @@ async fn a_unit_that_crashed_counts_as_up_only_once_it_is_active() -> Result<()>
     one.units(&[("slow", slow)])?;
     one.push("second", "")?;
     let message = one.reason("RolledBack").await?;
-    ensure!(message.contains("not before: slow.service ("), "{message}");
+    ensure!(
+        message.contains("units failed after the activation: slow.service ("),
+        "{message}"
+    );
     ensure!(message.contains("\nunknown flag\n"), "{message}");
     Ok(())
 }
@@ -227,7 +233,7 @@ async fn a_host_that_boots_is_waited_for_so_that_new_units_start() -> Result<()>
     let message = one.reason("InProgress").await?;
     let waiting = one.web("the boot is waited for", |web| {
         let status = web.status.clone().unwrap_or_default();
-        crate::strict_activation::message(&status, "Activated").contains("still booting")
+        crate::strict_activation::message(&status, "Activated").contains("to finish booting")
     });
     waiting.await.context(message)?;
     ensure!(one.running()? == "first");
@@ -333,7 +339,7 @@ async fn what_a_running_system_refuses_comes_with_the_next_reboot() -> Result<()
     one.configure(json!({"activation": {"action": "Test"}}))
         .await?;
     let message = one.reason("ActivationFailed").await?;
-    ensure!(message.contains("before a reboot"), "{message}");
+    ensure!(message.contains("without a reboot"), "{message}");
     ensure!(one.running()? == "fourth");
     let events = events(&one).await?;
     ensure!(!events.contains("RolledBack"), "{events}");
@@ -374,7 +380,7 @@ async fn what_is_for_the_next_boot_is_booted_where_that_is_allowed() -> Result<(
     ensure!(current(&one)? == first);
     ensure!(status.reboot_required == Some(true), "{status:?}");
     let message = message(&status, "Ready");
-    ensure!(message.contains("runs after a reboot"), "{message}");
+    ensure!(message.contains("takes effect after a reboot"), "{message}");
 
     one.configure(json!({"activation": {"action": "Boot", "reboot": "IfNeeded"}}))
         .await?;

@@ -70,7 +70,7 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
     let mut start = pod.exec(&lab);
     start.args(&pod.command);
     let operator = Process::start(start, lab.stack.operator_log())?;
-    operator.says("leading").await?;
+    operator.says("started leading").await?;
     lab.run(async |lab| {
         let prometheus = Prometheus::start(lab, &helm, folder.path()).await?;
         lab.create_machines().await?;
@@ -91,7 +91,7 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
         ])
         .await?;
         reason(&lab.clusters(), "home", "RollingOut", "Finished").await?;
-        ensure!(!operator.log().contains("need attention"));
+        ensure!(!operator.log().contains("found problems with"));
 
         let versions = output(pod.exec(lab).args(["nico", "version"]))?;
         ensure!(

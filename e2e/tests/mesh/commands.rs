@@ -87,18 +87,18 @@ impl Lab {
 #[tokio::test(flavor = "multi_thread")]
 async fn plan_and_list_say_what_is_and_what_would_be_and_write_nothing() -> Result<()> {
     let lab = Lab::start().await?;
-    ensure!(lab.says(&["list"], &[])? == "there is no egress rule of this cluster\n");
+    ensure!(lab.says(&["list"], &[])? == "no egress rules found for this cluster\n");
     let of_others = lab.add_rule("by hand")?;
     let plan = lab.says(&["plan"], &[])?;
     for line in [
         "create the rule for 10.42.1.0/24 of Node w-1 in network net".to_owned(),
         "create the rule for 10.42.2.0/24 of Node w-2 in network net".to_owned(),
-        format!("the rule {of_others} \"w-1 pods (1/1)\" of somebody else"),
+        format!("rule {of_others} \"w-1 pods (1/1)\" of another owner"),
     ] {
         ensure!(plan.contains(&line), "{line} is not in\n{plan}");
     }
     let plan = lab.says(&["plan"], &[("MESH_CIDRS", "10.42.1.0/24")])?;
-    let refused = "Node w-2: one of the podCIDRs of w-2 is outside of MESH_CIDRS";
+    let refused = "Node w-2: one of the podCIDRs of w-2 is outside MESH_CIDRS";
     ensure!(plan.contains(refused), "{plan}");
     let plan = lab.says(&["plan"], &[("MESH_NODE_SELECTOR", "number=2")])?;
     ensure!(plan.contains("w-2") && !plan.contains("Node w-1"), "{plan}");
@@ -127,10 +127,10 @@ async fn a_cleanup_removes_the_rules_of_this_cluster_when_it_is_meant() -> Resul
     let ours = lab.add_rule(MARK)?;
 
     let refusal = lab.refuses(&["cleanup"], &[])?;
-    ensure!(refusal.contains("say --yes"), "{refusal}");
+    ensure!(refusal.contains("use --yes"), "{refusal}");
     let dry = lab.says(&["cleanup", "--yes"], &[("MESH_DRY_RUN", "true")])?;
     ensure!(
-        dry.contains(&ours) && dry.contains("nothing is removed"),
+        dry.contains(&ours) && dry.contains("nothing was removed"),
         "{dry}"
     );
     ensure!(lab.rules() == 3);
@@ -140,7 +140,7 @@ async fn a_cleanup_removes_the_rules_of_this_cluster_when_it_is_meant() -> Resul
     ensure!(lab.rules() == 2, "{:?}", lab.netmaker.rules("net"));
     let again = lab.says(&["cleanup", "--yes"], &[])?;
     ensure!(
-        again == "there is no egress rule of this cluster\n",
+        again == "no egress rules found for this cluster\n",
         "{again}"
     );
     Ok(())
@@ -151,11 +151,7 @@ async fn what_cannot_be_used_is_named() -> Result<()> {
     let lab = Lab::start().await?;
     for (variable, value, words) in [
         ("NETMAKER_API_URL", "", "NETMAKER_API_URL is not set"),
-        (
-            "NETMAKER_API_URL",
-            "netmaker",
-            "NETMAKER_API_URL cannot be used",
-        ),
+        ("NETMAKER_API_URL", "netmaker", "invalid NETMAKER_API_URL"),
         ("NETMAKER_USERNAME", "", "NETMAKER_USERNAME is not set"),
         ("NETMAKER_PASSWORD", "", "NETMAKER_PASSWORD is not set"),
         (
@@ -167,7 +163,7 @@ async fn what_cannot_be_used_is_named() -> Result<()> {
         (
             "NETMAKER_TOKEN_FILE",
             "/nowhere",
-            "the file of NETMAKER_TOKEN_FILE",
+            "cannot read the access token from NETMAKER_TOKEN_FILE",
         ),
         (
             "NETMAKER_CA_FILE",
@@ -175,20 +171,12 @@ async fn what_cannot_be_used_is_named() -> Result<()> {
             "NETMAKER_CA_FILE: cannot read /nowhere",
         ),
         ("NETMAKER_TIMEOUT", "soon", "NETMAKER_TIMEOUT"),
-        (
-            "K8S_CLUSTER_NAME",
-            "my cluster",
-            "K8S_CLUSTER_NAME cannot be used",
-        ),
-        (
-            "MESH_NODE_SELECTOR",
-            "a in",
-            "MESH_NODE_SELECTOR cannot be used",
-        ),
+        ("K8S_CLUSTER_NAME", "my cluster", "invalid K8S_CLUSTER_NAME"),
+        ("MESH_NODE_SELECTOR", "a in", "invalid MESH_NODE_SELECTOR"),
         (
             "MESH_CIDRS",
             "10.42.0.0",
-            "MESH_CIDRS: \"10.42.0.0\" is no CIDR",
+            "MESH_CIDRS: \"10.42.0.0\" is not a valid CIDR",
         ),
         ("MESH_MAX_DELETES", "most", "MESH_MAX_DELETES"),
         ("KUBECONFIG", "/nowhere", "/nowhere"),

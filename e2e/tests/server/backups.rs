@@ -159,7 +159,7 @@ async fn format_1_gets_a_backup_and_is_migrated_whole_wherever_that_is_killed() 
     laptop.expect(
         &format!("{upgrade} --data crds"),
         1,
-        "is not the data folder",
+        "is not the data directory",
     )
 }
 
@@ -202,11 +202,11 @@ async fn a_machine_that_was_installed_after_the_backup_keeps_its_disk() -> Resul
     fs::set_permissions(installer, fs::Permissions::from_mode(0o755))?;
     laptop.nico("restore backup.jsonl --force")?;
     let _server = laptop.serve().await?;
-    laptop.expect("machines", 3, "is held after a restore")?;
+    laptop.expect("machines", 3, "is paused after restoring the backup")?;
     let operations = output(&mut laptop.shell("kubectl get machop -o name")?)?;
     ensure!(operations.is_empty(), "restored: {operations}");
     laptop.nico("server resume")?;
-    laptop.until("machines", 3, "nothing was touched").await?;
+    laptop.until("machines", 3, "nothing was changed").await?;
     ensure!(!laptop.path("wiped").exists());
     Ok(())
 }

@@ -87,7 +87,7 @@ impl Browser {
             .holds("document.activeElement.innerText === 'Log in'")
             .await?;
         browser.press(ENTER)?;
-        browser.shows("Machines that are ready").await?;
+        browser.shows("Ready machines").await?;
         Ok(browser)
     }
 
@@ -171,7 +171,7 @@ impl Browser {
         )?;
         let picture = BASE64_STANDARD.decode(picture.as_str().context("a picture")?)?;
         Ok(std::fs::write(
-            Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("page-{name}.png")),
+            Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("web-ui-{name}.png")),
             picture,
         )?)
     }

@@ -71,7 +71,7 @@ async fn the_habits_of_kubectl_work() -> Result<()> {
     }
     eventually("the advice for a machine without credentials", async || {
         Ok(run("nico health -A -o yaml || true")?
-            .contains("correct the Secret")
+            .contains("fix the Secret")
             .then_some(()))
     })
     .await?;
@@ -120,14 +120,14 @@ async fn a_machine_runs_commands_shows_its_journal_and_reboots() -> Result<()> {
         output(&mut selected).map(Some)
     })
     .await?;
-    laptop.expect("machines reboot m", 1, "say --yes")?;
+    laptop.expect("machines reboot m", 1, "use --yes")?;
     let operations = || output(&mut laptop.shell("kubectl get machop -o name")?);
     let maintenance = |is_on: bool| {
         let patch = json!({"spec": {"maintenance": is_on}});
         output(&mut laptop.shell(&format!("kubectl patch mach m --type=merge -p '{patch}'"))?)
     };
     maintenance(true)?;
-    laptop.expect("machines reboot m --yes", 1, "say --force")?;
+    laptop.expect("machines reboot m --yes", 1, "use --force")?;
     laptop.nico("machines reboot n --yes --force")?;
     laptop.until("machines exec n -- true", 1, "").await?;
     ensure!(operations()?.is_empty(), "an operation was left behind");

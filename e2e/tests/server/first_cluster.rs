@@ -145,7 +145,7 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
     let server = start("server", &format!("--advertise-name {address}"))?;
     let link = server.says("/ui/login/").await?;
     run("add")?;
-    laptop.expect("init clusters", 1, "is not accepted yet")?;
+    laptop.expect("init clusters", 1, "has not been accepted yet")?;
 
     // Without script, and by the keyboard alone.
     let browser = Browser::log_in(laptop.sandbox()?, &link, false).await?;
@@ -165,7 +165,7 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
         .await?;
     let said = run("create")?;
     ensure!(
-        said.contains("w-02: #minimal-w-02 evaluates, and lets NICO in"),
+        said.contains("w-02: #minimal-w-02 evaluates and accepts NICO's SSH key"),
         "{said}"
     );
     let watch = start("watch", "")?;
@@ -178,7 +178,7 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
     for (path, words) in [
         ("log", "claimed Machine w-02"),
         ("machines/default/cp-01", "Configuration home-cp-01"),
-        ("clusters/default/home/plan", "Every node is to run"),
+        ("clusters/default/home/plan", "Desired revision:"),
         ("clusters/default/home", "Control plane"),
     ] {
         browser.open(path)?;
@@ -216,12 +216,12 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     for (mistake, words) in [
         (
             "echo ssh-ed25519 AAAA >authorized_keys",
-            "w: #w locks NICO out",
+            "w: #w does not accept NICO's SSH key",
         ),
         ("git rm -q flake.lock", "inputs are not locked"),
         (
             "sed -i s/minimal/empty/ flake.nix",
-            "has no minimal-w and no minimal",
+            "has no minimal-w or minimal",
         ),
         (
             "sed -i 's/ cluster.workers/ [ ]/' flake.nix",
@@ -229,7 +229,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
         ),
         (
             "echo '{ wrong = 1; }' >modules/base.nix",
-            "cp: #cp does not evaluate",
+            "cp: cannot evaluate #cp",
         ),
     ] {
         let from_the_first =
@@ -243,7 +243,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     laptop.expect(
         &init,
         0,
-        "modules/base.nix exists with other content, and was kept",
+        "kept modules/base.nix, which already exists with different content",
     )?;
     shell(&laptop, "git -C clusters push -q -u origin main")?;
     laptop.nico("apply clusters/manifests")?;
@@ -254,9 +254,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
         "cd clusters && git revert --no-edit HEAD && git push -q",
     )?;
     reconcile(&laptop)?;
-    laptop
-        .until("status", 3, "the Nix of the operator has no build users")
-        .await?;
+    laptop.until("status", 3, "Nix has no build users").await?;
     server.stop().await?;
     laptop.environment.clear();
     let (server, _) = laptop.serve().await?;
@@ -284,7 +282,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     laptop.nico("restore backup.jsonl")?;
     let (server, _) = laptop.serve().await?;
     laptop.expect("machines --cluster home", 0, "w     Ready")?;
-    laptop.expect("status", 0, "is held after a restore")?;
+    laptop.expect("status", 0, "is paused after restoring the backup")?;
     ensure!(!server.log().contains("leading"));
     laptop.nico("server resume")?;
     rolled_out(&laptop).await?;
@@ -324,7 +322,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     laptop.expect(
         &format!("machines add {}", host.address()),
         0,
-        "is Machine cp already",
+        "is already enrolled as Machine cp",
     )?;
 
     let another = json!({"spec": {"sshHostKeys": [laptop.nico("machines key")?.trim()]}});
@@ -337,7 +335,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
     let fingerprint = shell(&laptop, "ssh-keygen -lf known | cut -d ' ' -f 2")?;
     for (typed, answer) in [
-        ("SHA256:wrong", "another fingerprint"),
+        ("SHA256:wrong", "a different fingerprint"),
         (fingerprint.trim(), "HostKeyTrusted"),
     ] {
         browser.open("machines/default/cp")?;

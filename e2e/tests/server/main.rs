@@ -6,5 +6,5 @@ mod command_line;
 mod first_cluster;
 mod laptop;
 mod manual;
-mod page;
 mod process;
+mod web_ui;

@@ -28,8 +28,10 @@ async fn an_operator_outlives_a_silent_api_and_is_missed_when_it_has_ended() -> 
 
     laptop.nico("crds --output-dir crds")?;
     laptop.nico("apply crds")?;
-    laptop.until("status", 0, "No operator runs since").await?;
-    laptop.expect("health", 2, "no operator runs since")?;
+    laptop
+        .until("status", 0, "No operator has been running since")
+        .await?;
+    laptop.expect("health", 2, "no operator has been running since")?;
 
     let operator = laptop.spawn("operator --base-config-path work")?;
     laptop.apply(&machine("before"))?;
@@ -37,7 +39,7 @@ async fn an_operator_outlives_a_silent_api_and_is_missed_when_it_has_ended() -> 
         .until("machines", 3, "before  MissingCredentials")
         .await?;
     api.signal("STOP")?;
-    operator.says("was lost").await?;
+    operator.says("lost the Lease").await?;
     api.signal("CONT")?;
     laptop.apply(&machine("latest"))?;
     laptop
@@ -83,7 +85,7 @@ async fn a_server_that_was_killed_goes_on_with_the_same_objects_and_certificates
     leases
         .delete("nico-operator", &DeleteParams::default())
         .await?;
-    second.says("was lost").await?;
+    second.says("lost the Lease").await?;
     laptop.apply(&machine("latest"))?;
     laptop
         .until("machines", 3, "latest  MissingCredentials")
@@ -121,5 +123,5 @@ async fn systemd_starts_the_server_by_its_unit_again_after_a_kill_and_stops_it_i
     until("systemctl kill --kill-who=main --signal=KILL nico-server").await?;
     until("systemctl show nico-server | grep -x NRestarts=1 && nico machines").await?;
     until("systemctl stop nico-server && ! systemctl is-failed nico-server").await?;
-    until("journalctl -u nico-server | grep 'The page' && ! journalctl | grep /ui/login/").await
+    until("journalctl -u nico-server | grep 'Web UI' && ! journalctl | grep /ui/login/").await
 }

@@ -1,4 +1,4 @@
-//! The web page: who may come in, many machines, and text from outside.
+//! The web UI: access control, many machines, and untrusted text.
 
 use std::process::Command;
 
@@ -129,7 +129,7 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "nico-operator"},
     "spec": {"holderIdentity": "test", "leaseDurationSeconds": 3600, "renewTime": "2100-01-01T00:00:00.000000Z"},
 }))?;
-    server.says("was lost").await?;
+    server.says("lost the Lease").await?;
     let machines = Api::default_namespaced(laptop.client().await?);
     for number in 1..=200 {
         create(&machines, &format!("node-{number:03}"), number == 200).await?;
@@ -164,7 +164,7 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     browser
         .holds("getComputedStyle(document.body).backgroundColor === 'rgb(17, 21, 27)'")
         .await?;
-    browser.photograph("telephone")?;
+    browser.photograph("phone")?;
 
     // What is being typed stays with its machine while rows come and change.
     browser.tab_to("[name=name]").await?;
