@@ -268,7 +268,7 @@ impl Action {
             } => step(
                 None,
                 format!("remove the owner reference from Secret {}", secret.name),
-                "Kubernetes would garbage-collect the Secret after a restore from backup"
+                "a cluster restored from backup has a new UID, so Kubernetes would garbage-collect the Secret"
                     .to_owned(),
             ),
             Self::Claim { machine, role, .. } => step(
@@ -301,7 +301,7 @@ impl Action {
             Self::CopySecret { secret, copy } => step(
                 None,
                 format!("copy Secret {secret} to {copy}"),
-                "machines use immutable copies, so that a new value can be rolled out node by node"
+                "machines use immutable copies of Secrets, so that a change can be rolled out node by node"
                     .to_owned(),
             ),
             Self::PublishKubeconfig(kubeconfig) => step(
@@ -365,7 +365,7 @@ impl Action {
             Self::DeleteOperation { machine, name, .. } => step(
                 Some(machine),
                 format!("delete MachineOperation {name}"),
-                format!("{machine} has finished it, or no longer has to run it"),
+                format!("the operation on {machine} has finished or is no longer needed"),
             ),
             Self::RecordHealth(configuration) => {
                 Description::of(configuration, |machine, revision| {

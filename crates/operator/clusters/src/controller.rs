@@ -184,8 +184,9 @@ impl State {
     /// Waits until the Machine cache has synced. Before that, existing Machines would appear to be
     /// deleted.
     ///
-    /// Only one reconcile waits on the cache itself, and the others wait for that one. If several
-    /// futures of one task wait on a cache, only the last one is woken.
+    /// Only one reconcile waits on the cache itself, and the others wait for that reconcile.
+    /// All reconciles run in one task, and `Store::wait_until_ready` wakes only the last of several
+    /// waiters in a task.
     async fn wait_for_machine_cache(&self) -> Result<(), Error> {
         let ready = async || self.reconciler.observer.machines.wait_until_ready().await;
         self.machines_synced

@@ -37,7 +37,7 @@ pub fn yaml(object: &impl Serialize) -> String {
 /// Reads the objects in a file, in the YAML and JSON files of a directory, or on standard input for `-`.
 ///
 /// # Errors
-/// If a file cannot be read or is not a valid manifest. The error quotes no value of a Secret.
+/// If a file cannot be read or is not a valid manifest. The error never includes a Secret's values.
 pub fn read(path: &Path) -> Result<Vec<DynamicObject>, Error> {
     let mut objects = Vec::new();
     for file in files(path)? {
@@ -81,7 +81,7 @@ fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicOb
     if let Some(metadata) = object["metadata"].as_object_mut() {
         // Exported objects can have managedFields, which server-side apply rejects.
         metadata.remove("managedFields");
-        // As in Go, a label or annotation without a value is an empty string.
+        // Treat a null label or annotation value as an empty string, as Kubernetes' Go decoder does.
         let maps = metadata
             .iter_mut()
             .filter(|(name, _)| ["labels", "annotations"].contains(&name.as_str()));
@@ -96,8 +96,8 @@ fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicOb
         .map_err(|error| Error::Refused(format!("{origin}: invalid metadata: {error}")))
 }
 
-/// Applies an object with server-side apply and forces conflicts, as Flux does, so the file overrides manual
-/// changes. `namespace` is the default for an object that has none.
+/// Applies an object with server-side apply. Like Flux, it takes ownership of conflicting fields, so the file
+/// overrides manual changes. `namespace` is the default for an object that has none.
 ///
 /// # Errors
 /// If the API server rejects the object, for example because of an unknown field.

@@ -1,6 +1,6 @@
 //! Building blocks shared by all controllers. This crate does not depend on any custom resource.
 //!
-//! - [`context`]: the client, Events and shutdown that a controller starts with
+//! - [`context`]: the client, Event publisher and shutdown token that each controller receives
 //! - [`category`], [`backoff`]: severity of an error, and the delay before the next attempt
 //! - [`causes`]: formatting an error with its chain of causes
 //! - [`events`], [`status`]: writing Events and statuses

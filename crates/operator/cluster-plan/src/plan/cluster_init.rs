@@ -1,10 +1,10 @@
 //! Chooses the init node of a cluster, and the join target of every other machine.
 //!
 //! A k3s or RKE2 server that starts with an empty disk either initializes a cluster or joins one,
-//! depending on its flake. Each machine's `cluster.nix` therefore names a join target: the machine
-//! itself on the init node, and otherwise a control plane node that has the cluster's data. Once the
-//! cluster exists, a reinstalled machine rejoins it instead of initializing a new one. That includes
-//! the former init node.
+//! depending on its flake. Each machine's `cluster.nix` therefore names a join target. The init
+//! node names itself, and every other machine names a control plane node that has the cluster's data.
+//! Once the cluster exists, a reinstalled machine rejoins it instead of initializing a new one. That
+//! includes the former init node.
 
 use std::net::IpAddr;
 
@@ -20,7 +20,7 @@ use super::inventory::Inventory;
 use super::readiness;
 use super::topology::{MachineEntry as Server, server_name};
 
-/// The path of the topology file, relative to the flake.
+/// The path of the file that lists the cluster's members, relative to the flake.
 pub const CLUSTER_NIX: &str = "cluster.nix";
 
 /// The control plane node that `machine` joins when it starts with an empty disk, or the machine
@@ -50,7 +50,8 @@ pub fn choose_join_target(
         .or_else(|| match has_joined(inventory, machine) {
             // The init node has created the cluster, and the next control plane node is about to join.
             true if has_ever_responded(inventory) => others().next(),
-            // A configuration that was applied may still have failed to create a cluster.
+            // The API server has never responded, so the cluster may not exist although the
+            // configuration was applied. The machine remains the init node.
             true => control_plane.iter().find(|it| *it == machine),
             false => None,
         })
@@ -98,8 +99,8 @@ pub fn join_target(configuration: &NixosConfiguration) -> Option<&str> {
         .or_else(|| join_target_in_spec(&configuration.spec))
 }
 
-/// The join target in the `cluster.nix` of a spec that has no annotation: a previous spec, or one
-/// that an earlier version of NICO wrote.
+/// Reads the join target from the `cluster.nix` in a spec. This is needed when no annotation records
+/// it: for a configuration's previous spec, and for configurations from earlier versions of NICO.
 pub fn join_target_in_spec(spec: &NixosConfigurationSpec) -> Option<&str> {
     let mut files = spec.additional_files.iter();
     let topology = files.find(|file| file.path == CLUSTER_NIX)?;

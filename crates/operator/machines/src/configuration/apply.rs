@@ -45,8 +45,8 @@ use crate::host_lock::HostLock;
 use crate::nix::host::Cause;
 use crate::nix::{ProgressSender, Provenance, Tree};
 
-/// Retries stop after this many rollbacks, until the input changes. Each rollback may have left the
-/// host unreachable for the whole confirm timeout.
+/// Retries stop after this many rollbacks, until the commit, the spec or a Secret changes.
+/// Each rollback may have left the host unreachable for the whole confirm timeout.
 const MAX_ROLLBACKS: i64 = 3;
 
 /// The ways in which an attempt can be unsuccessful.

@@ -85,7 +85,7 @@ pub(super) struct Apply {
     pub(super) desired: Desired,
     pub(super) progress: Progress,
     pub(super) started_at: Timestamp,
-    /// Failed attempts for the same input before this one.
+    /// Earlier failed attempts with the same commit, spec and Secrets.
     pub(super) failures: u32,
     /// The step that the attempt had reached when the previous operator process was killed.
     pub(super) resumed_from: Option<Step>,

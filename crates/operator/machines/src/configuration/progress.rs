@@ -45,7 +45,7 @@ pub(super) struct Applied {
 pub(super) struct Failure {
     pub(super) reason: ConfigurationReason,
     pub(super) message: String,
-    /// `InvalidInput` is not retried until the input changes.
+    /// `InvalidInput` is not retried until the commit, the spec or a Secret changes.
     pub(super) category: Category,
     /// Whether the host rolled back to its previous system.
     pub(super) is_rolled_back: bool,
@@ -186,7 +186,7 @@ impl Progress {
         self.status.kubernetes_stopped = Some(true);
     }
 
-    /// Returns the number of rollbacks for the current input.
+    /// Returns the number of rollbacks for the current commit, spec and Secrets.
     pub(super) fn rollbacks(&self) -> i64 {
         let attempt = self.status.last_attempt.as_ref();
         attempt.and_then(|it| it.rollbacks).unwrap_or_default()

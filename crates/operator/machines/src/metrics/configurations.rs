@@ -155,7 +155,7 @@ impl ConfigurationMetrics {
         );
         registry.register(
             "nio_retries_exhausted",
-            "Failures that are not retried until the input changes",
+            "Failures that are not retried until the commit, the spec or a Secret changes",
             metrics.exhausted.clone(),
         );
         registry.register_collector(Box::new(Configurations(metrics.watched.clone())));
@@ -218,7 +218,7 @@ impl ConfigurationMetrics {
         self.retries.get_or_create(&in_namespace(namespace)).inc();
     }
 
-    /// Counts a failure that is not retried until the input changes.
+    /// Counts a failure that is not retried until the commit, the spec or a Secret changes.
     pub(crate) fn stalled(&self, namespace: &str) {
         self.exhausted.get_or_create(&in_namespace(namespace)).inc();
     }

@@ -73,7 +73,7 @@ pub const CONFIGURATIONS: &[Metric] = &[
     Metric::counter(
         "nio_retries_exhausted_total",
         &["namespace"],
-        "failures that are not retried until the input changes",
+        "failures that are not retried until the commit, the spec or a Secret changes",
     ),
 ];
 

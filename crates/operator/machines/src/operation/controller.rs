@@ -26,7 +26,7 @@ use crate::metrics::ReconcileMetrics;
 /// The value of the `kind` label in metrics.
 const KIND: &str = "MachineOperation";
 
-/// The interval at which a missing CRD or permission is checked again.
+/// Delay between checks for a missing CRD or RBAC permission.
 const INSTALL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Delay before reconciling again after a write conflict.
@@ -74,7 +74,8 @@ pub(crate) async fn run(
         .await;
 }
 
-/// Waits for the CRD and the permissions, which users may upgrade after the binary.
+/// Waits until the CRD is installed and the operator may list MachineOperations. Users may upgrade
+/// the operator before they upgrade its CRDs and RBAC rules.
 async fn wait_until_installed(operations: &Api<Guarded>) {
     let mut logged = None;
     loop {
@@ -118,7 +119,7 @@ async fn reconcile(
 impl Reconciler {
     /// Takes one step, and returns the delay before the next one.
     async fn advance(&self, namespace: &str, name: &str) -> Result<Option<Duration>, kube::Error> {
-        // The lock is held until the phase `Running` has been written.
+        // Hold the host's lock until the operation's status has been updated to `Running`.
         let Some((observed, _lock)) =
             observe(&self.context.client, &self.locks, namespace, name).await?
         else {

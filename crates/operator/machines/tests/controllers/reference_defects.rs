@@ -27,8 +27,8 @@ fn unused_address() -> SocketAddr {
     listener.local_addr().unwrap()
 }
 
-// 1. Reads `fullDiskInstallCompleted`, writes `hasFullInstall`: every reconcile of a
-//    `fullInstall` reinstalls the disk.
+// 1. NIO records an installation in `hasFullInstall` but checks `fullDiskInstallCompleted`, so
+//    every reconcile of a `fullInstall` configuration reinstalls the host.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_01_a_completed_full_install_is_never_repeated() {
@@ -71,7 +71,7 @@ async fn defect_01_a_completed_full_install_is_never_repeated() {
     assert!(!started.exists(), "the disk was erased again");
 }
 
-// 2. `ref` is looked up, then the default branch is cloned and applied.
+// 2. NIO resolves `ref`, but then clones and applies the default branch instead.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_02_the_commit_that_was_looked_up_is_the_one_that_runs() {
@@ -117,7 +117,7 @@ async fn defect_03_an_ambiguous_secret_key_is_an_error() {
 // 4. A missing Secret for an additional file is logged and the apply goes on without the file.
 
 #[tokio::test]
-async fn defect_04_nothing_is_applied_without_a_file_whose_secret_is_missing() {
+async fn defect_04_a_missing_secret_for_an_additional_file_blocks_the_apply() {
     let Some((cluster, _operator)) = Cluster::with_unreachable_machine().await else {
         return;
     };
@@ -225,7 +225,8 @@ async fn defect_06_a_powered_off_machine_is_not_reported_as_missing_credentials(
     );
 }
 
-// 7. The SSH private key is put into an environment variable; tokens into URLs that Git logs.
+// 7. The SSH private key is put into an environment variable, and tokens are put into URLs that
+//    Git logs.
 
 const PASSWORD: &str = "correct-horse-battery";
 
@@ -310,7 +311,7 @@ async fn defect_07_credentials_are_not_exposed_during_a_slow_fetch() {
 // 8. Host keys: "trust on first use" never stores the key.
 
 #[tokio::test]
-async fn defect_08_the_first_host_key_is_stored_and_another_process_refuses_another_key() {
+async fn defect_08_a_changed_host_key_is_refused_after_an_operator_restart() {
     let cluster = Cluster::start().await;
     cluster
         .secret("machine-key", "ssh-privatekey", &pem(&key(1)))
@@ -390,7 +391,8 @@ async fn defect_09_the_schema_rejects_shell_syntax_in_an_output_name() {
     }
 }
 
-// 10. Every reconcile of every machine clones, evaluates and does a full `nix run` of the tools.
+// 10. Every reconcile of every machine clones the repository, evaluates the flake and starts the
+// deployment tools with `nix run`.
 // Batched evaluation is tested in `nix::tests`.
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,7 +45,7 @@ async fn counts(events: &Api<Published>, name: &str) -> Vec<i32> {
 }
 
 #[tokio::test]
-async fn a_repeated_event_is_aggregated_until_hundreds_of_others_follow() {
+async fn a_repeated_event_is_aggregated_until_500_other_events_reset_the_cache() {
     let server = ControlPlane::start().await.unwrap();
     let client = server.client().await.unwrap();
     let events = Events::new(client.clone(), "tester");

@@ -58,7 +58,7 @@ fn a_control_plane_node_is_stopped_only_after_its_member_has_left() {
 }
 
 #[test]
-fn a_control_plane_node_that_has_left_etcd_is_stopped_even_if_the_api_went_with_it() {
+fn a_control_plane_node_that_has_left_etcd_is_stopped_even_if_the_api_is_unreachable() {
     let case = Case::of(&TWO).drained().leaving(&["cp-03 draining ready"]);
     let mut case = case
         .observed(Distribution::K3s, &three(Healthy)[..2])
@@ -94,7 +94,11 @@ fn the_member_of_a_wiped_machine_is_removed_before_the_machine_joins_again() {
     assert_eq!(case.moves(), ["remove a member from cp-01"]);
     assert_eq!(case.reasons(), [BlockerReason::EtcdMemberRemains]);
     let joining = emptied("cp-03 new down", Joining);
-    assert_eq!(joining.moves(), NOTHING, "its data directory comes later");
+    assert_eq!(
+        joining.moves(),
+        NOTHING,
+        "a joining member has no data directory yet"
+    );
 }
 
 #[test]
@@ -110,7 +114,7 @@ fn a_member_without_a_machine_is_reported_and_never_removed() {
 }
 
 #[test]
-fn the_password_of_a_machine_without_a_node_is_deleted_before_it_joins_again() {
+fn a_stale_k3s_node_password_is_deleted_before_the_machine_joins_again() {
     let mut case = Case::of(&[TWO[0], "w-01 new-failed down"]);
     case.distribution = Some(Distribution::K3s);
     case.members[1].observed_node = None;
