@@ -19,7 +19,7 @@ use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use serde_json::{Map, Value};
 
 use self::occupied::Occupied;
-use super::full_install::Purpose;
+use super::desired::Purpose;
 
 /// The full installation work that an attempt has to do.
 #[derive(Clone, Debug, PartialEq)]

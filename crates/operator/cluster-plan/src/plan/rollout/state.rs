@@ -81,7 +81,7 @@ pub(super) fn of(
         };
     }
     // Another node failed during the drain, and nothing is being done that could repair it.
-    let waits_after_drain = any(|node| node.is_draining())
+    let waits_after_drain = cluster.nodes.iter().any(RolloutNode::is_draining)
         && !any(|node| node.active.is_some() && !node.is_draining())
         && reasons(Change::Update).any(|reason| UNHEALTHY.contains(&reason));
     if let Some(Err(refusal)) = order {

@@ -88,7 +88,7 @@ impl World {
                 etcd.alarm = member.map(|it| it.id).filter(|_| etcd.alarm.is_none());
             }
             Event::FlipNodeReady(number) => {
-                self.node(number, |node| node.reports_ready = !node.reports_ready)
+                self.node(number, |node| node.reports_ready = !node.reports_ready);
             }
             Event::Push(number, quality) => self.push(number, quality),
             Event::Revert(number) => self.cluster(number).head = 0,

@@ -188,7 +188,7 @@ impl World {
                     node.has_pod |= !node.unschedulable;
                 }
                 None => {
-                    node.reports_ready &= now - node.renewed_at.max(reachable_since) < GRACE_PERIOD
+                    node.reports_ready &= now - node.renewed_at.max(reachable_since) < GRACE_PERIOD;
                 }
             }
         }
