@@ -70,10 +70,10 @@ impl Root {
         Some(root)
     }
 
-    fn install(&self, program: &Path, path: &str) {
+    fn install(&self, binary: &Path, path: &str) {
         let to = self.path(path);
         fs::create_dir_all(to.parent().unwrap()).unwrap();
-        fs::copy(program, &to).unwrap();
+        fs::copy(binary, &to).unwrap();
         fs::set_permissions(&to, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
@@ -137,8 +137,8 @@ fn feed_script_to(shell: &mut Command) -> Output {
 }
 
 /// Returns the shared libraries that a binary needs.
-fn libraries(program: &Path) -> Vec<PathBuf> {
-    let output = Command::new("ldd").arg(program).output().unwrap();
+fn libraries(binary: &Path) -> Vec<PathBuf> {
+    let output = Command::new("ldd").arg(binary).output().unwrap();
     String::from_utf8(output.stdout)
         .unwrap()
         .split_whitespace()

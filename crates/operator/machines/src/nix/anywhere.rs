@@ -66,7 +66,7 @@ impl Nix {
     pub fn installer(&self) -> Result<PathBuf, NixError> {
         let name = &self.settings.installer;
         nico_process::find(name).ok_or_else(|| NixError::InstallerMissing {
-            program: name.display().to_string(),
+            binary: name.display().to_string(),
         })
     }
 
@@ -236,7 +236,7 @@ async fn checking_path(
     write(&configuration, &text.to_string()).await?;
 
     let real = nico_process::find(Path::new("ssh")).ok_or_else(|| NixError::InstallerMissing {
-        program: "ssh".to_owned(),
+        binary: "ssh".to_owned(),
     })?;
     let bin_directory = host.directory.join("bin");
     let ssh = bin_directory.join("ssh");

@@ -118,13 +118,13 @@ pub enum NixError {
     },
     /// A binary that a full installation needs is missing.
     #[error(
-        "spec.fullInstall needs {program}, which is not in the operator's PATH; use an image \
+        "spec.fullInstall needs {binary}, which is not in the operator's PATH; use an image \
          that includes it, install it on the operator's machine (`nix profile install \
          nixpkgs#nixos-anywhere`), or install NixOS manually and set spec.fullInstall to false"
     )]
     InstallerMissing {
         /// The name of the binary.
-        program: String,
+        binary: String,
     },
     /// The repository's credentials could not be passed to Nix for private inputs.
     #[error("cannot give nix access to the inputs of the flake: {0}")]
@@ -138,7 +138,7 @@ pub enum NixError {
 }
 
 impl NixError {
-    fn program(&self) -> Option<&ProgramError> {
+    fn process_error(&self) -> Option<&ProgramError> {
         match self {
             Self::Evaluate { source, .. }
             | Self::EvaluationMemory { source, .. }
@@ -164,7 +164,7 @@ impl NixError {
 
     /// Returns the condition reason for this error.
     pub fn reason(&self) -> ConfigurationReason {
-        if let Some(ProgramError::TimedOut { .. }) = self.program() {
+        if let Some(ProgramError::TimedOut { .. }) = self.process_error() {
             return ConfigurationReason::TimedOut;
         }
         match self {

@@ -88,7 +88,7 @@ impl Nix {
     ) -> Result<StorePath, NixError> {
         let _permit = acquire(&self.builds).await;
         let started = Instant::now();
-        let mut command = self.program("nix-store");
+        let mut command = self.command("nix-store");
         command
             .args(["--realise", derivation.as_str(), "--indirect", "--add-root"])
             .arg(root);
@@ -100,11 +100,11 @@ impl Nix {
             }
             ControlFlow::Continue(())
         };
-        let stdout =
+        let result =
             nico_process::follow(command, self.settings.build_timeout, redactor, on_output).await;
         self.metrics
-            .built(BuildType::Build, stdout.is_ok(), started.elapsed());
-        stdout.map_err(|mut source| {
+            .built(BuildType::Build, result.is_ok(), started.elapsed());
+        result.map_err(|mut source| {
             if let ProgramError::Failed { tail, .. } = &mut source {
                 *tail = log.error();
             }
@@ -130,21 +130,21 @@ impl Nix {
         system: &StorePath,
         redactor: &Redactor,
     ) -> Option<String> {
-        let mut command = self.program("nix-store");
+        let mut command = self.command("nix-store");
         command.args(["--query", "--requisites", system.as_str()]);
         let stdout = nico_process::run(command, self.settings.evaluate_timeout, redactor).await;
         kubernetes::version_in(&String::from_utf8_lossy(&stdout.ok()?))
     }
 
     pub(super) fn nix(&self, arguments: &[&str]) -> Command {
-        let mut command = self.program("nix");
+        let mut command = self.command("nix");
         command
             .args(["--extra-experimental-features", "nix-command flakes"])
             .args(arguments);
         command
     }
 
-    pub(super) fn program(&self, name: &str) -> Command {
+    pub(super) fn command(&self, name: &str) -> Command {
         let mut command = nico_process::command(name, &self.settings.home);
         pass_environment(&mut command);
         command

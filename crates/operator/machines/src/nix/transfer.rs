@@ -71,7 +71,7 @@ impl Nix {
 
     /// Runs `nix-store --query` for `paths`, which has one path per line.
     async fn query(&self, option: &str, paths: &str) -> Option<String> {
-        let mut command = self.program("nix-store");
+        let mut command = self.command("nix-store");
         command.args(["--query", option]).args(paths.lines());
         let result = nico_process::run(command, TIMEOUT, &Redactor::default()).await;
         String::from_utf8(result.ok()?).ok()
