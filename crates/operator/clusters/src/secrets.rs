@@ -32,8 +32,8 @@ pub(crate) fn for_machines(secret: &Secret) -> BTreeMap<&str, ByteString> {
         .collect()
 }
 
-/// Returns the name of the copy for a Secret's current content, or `None` if the Secret has no
-/// entry for machines.
+/// Returns the name of the immutable copy of a Secret's current content, or `None` if the Secret has
+/// no key that is delivered to machines.
 pub(crate) fn copy_of(cluster: &str, secret: &Secret) -> Option<String> {
     let data = for_machines(secret);
     let text = serde_json::to_string(&data).ok()?;

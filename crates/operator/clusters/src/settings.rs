@@ -21,8 +21,9 @@ pub struct Settings {
     pub source_retry: Duration,
     /// Timeout for requests to a Git server.
     pub source_timeout: Duration,
-    /// Interval at which the kubeconfig is read again from its machine, which may have renewed it.
-    /// If the published kubeconfig is broken, it is read on every reconcile instead.
+    /// Interval at which the kubeconfig is read again from a control plane node, because the node may
+    /// have renewed it. While the published kubeconfig is broken, the node's kubeconfig is read on every
+    /// reconcile instead.
     pub kubeconfig_interval: Duration,
     /// Requeue intervals, which apply when no watch event triggers a reconcile.
     pub intervals: Intervals,

@@ -304,8 +304,9 @@ pub fn rollout_result(
     })
 }
 
-/// Returns the machines whose Node is known to be Ready. Until the workload cluster can be queried,
-/// the status counts a machine as ready based only on its configuration, so none is returned.
+/// Returns the machines whose Node is known to be Ready. The set is empty until the workload cluster
+/// can be queried, because until then the status counts a machine as ready based only on its
+/// NixosConfiguration.
 fn ready_nodes(status: &KubernetesClusterStatus) -> BTreeSet<String> {
     let nodes = condition::find(&status.conditions, kind::NODES_HEALTHY);
     match nodes.and_then(|nodes| ClusterReason::parse(&nodes.reason)) {
@@ -417,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blocker_is_an_event_once_and_only_if_the_cluster_is_unhealthy() {
+    fn a_blocker_produces_one_event_and_only_if_the_cluster_is_unhealthy() {
         let with = |reason: &str, message: &str| KubernetesClusterStatus {
             blockers: vec![BlockerStatus {
                 reason: reason.to_owned(),

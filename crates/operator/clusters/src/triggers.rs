@@ -30,7 +30,7 @@ pub(crate) type GuardedMachine = DeserializeGuard<Machine>;
 /// A NixosConfiguration, or the error from deserializing it.
 pub type GuardedConfiguration = DeserializeGuard<NixosConfiguration>;
 
-/// Returns the cluster that has configured an operation's Machine.
+/// Returns the clusters whose `status.appliedMachines` contains the Machine that an operation targets.
 pub(crate) fn clusters_of_operation(
     clusters: &Store<GuardedCluster>,
     operation: &DeserializeGuard<MachineOperation>,
@@ -127,8 +127,8 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
     hasher.finish()
 }
 
-/// Returns the clusters that have claimed a Machine, list it by name, or need more Machines and
-/// have a matching selector.
+/// Returns the clusters that a change to `machine` affects: those that have claimed it, those that
+/// list it by name, and those that need more Machines and have a selector that matches it.
 pub(crate) fn affected_clusters(
     clusters: &Store<GuardedCluster>,
     machine: &GuardedMachine,
@@ -174,7 +174,7 @@ fn has_all_machines(cluster: &KubernetesCluster) -> bool {
         .is_some_and(|status| condition::is_true(&status.conditions, kind::MACHINES_SELECTED))
 }
 
-/// Returns the cluster that a Secret's cluster label names.
+/// Returns the cluster that a Secret belongs to, according to the Secret's cluster label.
 pub(crate) fn cluster_of_secret(
     clusters: &Store<GuardedCluster>,
     secret: &PartialObjectMeta<Secret>,

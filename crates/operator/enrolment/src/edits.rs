@@ -18,10 +18,10 @@ use crate::manifests;
 /// The field manager of these changes.
 const EDITOR: &str = "nico";
 
-/// Field managers of one-off manual changes. No tool reapplies their fields.
+/// Field managers of one-off manual changes. No tool reapplies the fields that they own, so editing those is safe.
 const MANUAL_MANAGERS: [&str; 3] = [EDITOR, "kubectl-edit", "kubectl-patch"];
 
-/// The number of attempts at an update that conflicts with a controller's write.
+/// The maximum number of attempts at an update. An update is retried when it conflicts with a controller's write.
 const MAX_ATTEMPTS: usize = 5;
 
 /// Label changes by name: `Some` sets the label, and `None` removes it.
@@ -70,8 +70,8 @@ pub fn relabel(object: &mut impl ResourceExt, changes: &LabelChanges) {
     }
 }
 
-/// Rejects a change if `fields`, a JSON pointer into `fieldsV1`, is owned by a tool that applies files, such as
-/// Flux or `nico apply`.
+/// Rejects a change if the affected fields are owned by a tool that applies manifests, such as Flux or `nico apply`.
+/// `fields` identifies them as a JSON pointer into the `fieldsV1` of a `managedFields` entry.
 pub(crate) fn reject_if_managed_from_git<K: Editable>(
     changed: &K,
     fields: &str,

@@ -61,7 +61,7 @@ pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<St
     ] {
         let mut entries = own[list].as_array().cloned().unwrap_or_default();
         match entries.iter_mut().find(|entry| entry["name"] == name) {
-            // The user may have set a namespace in the context.
+            // Keep the existing context, because the user may have set a namespace in it.
             Some(_) if is_update && field == "context" => {}
             Some(entry) if is_update || replace => entry[field] = value.clone(),
             Some(_) => {
@@ -79,7 +79,7 @@ pub fn merge(own: &str, published: &str, name: &str, replace: bool) -> Result<St
     Ok(serde_saphyr::to_string(&own).expect("JSON can be written as YAML"))
 }
 
-/// The error omits the parser's message, which could quote a private key.
+/// Parses a kubeconfig. The error omits the YAML parser's message, which could quote a private key.
 fn parse(text: &str) -> Result<Value, Error> {
     match serde_saphyr::from_multiple::<Value>(text.trim_start_matches('\u{feff}')).as_deref() {
         Ok([]) => Ok(json!({"apiVersion": "v1", "kind": "Config"})),

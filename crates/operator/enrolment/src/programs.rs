@@ -6,7 +6,7 @@ use nico_process::{Command, Runner};
 
 use crate::error::Error;
 
-/// The commit author to use if Git has none configured.
+/// Git arguments that set the commit author, for use when Git has none configured.
 pub(crate) const AUTHOR: [&str; 4] = ["-c", "user.name=nico", "-c", "user.email=nico@localhost"];
 
 pub(crate) async fn git(directory: &Path, arguments: &[&str]) -> Result<String, Error> {

@@ -30,7 +30,8 @@ pub(crate) enum Holder {
     Other(String),
 }
 
-/// Reads the holder of `machine` from its status, relative to the configuration `name`.
+/// Reads from the status of `machine` whether it is unclaimed, claimed by the configuration `name`, or
+/// claimed by another configuration.
 pub(crate) fn holder(machine: &Machine, name: &str) -> Holder {
     let applied = machine
         .status
@@ -87,7 +88,7 @@ pub(crate) async fn record(
 }
 
 /// Permanently records that a machine had a full installation. The record is an annotation, so it
-/// survives the deletion of the configuration and a restore from a backup without statuses.
+/// survives both the deletion of the configuration and a restore from a backup that omits `status`.
 ///
 /// # Errors
 /// Returns any API error.
@@ -158,8 +159,8 @@ fn leftovers_condition(machine: &Machine) -> Option<&Condition> {
     })
 }
 
-/// Updates the `ClusterRemains` condition with the leftovers that a probe found, and removes the
-/// condition if there are none.
+/// Updates the `NeedsCleanup` condition with the reason `ClusterRemains` to list what a probe found left
+/// over from the machine's former cluster. Removes the condition if nothing is left.
 ///
 /// # Errors
 /// Returns a conflict if the Machine is modified concurrently, or any other API error.

@@ -154,8 +154,8 @@ impl Snapshot {
             && self.leases.is_loaded()
     }
 
-    /// Returns a warning with advice if no operator is active. Returns `None` if one is, or if the
-    /// Leases cannot be read.
+    /// Returns a warning with advice if no operator is active. Returns `None` if an operator is
+    /// active, or if the Leases cannot be read.
     pub fn operator_absence(&self, now: Timestamp) -> Option<String> {
         let is_known = self.leases.is_read() && self.leases.problem.is_none();
         let absence = operator::absence(self.leases.iter(), now).filter(|_| is_known)?;
@@ -291,7 +291,7 @@ fn operator_lease_selector() -> String {
     format!("metadata.name={}", operator::LEASE)
 }
 
-/// Strips the hardware facts that no report shows, which make up most of a Machine.
+/// Strips the hardware facts that no report shows. These facts make up most of a Machine's size.
 fn strip_unused_facts(guard: &mut DeserializeGuard<Machine>) {
     let Ok(machine) = &mut guard.0 else {
         return;

@@ -385,8 +385,8 @@ impl ClusterInputs<'_> {
             .filter(move |machine| machine.label(labels::CLUSTER) == Some(&label))
     }
 
-    /// Returns newly claimed Machines that are not in the status yet. A claim is written before the
-    /// status.
+    /// Returns newly claimed Machines that are not in the cluster's status yet. They exist because
+    /// the operator labels a Machine as claimed before it updates the status.
     fn just_claimed(&self, role: Role, selected: &[String], size: usize) -> Vec<String> {
         self.claimed()
             .filter(|machine| machine.label(labels::ROLE) == Some(&role.to_string()))

@@ -83,7 +83,8 @@ fn push(world: &mut World) {
     };
 }
 
-/// The worker w-01 is being drained.
+/// Returns a cluster whose worker w-01 is being drained. `held_by` names the PodDisruptionBudget
+/// that blocks the eviction of the worker's Pod, if any.
 fn draining(held_by: Option<&str>) -> World {
     let mut world = five();
     push(&mut world);
@@ -194,7 +195,7 @@ fn status_after_a_bad_commit() {
     compare("status-failed.txt", &text::of_status(&report, WIDTH));
 }
 
-/// The worker w-01 failed to activate the new commit and was rolled back.
+/// Returns a cluster whose worker w-01 failed to activate the new commit and was rolled back.
 fn failed() -> World {
     let mut world = five();
     world.observed.workload = Workload::NotQueried;

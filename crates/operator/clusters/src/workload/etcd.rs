@@ -92,8 +92,8 @@ fn members_in_pods(nodes: &[Node], pods: &[Pod]) -> BTreeMap<String, EtcdMember>
     members
 }
 
-/// Reads the members of k0s. A k0s controller need not be a Node; in that case only its
-/// `EtcdMember` object is considered.
+/// Reads the etcd members of a k0s cluster. A k0s controller does not have to register a Node. If it
+/// has none, the state of its member is derived from the `EtcdMember` object alone.
 async fn k0s_etcd(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> {
     let kind = GroupVersionKind::gvk("etcd.k0sproject.io", "v1beta1", "EtcdMember");
     let resource = ApiResource::from_gvk_with_plural(&kind, "etcdmembers");
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_of_k0s_counts_when_it_has_joined() {
+    fn a_k0s_member_has_joined_only_if_its_joined_condition_is_true() {
         let member = |status: &str| json!({"status": {"conditions": [{"type": "Joined", "status": status}]}});
         assert!(has_joined(&member("True")));
         assert!(!has_joined(&member("False")));

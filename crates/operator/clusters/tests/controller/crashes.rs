@@ -1,4 +1,4 @@
-//! Crashes the operator after its 1st, 2nd, … nth write to each API server, and starts another one.
+//! Crashes the operator after its 1st, 2nd, … nth write to each API server, then starts a new operator.
 //! Every run must reach the same final state as a run without a crash.
 //!
 //! By default every seventh write is a crash point, with a different offset in each scenario. Set
@@ -23,7 +23,8 @@ use tokio::time::Instant;
 use crate::lab::{COMMIT, Lab};
 use crate::writes::{CrashPoint, Side, Writes};
 
-/// A run takes a few seconds on its own, but much longer alongside the other tests.
+/// Timeout for a run to settle. A run takes a few seconds on its own, but much longer alongside the
+/// other tests.
 const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Number of concurrent runs. A run spends most of its time waiting.
@@ -159,8 +160,8 @@ async fn configurations(lab: &Lab) -> Configurations {
         .items
         .into_iter()
         .map(|mut configuration| {
-            // A settled configuration must have no annotations, except for the join target. That
-            // one can be dropped, because the spec names the join target too.
+            // A settled configuration must have no annotations other than the join target. That
+            // annotation is left out of the comparison, because the spec also names the join target.
             let mut annotations = configuration.annotations().clone();
             annotations.remove(nico_api::labels::JOIN_TARGET);
             for file in &mut configuration.spec.additional_files {
@@ -222,7 +223,8 @@ async fn final_state(lab: &Lab) -> FinalState {
     }
 }
 
-/// Compares, in only two requests, the parts of the state that take longest to converge.
+/// Whether the parts of the state that take longest to converge match `desired`. This is a cheap
+/// check that needs only two API requests.
 async fn may_have_converged(lab: &Lab, desired: &FinalState) -> bool {
     lab.status("home").await.phase == desired.phase
         && configurations(lab).await == desired.configurations
@@ -397,7 +399,8 @@ async fn crash_at_writes(
             count(write, &run);
         }
         drop(runs);
-        // Some runs write more than the baseline, so continue until a crash point is not reached.
+        // Some runs write more often than the baseline run. When every write is tested, keep trying
+        // later crash points until a run finishes without crashing.
         for write in (seen + 1..).take_while(|_| every == 1) {
             let run = at(write).await;
             count(write, &run);

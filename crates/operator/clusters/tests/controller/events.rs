@@ -10,8 +10,8 @@ use crate::creation::{FIVE, home};
 use crate::lab::{Lab, eventually};
 use crate::versions::{change, commit, rolled};
 
-/// Waits for `count` Events and returns their notes. An aggregated Event is repeated according to
-/// its count.
+/// Waits for `count` Events with `reason` and returns their notes. The note of an aggregated Event is
+/// returned once for each occurrence in its series.
 pub(crate) async fn notes(lab: &Lab, reason: &str, count: usize) -> Vec<String> {
     eventually(&format!("{count} times {reason}"), async || {
         let events = lab

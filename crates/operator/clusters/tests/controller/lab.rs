@@ -62,8 +62,8 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    /// Shuts the operator down gracefully. If it is dropped instead, a write can still arrive
-    /// afterwards.
+    /// Shuts the operator down gracefully. If the operator is dropped instead, one of its writes can
+    /// still reach the API server afterwards.
     pub(crate) async fn stop(mut self) {
         self.shutdown.cancel();
         (&mut self.task).await.unwrap();
@@ -86,7 +86,7 @@ impl Drop for Operator {
 /// Fake hosts that all have the workload cluster's kubeconfig, at the path that k3s uses.
 pub(crate) struct Kubeconfigs {
     text: Mutex<String>,
-    /// The output of the inspection on a machine.
+    /// Produces the output of the inspection script for a machine, given the machine's name.
     inspection: Mutex<Box<Inspect>>,
 }
 

@@ -121,7 +121,8 @@ impl Worker {
             .applied_objects();
         let mut changes = changes.boxed();
         while let Ok(Some(configuration)) = changes.try_next().await {
-            // A conflict shows up as a newer version of the object, which comes next.
+            // Errors are ignored. A conflict means that the object has a newer version, which the
+            // watch delivers next.
             let _ = self.work(&configuration.name_any()).await;
         }
     }
@@ -153,8 +154,9 @@ impl Worker {
         self.apply(&configuration, name, &machine).await
     }
 
-    /// Renews the Node's Lease while the operator waits for that, and deletes it afterwards: the
-    /// API server would mark a Node with an old Lease as not Ready.
+    /// Simulates the kubelet: renews the Node's Lease while the operator's health check waits for a
+    /// renewal. Deletes the Lease after the health check, because the API server would mark a Node
+    /// with a stale Lease as not Ready.
     async fn play_kubelet(
         &self,
         configuration: &NixosConfiguration,

@@ -88,8 +88,8 @@ async fn defect_01_a_change_is_rolled_out_one_machine_at_a_time() {
     lab.reason("home", kind::ROLLING_OUT, "Finished").await;
 }
 
-// 2. `count` and selector changes after the first selection have no effect; `machines` removed
-//    from the list stay configured.
+// 2. Changes to `count` or the selector have no effect after the first selection, and machines that
+//    are removed from the `machines` list stay configured.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_02_changes_to_count_and_machines_take_effect_at_any_time() {
@@ -109,7 +109,7 @@ async fn defect_02_changes_to_count_and_machines_take_effect_at_any_time() {
     lab.layer.assert_no_violations();
 }
 
-// 3. No claims: two clusters created together take the same machines.
+// 3. Machines are not claimed, so two clusters that are created together take the same machines.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_03_clusters_that_are_created_together_share_no_machine() {
@@ -132,7 +132,7 @@ async fn defect_03_clusters_that_are_created_together_share_no_machine() {
     lab.layer.assert_no_violations();
 }
 
-// 4. `discoverable` is ignored.
+// 4. Machine selection ignores `status.discoverable`, so unreachable machines are selected.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_04_an_unreachable_machine_is_not_selected() {
@@ -164,8 +164,8 @@ async fn defect_05_a_join_token_cannot_be_guessed() {
     assert!(one.chars().all(is_plain));
 }
 
-// 6. `cluster.nix` is a NixOS module with string interpolation of unescaped names, and its own
-//    example flake expects plain data.
+// 6. `cluster.nix` is generated as a NixOS module, with names interpolated without escaping, although
+//    the predecessor's own example flake expects plain data.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_06_cluster_nix_is_plain_data() {
@@ -194,7 +194,7 @@ async fn defect_06_cluster_nix_is_plain_data() {
     );
 }
 
-// 7. `ControlPlaneReady` is written although the CRD's enum does not allow it.
+// 7. The phase `ControlPlaneReady` is written, although the CRD's enum does not allow it.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_07_the_phase_control_plane_ready_can_be_stored() {
@@ -208,7 +208,7 @@ async fn defect_07_the_phase_control_plane_ready_can_be_stored() {
     .await;
 }
 
-// 8. Status is reset to Provisioning with `0/n` on every reconcile, also of a running cluster.
+// 8. Every reconcile resets the status to Provisioning with `0/n` ready nodes, even for a running cluster.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
@@ -218,7 +218,7 @@ async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
     let clusters: Api<KubernetesCluster> = lab.api();
     let version = clusters.get("home").await.unwrap().resource_version();
     let _operator = lab.operator().await;
-    // Two status changes that the operator is known to process in order.
+    // Cause two status changes and wait for each, which proves that the new operator has reconciled.
     set_node_ready(&lab.nodes(), "w-01", false).await.unwrap();
     lab.condition("home", kind::NODES_HEALTHY, "False").await;
     set_node_ready(&lab.nodes(), "w-01", true).await.unwrap();
@@ -238,8 +238,9 @@ async fn defect_08_the_status_of_a_running_cluster_is_never_reset() {
     assert!(seen >= 2, "{seen}");
 }
 
-// 9. The kubeconfig keeps `https://127.0.0.1:6443`, is read with host key checking off, by a
-//    blocking subprocess in the event loop. (Host keys: the tests of `nico-ssh`.)
+// 9. The published kubeconfig keeps the address `https://127.0.0.1:6443`. It is also read without SSH
+//    host key checking, by a subprocess that blocks the event loop. (The tests of `nico-ssh` cover
+//    host key checking.)
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_09_a_kubeconfig_points_to_the_machine_instead_of_loopback() {
@@ -341,8 +342,8 @@ async fn defect_12_a_cluster_is_counted_once_in_its_phase() {
     .await;
 }
 
-// 13. `fullInstall` is true for every machine without an annotation that nothing ever sets:
-//     selecting a machine wipes its disk, at every reconcile.
+// 13. `fullInstall` is true unless the Machine has a certain annotation, but nothing ever sets that
+//     annotation. As a result, the disk of a selected machine is wiped on every reconcile.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_13_only_a_machine_that_runs_an_installer_is_wiped_and_only_once() {
@@ -389,8 +390,8 @@ async fn defect_14_a_cluster_without_a_repository_is_accepted_and_reports_it() {
     assert!(message.contains("NICO_DEFAULT_GIT_REPO"), "{message}");
 }
 
-// 15. Errors of a removed Machine are swallowed, totals shrink, and the cluster becomes Ready
-//     with fewer nodes.
+// 15. When a Machine is deleted, the resulting errors are ignored and the node totals shrink, so the
+//     cluster becomes Ready with fewer nodes.
 
 #[tokio::test(flavor = "multi_thread")]
 async fn defect_15_a_cluster_that_lost_a_machine_is_not_ready_and_names_it() {

@@ -58,7 +58,8 @@ async fn a_plan_predicts_the_next_actions_and_writes_nothing() {
     let operator = lab.operator().await;
     lab.condition("home", kind::READY, "True").await;
     operator.stop().await;
-    // The operator writes to the workload cluster as the same user.
+    // The operator and the plan use the same user in the workload cluster, so the count already
+    // includes the operator's writes.
     let by_the_operator = writes.seen(Side::WorkloadCluster);
     let settled = plan(&client).await;
     assert!(settled.is_settled(), "{settled:?}");

@@ -14,14 +14,15 @@ use crate::machine_layer::MINIMAL;
 /// The owner references in a backup.
 #[derive(Clone, Copy, PartialEq)]
 enum Owners {
-    /// None, as with Velero.
+    /// The backup has no owner references, as with Velero.
     Without,
-    /// The original ones, so the garbage collector deletes the restored objects.
+    /// The backup keeps the original owner references. They point to the cluster's old UID, so the
+    /// garbage collector deletes the restored objects.
     Old,
 }
 
-/// Simulates a restore: the cluster gets a new UID and no status, and its objects have no existing
-/// owner.
+/// Simulates a restore: the cluster gets a new UID and no status, and the owner references of its
+/// NixosConfigurations and Secrets are either missing or stale.
 async fn restore(lab: &Lab, owners: Owners) {
     let merge = |patch: Value| Patch::Merge(patch);
     let parameters = PatchParams::default();

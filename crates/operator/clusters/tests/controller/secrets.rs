@@ -57,7 +57,8 @@ async fn a_changed_token_is_rolled_out_and_a_deleted_one_is_recreated() {
     assert!(first[0].starts_with("home-join-token.home."), "{first:?}");
     let before = lab.layer.log().len();
 
-    // Deleting the Secret or its copy recreates it from the other, and changes no machine.
+    // If either the join token Secret or its copy is deleted, the operator recreates it from the other
+    // one, without changing any machine.
     secrets
         .delete(TOKEN, &DeleteParams::default())
         .await

@@ -1,5 +1,5 @@
-//! Tests changing the selector of a running cluster. Machines that no longer match are replaced,
-//! and their replacements join before they leave.
+//! Tests changing the selector of a running cluster. Machines that no longer match are replaced:
+//! each new machine joins before the old one leaves.
 
 use std::time::Duration;
 

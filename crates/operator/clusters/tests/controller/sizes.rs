@@ -1,6 +1,6 @@
-//! Creates, updates and deletes clusters of various sizes against API servers. The cost of a
-//! rollout grows quadratically with the number of machines here, so the simulator covers larger
-//! clusters.
+//! Creates, updates and deletes clusters of various sizes against API servers. In these tests the cost
+//! of a rollout grows quadratically with the number of machines, so larger clusters are tested in the
+//! simulator instead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

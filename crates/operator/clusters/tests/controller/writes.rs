@@ -73,8 +73,8 @@ impl Writes {
         self.rules(self.at.side).last.hit(1).await.unwrap();
     }
 
-    /// Removes the fault rules. The next operator needs this, because it uses the same user through
-    /// the published kubeconfig.
+    /// Removes the fault rules. Otherwise they would also block the next operator, which connects to
+    /// the workload cluster as the same user through the published kubeconfig.
     pub(crate) fn lift(&self) {
         for rules in [&self.management, &self.workload_cluster] {
             rules.last.remove();

@@ -47,8 +47,9 @@ impl Fleet {
         Ok(self.public_keys(&self.pending("new", 22)).await?.concat())
     }
 
-    /// Creates a pending Machine with the key that the host presents, or returns the Machine that already has this
-    /// address. If the host does not accept NICO's SSH key yet, runs the user's `ssh` with `ssh_arguments` to add it.
+    /// Creates a pending Machine that pins the host's SSH host key, or returns the Machine that already has this
+    /// address. If the host does not accept NICO's SSH key yet, runs the user's `ssh` with `ssh_arguments` to
+    /// authorize that key.
     ///
     /// # Errors
     /// If neither NICO nor the user can log in, or the name is taken.
@@ -150,8 +151,8 @@ impl Fleet {
     }
 }
 
-/// Authorizes `key` for root, like `ssh-copy-id`. Returns the host's public keys, which can be trusted because
-/// the user's `known_hosts` verified the connection.
+/// Authorizes `key` for root, like `ssh-copy-id`. Returns the host's SSH host keys, which can be trusted because
+/// the user's `ssh` verified the connection against its `known_hosts`.
 async fn authorize(
     destination: &Destination,
     key: &str,

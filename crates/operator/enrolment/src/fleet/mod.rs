@@ -34,8 +34,8 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// Opens the machines of `namespace`. SSH connections use the host keys that the operator has pinned, which
-    /// are stored in the namespace of its Lease. Events name `reporter` as their source.
+    /// Creates a `Fleet` for the machines of `namespace`. SSH connections use the host keys that the operator has
+    /// pinned, which are stored in the same namespace as the operator's Lease. Events name `reporter` as their source.
     ///
     /// # Errors
     /// If the Leases cannot be listed.
@@ -79,8 +79,8 @@ impl Fleet {
         machine
     }
 
-    /// Accepts a pending machine, so that clusters can select it. Renaming creates a new Machine and deletes the
-    /// pending one; if that is interrupted, repeating the call completes it.
+    /// Accepts a pending machine, so that clusters can select it. If `name` renames the machine, a new Machine is
+    /// created and the pending one is deleted. An interrupted rename can be completed by repeating the call.
     ///
     /// # Errors
     /// If the machine is not pending, the name is taken, or the fields to change are managed from Git.
@@ -185,7 +185,7 @@ impl Fleet {
         }
     }
 
-    /// Returns the public keys that NICO uses to log in to a machine. Empty if it only uses a password.
+    /// Returns the public keys that NICO uses to log in to a machine. The list is empty if NICO only uses a password.
     pub(crate) async fn public_keys(&self, machine: &Machine) -> Result<Vec<String>, Error> {
         let target = self.access.target(machine).await?;
         Ok(target

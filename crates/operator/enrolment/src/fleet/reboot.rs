@@ -1,7 +1,7 @@
 //! Reboots a machine, unless that would disrupt its cluster.
 //!
-//! A machine in a cluster is rebooted through a MachineOperation, so that the cluster checks the reboot
-//! like any other disruption and delays its other changes until it has finished.
+//! A machine in a cluster is rebooted through a MachineOperation, so that the cluster controller checks the
+//! reboot like any other disruption, and delays other changes to the cluster until the reboot has finished.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use super::Fleet;
 use crate::edits;
 use crate::error::Error;
 
-/// The timer lets the command return before the SSH server stops.
+/// The command that reboots a host. It uses a timer so that it can return before the SSH server stops.
 const REBOOT: &str = "systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot";
 
 /// The time that the operator has to start a reboot.
@@ -64,7 +64,8 @@ impl Fleet {
             .create(&edits::post_params(), &request(&name))
             .await
         {
-            // An installation that predates MachineOperation has only the cluster's conditions.
+            // Older NICO installations have no MachineOperation CRD. In that case, check the cluster's
+            // conditions instead, and reboot the host directly over SSH.
             Err(kube::Error::Api(status)) if status.code == 404 => {
                 if let Some(reason) = blocking_condition(cluster) {
                     return Err(refusal(&name, &reason));
@@ -76,7 +77,7 @@ impl Fleet {
         let cluster = cluster.name_any();
         let started = self.await_start(&operation, machine, &cluster).await;
         if matches!(started, Err(Error::Api(_))) {
-            // An operation that is left behind would reboot the machine at some later time.
+            // Delete the operation, because otherwise it would reboot the machine at some later time.
             operations
                 .delete(&operation, &DeleteParams::default())
                 .await?;
@@ -84,7 +85,8 @@ impl Fleet {
         started
     }
 
-    /// Waits until the operation has started, or withdraws it.
+    /// Waits until the operation has started. Deletes the operation and returns an error if the reboot is
+    /// blocked, times out, or is interrupted by the user.
     async fn await_start(&self, name: &str, machine: &Machine, cluster: &str) -> Result<(), Error> {
         let deadline = Instant::now() + START_TIMEOUT;
         let mut interrupt = pin!(tokio::signal::ctrl_c());
@@ -113,7 +115,8 @@ impl Fleet {
         }
     }
 
-    /// Deletes a pending operation; `false` if it has changed, and so may have started.
+    /// Deletes a pending operation. Returns `false` without deleting it if it has changed since it was read,
+    /// because the reboot may then have started.
     async fn withdraw(&self, operation: &MachineOperation) -> Result<bool, Error> {
         let unchanged = DeleteParams::default().preconditions(Preconditions {
             uid: operation.uid(),
@@ -226,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_blocker_of_this_reboot_refuses_it() {
+    fn a_reboot_is_refused_only_by_a_blocker_that_applies_to_it() {
         let mut operation = request("m");
         assert_eq!(
             reason(&operation, ("m", Change::Reboot), false).unwrap(),

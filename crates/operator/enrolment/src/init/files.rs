@@ -11,10 +11,10 @@ use super::Options;
 use crate::error::Error;
 use crate::manifests;
 
-/// The input `nixpkgs` of `examples/flake`.
+/// The flake reference of the `nixpkgs` input in `examples/flake`.
 pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
 
-/// The input `disko` of `examples/flake`.
+/// The flake reference of the `disko` input in `examples/flake`.
 pub const DISKO: &str = "github:nix-community/disko";
 
 macro_rules! example {
@@ -69,7 +69,8 @@ pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, E
 }
 
 /// Chooses the control plane nodes: the named machines, otherwise those labeled `role=control-plane`, otherwise the
-/// first three. With fewer than three it chooses one, because two etcd members tolerate no more failures than one.
+/// first three that are not labeled `role=worker`. In the last case, only one is chosen if there are fewer than three,
+/// because two etcd members tolerate no more failures than one.
 fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, Error> {
     let with = |is_role: fn(Option<&str>) -> bool| -> Vec<String> {
         machines

@@ -16,7 +16,8 @@ pub(super) struct Host {
     pub(super) note: String,
 }
 
-/// Generates the files. If a wrong guess could destroy data, the module fails to evaluate until the user decides.
+/// Generates the files of a machine. Where a wrong guess could destroy data, such as which disk to wipe, the generated
+/// NixOS module throws an evaluation error until the user fills in the value.
 pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
     let fact = |name| {
         machine

@@ -45,7 +45,7 @@ pub struct Options {
 /// inputs and commits. Returns notes for the user, one per line, on what was done and what remains to do.
 ///
 /// # Errors
-/// If no machine is accepted and inspected, a host cannot be surveyed, or a file cannot be written.
+/// If no accepted and inspected machine is available, a host cannot be surveyed, or a file cannot be written.
 pub async fn create(
     fleet: &Fleet,
     directory: &Path,
@@ -155,7 +155,7 @@ async fn commit(directory: &Path, files: &Files, repository: &str) -> Result<Vec
                 .to_owned(),
         ]);
     }
-    // A clone of an empty repository may be on a different branch than the cluster follows.
+    // A clone of an empty repository may be on a branch other than `main`, which the generated cluster follows.
     git(directory, &["symbolic-ref", "HEAD", "refs/heads/main"]).await?;
     if git(directory, &["remote"]).await?.is_empty() {
         git(directory, &["remote", "add", "--", "origin", repository]).await?;

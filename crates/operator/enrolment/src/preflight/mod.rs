@@ -84,7 +84,8 @@ pub async fn check(
     Ok(())
 }
 
-/// Removes the machines of a plane from `all` and returns them. For a selector, these are all that match.
+/// Removes the machines that `plane` selects from `all` and returns them. For a selector, every accepted machine that
+/// matches is returned, regardless of `count`.
 fn take_members(
     plane: &Plane,
     all: &mut Vec<Machine>,
@@ -164,7 +165,7 @@ async fn prepare(
     }
     for (name, content) in files {
         let file = flake.join(name);
-        // The file may be a symlink that points outside the clone.
+        // Remove the file before writing it, because it may be a symlink that points outside the clone.
         fs::remove_file(&file).ok();
         fs::write(&file, content).map_err(Error::file(&file))?;
     }
