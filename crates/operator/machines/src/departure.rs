@@ -1,9 +1,9 @@
 //! Stops Kubernetes on a machine that leaves a cluster, and checks for leftovers after the
 //! configuration is removed.
 //!
-//! The cluster controller deletes a control plane's Node before its configuration. Kubernetes would
-//! restart on the machine and rejoin the cluster, so it is kept stopped until the configuration is
-//! removed.
+//! The cluster controller deletes the Node of a control plane machine before it deletes the machine's
+//! NixosConfiguration. In between, Kubernetes would restart on the machine and rejoin the cluster, so
+//! Kubernetes is kept stopped until the configuration is removed.
 
 use std::time::Duration;
 
@@ -112,7 +112,8 @@ fn read(response: &[u8]) -> Vec<String> {
     lines.filter(|line| !line.trim().is_empty()).collect()
 }
 
-/// Returns the distinct values of all distributions as one quoted shell word.
+/// Collects `values` from every Kubernetes distribution, removes duplicates, and returns the list as
+/// one quoted shell word.
 fn of_all(values: fn(Distribution) -> &'static [&'static str]) -> String {
     let mut distinct = Vec::new();
     for value in Distribution::ALL.into_iter().flat_map(values) {

@@ -73,7 +73,7 @@ struct Run<'a> {
     redactor: Redactor,
     /// Receives progress messages from the current step.
     progress_sender: ProgressSender,
-    /// The attempt whose record on the host still has to be acknowledged.
+    /// The name of the attempt whose record is deleted from the host once the result is in the status.
     unacknowledged: Option<String>,
     /// The `revCount` of the commit, if the flake uses it.
     revisions: Option<u64>,
@@ -287,8 +287,8 @@ impl Run<'_> {
         })
     }
 
-    /// Records in the status that a step starts. Up to and including activation, a canceled attempt
-    /// stops here instead.
+    /// Records in the status that a step starts. If the attempt was canceled, returns an error instead,
+    /// except for the steps after activation, which always run.
     async fn enter(&mut self, step: Step) -> Result<(), StepError> {
         if step <= Step::Activate && self.stop.is_cancelled() {
             return Err(self.interrupted());
@@ -316,7 +316,7 @@ impl Run<'_> {
                     seen.metadata.generation > generation && !is_deleted || is_deleted && is_install
                 })
             };
-            // If the watch fails, the next reconcile sees the change after the attempt.
+            // If the watch fails, the attempt continues, and the next reconcile handles the change.
             if await_condition(api, &name, is_out_of_date).await.is_ok() {
                 stop.cancel();
             }
@@ -343,8 +343,8 @@ impl Run<'_> {
         };
         self.progress.fail(&failure, Timestamp::now());
         self.write().await?;
-        // A host that did not roll back keeps its record, so that its current system is not
-        // mistaken for a confirmed one.
+        // Delete the record only if the host runs its previous system. After any other failure, the
+        // record must stay on the host so that the running system is not mistaken for a confirmed one.
         if let StepError::RolledBack(record) | StepError::NeedsReboot(record) = error {
             self.acknowledge(&record.attempt).await;
         }
@@ -352,7 +352,8 @@ impl Run<'_> {
     }
 
     /// Returns whether a retry would only do harm: either the host has rolled back too often, or
-    /// rollback is disabled and the desired system is running with failed units.
+    /// rollback is disabled and the desired system is running with failed units. A failure caused by
+    /// the host itself, such as a full disk, is never permanent.
     fn is_permanent_failure(&self, error: &StepError) -> bool {
         let (record, is_exhausted) = match error {
             StepError::RolledBack(record) => {

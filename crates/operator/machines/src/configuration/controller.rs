@@ -331,7 +331,7 @@ async fn report_unreadable(
     Ok(())
 }
 
-/// Returns the cached configurations that match `uses`.
+/// Returns the cached configurations that match `uses`, or none if `changed` is false.
 fn referring(
     store: &Store<Guarded>,
     changed: bool,

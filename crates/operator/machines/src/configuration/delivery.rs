@@ -20,7 +20,7 @@ const SCRIPT: &str = include_str!("files.sh");
 /// Timeout for one command. A set has at most 64 files of at most 1 MiB each.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Terminates the input after the last file.
+/// The line that follows the last file on the script's standard input.
 const END: &[u8] = b"end\n";
 
 /// An error while writing or removing host files.
@@ -90,7 +90,8 @@ pub(super) async fn deliver(
     Ok(set)
 }
 
-/// Returns the name prefix of the file sets of an attempt. `attempt` may itself be a prefix.
+/// Returns the name prefix of the file sets of an attempt. `attempt` is either the full name of one
+/// attempt or a prefix that the names of several attempts share.
 pub(super) fn set_of(attempt: &str) -> String {
     format!("sets/{attempt}")
 }

@@ -99,8 +99,8 @@ impl Request {
         use ConfigurationReason::InvalidSpec;
         let spec = &configuration.spec;
         let activation = spec.activation();
-        // The staged commit may be broken, and may be the reason for the deletion. Remove with the
-        // applied commit, which is known to work.
+        // The staged commit may be broken, and may be the reason for the deletion. While `spec.hold` is
+        // set, a removal therefore uses the applied commit, which is known to work.
         let status = configuration.status.as_ref();
         let runs = status.and_then(|status| status.applied_commit.as_ref());
         let reference = runs
@@ -251,7 +251,8 @@ impl Desired {
             .field(self.request.repository.as_str())
             .field(self.commit.as_str())
             .field(&self.request.directory)
-            // Credentials give access to private inputs, so evaluations are not shared across them.
+            // Credentials give access to private flake inputs, so configurations with different
+            // credentials must not share an evaluation.
             .field(git::fingerprint(&self.credentials));
         let files = self.files.files.iter();
         let hash = files.fold(sources, |hash, file| {
@@ -267,8 +268,9 @@ impl Desired {
     }
 }
 
-/// Returns the hash input for the reboot policy. Allowing reboots changes the hash, so the host is
-/// checked again. The default adds nothing, so hashes from before this option existed stay valid.
+/// Returns the text that the reboot policy adds to the configuration hash. Allowing reboots changes
+/// the hash, so the host is checked again. The default policy adds nothing, so hashes that were
+/// computed before this option existed stay valid.
 fn reboot(request: &Request) -> &'static str {
     if request.may_reboot { ", reboot" } else { "" }
 }
@@ -279,7 +281,8 @@ pub(super) fn reconcile_at(configuration: &NixosConfiguration) -> Option<&str> {
     annotations.get(RECONCILE_AT).map(String::as_str)
 }
 
-/// Returns the name that identifies an attempt on the host, which activates each name at most once.
+/// Returns the name that identifies an attempt on the host. The host uses the name to activate each
+/// attempt at most once.
 pub(super) fn attempt_name(
     uid: &str,
     input_hash: &str,
@@ -348,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_reference_replaces_repository_and_reference() {
+    fn a_full_flake_reference_overrides_the_repository_and_ref_in_the_spec() {
         let full = |spec: &mut NixosConfigurationSpec| {
             spec.flake = "github:owner/repo/v1?dir=hosts#web".to_owned();
             spec.configuration_subdir = Some("elsewhere".to_owned());
@@ -379,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn credentials_are_not_sent_to_the_server_of_another_flake_for_removal() {
+    fn credentials_are_not_sent_to_a_removal_flake_on_another_server() {
         let token = Credentials::Token("t".to_owned());
         for (flake, given) in [
             ("#minimal", &token),
@@ -393,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_is_relative_and_stays_inside() {
+    fn the_flake_directory_must_be_relative_and_inside_the_repository() {
         for (text, expected) in [("", ""), ("./a//b/", "a/b"), (".", "")] {
             assert_eq!(
                 directory("spec.configurationSubdir", text).unwrap(),
@@ -424,7 +427,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_commit_is_new_input_for_the_same_configuration() {
+    fn a_new_commit_changes_the_input_hash_but_not_the_configuration_hash() {
         let (configuration, input) = hashes(|_| {}, 'a');
         let (same, other_input) = hashes(|_| {}, 'b');
         assert_eq!(configuration, same);

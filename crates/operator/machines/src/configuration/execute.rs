@@ -106,8 +106,8 @@ pub(super) async fn execute(
     Ok(())
 }
 
-/// Releases a Machine and publishes an Event. If `left_behind` describes leftovers on the host, sets
-/// `NeedsCleanup` with `reason`.
+/// Releases a Machine and publishes an Event. If `left_behind` describes leftovers on the host, also
+/// sets the Machine's `NeedsCleanup` condition with `reason`.
 async fn release(
     reconciler: &Reconciler,
     configuration: &NixosConfiguration,
@@ -172,8 +172,8 @@ async fn report_abandoned_host(reconciler: &Reconciler, configuration: &NixosCon
         .await;
 }
 
-/// Writes the status if it changed, and publishes an Event if the object is not Ready for a new
-/// reason.
+/// Writes the status if it changed. Also publishes an Event if the object is not Ready and the status
+/// or reason of its `Ready` condition has changed.
 async fn report(
     reconciler: &Reconciler,
     configuration: &NixosConfiguration,

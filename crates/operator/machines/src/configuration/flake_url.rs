@@ -28,7 +28,8 @@ struct Parameters {
 /// Parses the part of a flake reference before `#`.
 ///
 /// # Errors
-/// Returns the problem, worded to follow the reference in a sentence.
+/// Returns a description of the problem without a subject, such as "has an invalid repository URL".
+/// The caller puts the flake reference in front of it.
 pub(super) fn read(flake: &str) -> Result<FlakeUrl, String> {
     let (place, query) = flake.split_once('?').unwrap_or((flake, ""));
     let parameters = parameters(query)?;

@@ -1,10 +1,10 @@
 //! Decides whether to perform a full installation, and checks its prerequisites. Performs no I/O.
 //!
 //! A full installation erases the disk, so it happens only once. Its start time is written to the
-//! status beforehand. If the operator finds a start time but no success, it never installs again
-//! automatically: it checks whether the machine runs the installed system, and otherwise reports
-//! how the user can recover. If the status has no start time, the disks are inspected for an
-//! earlier installation.
+//! status beforehand. If the status has a start time but does not record a success, the operator
+//! never installs again automatically. Instead it checks whether the machine runs the installed
+//! system and, if not, reports how the user can recover. If the status has no start time, the disks
+//! are inspected for an earlier installation.
 //!
 //! - `disks`: detects the systems installed on the machine's disks
 //! - `occupied`: decides which of those systems must not be erased
@@ -71,8 +71,9 @@ const MEMORY_MB: u64 = 1000;
 
 /// Decides whether to install. `status` is the status of this configuration on this machine.
 ///
-/// A machine to which the configuration was already applied is never erased, regardless of how it
-/// was installed. To reinstall it, the user must delete and recreate the configuration.
+/// A machine to which the configuration was already applied is never erased, regardless of how the
+/// machine was installed. To reinstall the machine, the user must delete and recreate the
+/// configuration.
 pub(super) fn decide(
     configuration: &NixosConfiguration,
     machine: &Machine,
@@ -342,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn another_machine_at_the_address_is_refused_and_an_unknown_one_is_not() {
+    fn a_machine_is_refused_only_if_its_uuid_differs_from_a_recorded_one() {
         let machine = recorded(&json!({"system": {"uuid": "bb-2"}}));
         let refusal = run_preflight(&machine, &good()).unwrap_err();
         assert!(matches!(refusal, Refusal::OtherMachine { .. }), "{refusal}");

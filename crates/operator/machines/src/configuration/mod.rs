@@ -1,5 +1,5 @@
-//! The NixosConfiguration controller: applies one flake output to one machine and verifies that it
-//! runs.
+//! The NixosConfiguration controller: applies one flake output to one machine and verifies that the
+//! machine runs the resulting system.
 //!
 //! A reconcile reads the current state (`observe`), decides without I/O (`plan`) and acts
 //! (`execute`). The long-running action is an attempt to change a host (`apply`). Its steps appear

@@ -1,5 +1,5 @@
-//! Reads the inputs of a reconcile: the object, its Machine, the Machine's holder and the desired
-//! state.
+//! Reads the inputs of a reconcile: the object, its Machine, the configuration that has claimed the
+//! Machine (the holder) and the desired state.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -110,8 +110,8 @@ impl Observer {
         seen.remove(uid);
     }
 
-    /// Determines the holder of the Machine. A claim is stale, and ignored, if its configuration no
-    /// longer exists or refers to the Machine in neither its spec nor its status.
+    /// Determines which configuration has claimed the Machine. A claim is ignored as stale if the
+    /// claiming configuration was deleted, or if neither its spec nor its status names the Machine.
     async fn holder(
         &self,
         machine: &Machine,

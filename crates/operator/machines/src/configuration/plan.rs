@@ -66,8 +66,8 @@ pub(super) enum Action {
         /// The status in which to report a failure.
         progress: Box<Progress>,
     },
-    /// Publish an Event that the host keeps running the configuration because its Machine was
-    /// deleted.
+    /// Publish an Event that warns that the host keeps running its current system. The Machine was
+    /// deleted, so the configuration cannot be removed from the host.
     ReportAbandonedHost,
     /// Release the Machine.
     Release {
@@ -300,8 +300,8 @@ enum NextAttempt {
     AfterChange,
 }
 
-/// Decides when the next attempt is due. An attempt that was interrupted by a killed operator is
-/// resumed under the same name, so that the host does not activate it twice.
+/// Decides when the next attempt is due. If the operator was killed during an attempt, that attempt
+/// is resumed under the same name, so that the host does not activate it twice.
 fn next_attempt(
     observed: &Observed,
     desired: &Desired,

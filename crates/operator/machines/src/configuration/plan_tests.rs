@@ -248,7 +248,7 @@ fn an_up_to_date_host_is_only_requeued() {
 }
 
 #[test]
-fn a_new_commit_and_a_lost_claim_are_applied() {
+fn the_configuration_is_applied_again_after_a_new_commit_or_a_lost_claim() {
     let mut pushed = applied();
     pushed.desired = Some(Ok(desired(&pushed.configuration, Purpose::Install, 'b')));
     assert_eq!(actions(&pushed, 200), ["apply"]);
@@ -508,7 +508,7 @@ fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
 }
 
 #[test]
-fn kubernetes_is_not_stopped_on_a_worker_in_maintenance_or_on_an_untouched_host() {
+fn kubernetes_is_not_stopped_on_workers_or_untouched_hosts_or_during_maintenance() {
     let worker = of_cluster("worker", deleted(applied()));
     assert_eq!(
         actions(&worker, 200),
@@ -523,7 +523,7 @@ fn kubernetes_is_not_stopped_on_a_worker_in_maintenance_or_on_an_untouched_host(
 }
 
 #[test]
-fn a_deleted_or_foreign_machine_does_not_block_a_removal() {
+fn a_removal_completes_if_the_machine_is_deleted_or_claimed_by_another_configuration() {
     let mut gone = deleted(applied());
     gone.machine = None;
     assert_eq!(

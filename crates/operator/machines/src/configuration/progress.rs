@@ -45,7 +45,8 @@ pub(super) struct Applied {
 pub(super) struct Failure {
     pub(super) reason: ConfigurationReason,
     pub(super) message: String,
-    /// `InvalidInput` is not retried until the commit, the spec or a Secret changes.
+    /// A failure in the category `InvalidInput` is not retried until the commit, the spec or a Secret
+    /// changes.
     pub(super) category: Category,
     /// Whether the host rolled back to its previous system.
     pub(super) is_rolled_back: bool,
@@ -269,7 +270,8 @@ impl Progress {
         }
     }
 
-    /// Records the system that the host was found running, without an apply time.
+    /// Records the system that the host is currently running. Does not set `lastAppliedTime`, because
+    /// this attempt did not apply that system.
     pub(super) fn record_running_system(&mut self, system: Option<StorePath>) {
         self.status.system_path = system.map(|system| system.to_string());
     }

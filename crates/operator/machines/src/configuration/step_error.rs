@@ -114,8 +114,8 @@ impl StepError {
 }
 
 impl Categorized for StepError {
-    /// Connection errors are retried indefinitely, because a fix on the host triggers no watch
-    /// event.
+    /// Returns the category, which decides whether the step is retried. Connection errors are retried
+    /// indefinitely, because a fix on the host triggers no watch event.
     fn category(&self) -> Category {
         match self {
             Self::Mirror(error) => error.category(),

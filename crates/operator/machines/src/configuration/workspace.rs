@@ -3,8 +3,8 @@
 //!
 //! Only the operator's user can access a workspace. It is removed when the attempt finishes, or at
 //! the next start if the operator was killed. A `nix` process that outlives the operator can
-//! recreate the directory for its result link, so every finished attempt also removes orphaned
-//! workspaces.
+//! recreate a removed workspace when it writes its result link, so every finished attempt also
+//! removes orphaned workspaces.
 
 use std::collections::HashSet;
 use std::ffi::OsString;

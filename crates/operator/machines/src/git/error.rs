@@ -118,8 +118,8 @@ pub enum MirrorError {
 }
 
 impl MirrorError {
-    /// Returns whether a corrupt mirror, rather than the server, could be the cause. For a corrupt
-    /// mirror `git` prints various errors, some of which look like a missing repository.
+    /// Returns whether a corrupt mirror, rather than the server, could be the cause. When a mirror is
+    /// corrupt, `git` prints various errors, some of which suggest that the repository is missing.
     pub(super) fn may_be_corruption(&self) -> bool {
         matches!(
             self,
@@ -179,8 +179,9 @@ fn reason(error: &GitError) -> ConfigurationReason {
 }
 
 impl Categorized for MirrorError {
-    /// A repository, reference or permission can appear without any change to the object, so those
-    /// errors are retried. Only input that the operator itself rejects is final.
+    /// Returns the category, which decides whether the error is retried. A missing repository, reference
+    /// or permission is retried, because it can be added on the server without any change to the object.
+    /// Only input that the operator itself rejects is not retried.
     fn category(&self) -> Category {
         match self {
             Self::CommitNotFound { .. } => Category::Waiting,

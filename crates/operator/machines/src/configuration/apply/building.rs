@@ -9,9 +9,9 @@ use super::super::workspace::Workspace;
 use super::{Run, StepError};
 
 impl Run<'_> {
-    /// Returns the system and whether it was built on the host. Only Nix knows which remote
-    /// builders are configured, so a local build is tried even for a host with another
-    /// architecture.
+    /// Builds the system, and returns its store path and whether it was built on the host. A local
+    /// build is tried first even if the host has another architecture, because Nix may have a remote
+    /// builder for that architecture and only Nix knows which builders are configured.
     pub(super) async fn build(
         &self,
         derivation: &StorePath,

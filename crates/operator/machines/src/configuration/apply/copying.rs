@@ -171,8 +171,8 @@ fn is_in_progress(record: &Record) -> bool {
 }
 
 /// Returns whether the host's active file set is the desired one. That is the case if the set was
-/// confirmed, or if an attempt for the same desired state delivered it: a set that was rolled back
-/// is never active.
+/// confirmed, or if an attempt for the same desired state delivered it. The second case needs no
+/// confirmation: if that attempt had been rolled back, its set would no longer be active.
 fn has_desired_files(
     active_set: Option<&str>,
     needs_files: bool,

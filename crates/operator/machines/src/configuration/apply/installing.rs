@@ -54,7 +54,8 @@ impl Run<'_> {
     }
 
     /// Installs the machine, or checks whether an earlier installation completed. On success the
-    /// machine runs the installed system, which in the second case may be an older one.
+    /// machine runs the installed system. After an earlier installation, that system may be older
+    /// than the desired one.
     pub(super) async fn install(
         &mut self,
         installation: &Installation,
@@ -139,8 +140,8 @@ impl Run<'_> {
         })
     }
 
-    /// Refuses to erase an installation that this object has no record of, unless the user has
-    /// explicitly requested it.
+    /// Refuses to erase an installation that is not recorded in this configuration's status, unless the
+    /// user has explicitly allowed erasing it.
     fn refuse_occupied(&self, seen: &Disks, facts: &Map<String, Value>) -> Result<(), Refusal> {
         let name_of = |uid: &str| {
             let all = self.reconciler.store.state();
@@ -200,11 +201,12 @@ impl Run<'_> {
             .await
     }
 
-    /// Waits until the machine has booted from the disk that this installation wrote. Its host key
-    /// is then pinned, unless the spec lists the trusted keys.
+    /// Waits until the machine has booted from the disk that this installation wrote, which is
+    /// recognized by the marker file on that disk. The machine's new SSH host key is then pinned,
+    /// unless the spec lists the trusted keys.
     ///
-    /// A machine that responds without the installation marker may still be shutting down. If
-    /// `may_be_rebooting` is false, it counts as not installed instead.
+    /// If `may_be_rebooting` is true, a machine that responds without the marker file may still be
+    /// shutting down, so the wait continues. Otherwise such a machine counts as not installed.
     async fn wait_for_marker(
         &self,
         started_at: &Time,

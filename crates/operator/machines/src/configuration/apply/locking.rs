@@ -12,8 +12,8 @@ use crate::operation::running_disruption;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 impl Run<'_> {
-    /// Waits until no disruptive operation runs on the host. None can start until the lock is
-    /// dropped.
+    /// Waits until no disruptive MachineOperation runs on the host, and locks the host. No such
+    /// operation can start until the returned lock is dropped.
     pub(super) async fn lock_host(&mut self) -> Result<HostLock, StepError> {
         let (reconciler, machine) = (self.reconciler, &self.attempt.machine);
         let mut reported = None;

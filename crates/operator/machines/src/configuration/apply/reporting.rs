@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::Run;
 
-/// Interval between status writes. It also precedes the first write, so short steps cause none.
+/// Interval between status writes. The first write waits this long too, so a short step writes no
+/// progress at all.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 impl Run<'_> {

@@ -72,8 +72,8 @@ impl Run<'_> {
         }
     }
 
-    /// Deletes a reported attempt's record and unused files from the host. If the host is
-    /// unreachable, the record stays and is reported again later.
+    /// Deletes an attempt's record and unused files from the host, after the attempt's result has been
+    /// written to the status. If the host is unreachable, the record stays and is reported again later.
     pub(super) async fn acknowledge(&self, attempt: &str) {
         let Ok(session) = self.connect().await else {
             return;

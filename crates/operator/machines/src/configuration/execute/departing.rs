@@ -101,8 +101,8 @@ pub(super) async fn leave(
     }
 }
 
-/// Allows Kubernetes to start again on a machine that is released by force. This is best effort,
-/// because a reboot has the same effect.
+/// Allows Kubernetes to start again on a machine that is released by force. Errors are ignored,
+/// because the machine's next reboot also allows Kubernetes to start.
 pub(super) async fn allow(
     reconciler: &Reconciler,
     configuration: &NixosConfiguration,

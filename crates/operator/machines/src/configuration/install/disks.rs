@@ -12,8 +12,8 @@ use super::format_time;
 /// The inspection script, to be run with [`COMMAND`].
 pub(in super::super) const SCRIPT: &str = include_str!("disks.sh");
 
-/// Runs [`SCRIPT`] from standard input. If possible, it uses a private mount namespace, so that the
-/// script's mounts disappear even if it is killed.
+/// The command that runs [`SCRIPT`] from standard input. It uses a private mount namespace if
+/// possible, so that the script's mounts disappear even if the script is killed.
 pub(in super::super) const COMMAND: &str = "sh -c 'if unshare -m true 2>/dev/null; \
      then exec unshare -m sh -s own; else exec sh -s; fi'";
 
@@ -120,7 +120,7 @@ impl Disks {
                 ["uptime", seconds] => findings.uptime = seconds.parse().unwrap_or_default(),
                 ["mark", disk, changed, content @ ..] => {
                     let marker = Marker::read(&content.join(" "));
-                    // A marker with an unreadable time still counts.
+                    // A marker is kept even if its modification time cannot be parsed.
                     let changed = time(changed).unwrap_or(Timestamp::UNIX_EPOCH);
                     if let Some(disk) = findings.disk(disk)
                         && !disk.markers.contains(&(changed, marker.clone()))

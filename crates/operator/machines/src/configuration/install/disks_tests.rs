@@ -127,7 +127,8 @@ fn nixos(root: &Path) {
         "u 2026-01-31T12:00:00Z default/web\n",
     );
     write("nix/store/aaa-nixos/nixos-version", "25.05.1234");
-    // As on NixOS, these links are absolute, so they point outside a file system mounted elsewhere.
+    // As on NixOS, these links are absolute. When the file system is mounted anywhere but at `/`,
+    // they therefore point outside of it.
     symlink("/etc/static/os-release", root.join("etc/os-release")).unwrap();
     let profiles = root.join("nix/var/nix/profiles");
     fs::create_dir_all(&profiles).unwrap();

@@ -2,8 +2,8 @@
 //!
 //! An object whose status records no installation may be new, or it may have lost its status
 //! because it was restored from a backup, copied to another cluster or recreated. The disks are
-//! therefore checked too. Any system that existed when the machine was first probed may be erased,
-//! unless NICO installed it.
+//! therefore checked too. A system is protected if NICO installed it, or if it was installed after
+//! the machine was first probed. Any other system may be erased.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
@@ -46,8 +46,8 @@ pub(in super::super) struct CheckInput<'a, N> {
 /// Checks whether the disks may be erased.
 ///
 /// # Errors
-/// Returns [`Occupied`] if a protected installation exists, unless the annotation matches the time
-/// of the newest one.
+/// Returns [`Occupied`] if a protected installation exists, unless the `repeat-full-install`
+/// annotation is set to the time of the newest protected installation.
 pub(in super::super) fn check<N>(seen: &Disks, input: &CheckInput<'_, N>) -> Result<(), Occupied>
 where
     N: Fn(&str) -> Option<String>,
@@ -133,7 +133,7 @@ fn disk_name(disk: &Disk, facts: &Map<String, Value>) -> String {
     }
 }
 
-/// Describes who installed a disk, according to its marker.
+/// Describes who installed a disk, according to the marker file that NICO wrote to the disk.
 fn installer<N>(marker: Option<&Marker>, input: &CheckInput<'_, N>) -> String
 where
     N: Fn(&str) -> Option<String>,
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_system_is_erased_unless_installed_after_the_first_probe() {
+    fn a_system_not_installed_by_nico_is_protected_only_if_newer_than_the_first_probe() {
         let (runs, is_not_running) = (true, false);
         // The machine booted at 11 o'clock.
         let table = [

@@ -1,8 +1,8 @@
 //! Plans the removal of a deleted configuration from its machine.
 //!
-//! For a control plane node, the Node has already been deleted at this point. Kubernetes is
-//! therefore stopped on the machine first, so that it does not rejoin the cluster, and it stays
-//! stopped until the Machine is released.
+//! When the configuration of a control plane node is deleted, the cluster controller has already
+//! deleted the Node. Kubernetes is therefore stopped on the machine first, so that the machine does
+//! not rejoin the cluster. Kubernetes stays stopped until the Machine is released.
 
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         .iter()
         .any(|action| matches!(action, Action::Apply(_)))
     {
-        // Stop Kubernetes again, because a reboot would have allowed it to start.
+        // Stop Kubernetes again: if the host has rebooted since the first stop, it may be running.
         if is_control_plane(configuration) {
             plan.actions.insert(0, stop);
         }
