@@ -69,7 +69,7 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
     run_with(context, settings, metrics, Arc::new(SshHosts::new(access))).await
 }
 
-/// Runs the cluster controller with a custom way to run scripts on machines, instead of SSH.
+/// Like `run`, but uses `hosts` instead of SSH to run scripts on machines.
 ///
 /// # Errors
 /// See [`run`].
@@ -106,8 +106,8 @@ pub async fn run_with(
     )
     .default_backoff()
     .touched_objects()
-    // If the CRD is not installed, this watch fails continuously, and each error would delay all
-    // other triggers.
+    // Drop watch errors: if the MachineOperation CRD is not installed, this watch fails continuously, and
+    // each error would delay all other triggers.
     .filter(|change| std::future::ready(change.is_ok()));
 
     let controller = Controller::new(

@@ -551,8 +551,8 @@ fn is_status(error: &kube::Error, code: u16) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == code)
 }
 
-/// Generates a kubeadm bootstrap token: 6 and 16 letters and digits, separated by a dot. k3s and
-/// RKE2 servers reject this format, so they use a separate token without a dot.
+/// Generates a kubeadm bootstrap token: two groups of 6 and 16 lower-case letters and digits, separated
+/// by a dot. k3s and RKE2 servers reject this format, so they use a separate token without a dot.
 fn bootstrap_token() -> String {
     format!("{}.{}", random_text(6), random_text(16))
 }

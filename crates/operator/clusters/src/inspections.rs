@@ -28,11 +28,11 @@ type Cache = BTreeMap<MachineName, Entry>;
 #[derive(Clone)]
 struct Entry {
     outcome: Outcome,
-    /// The time of the inspection; `None` once it has been expired.
+    /// The time of the inspection; `None` after `Inspections::expire` has marked the result as stale.
     inspected_at: Option<Instant>,
     /// Whether the machine's configuration was applied in the last snapshot.
     was_applied: bool,
-    /// Start of the current run of inspections in which the API server was not ready.
+    /// The time of the first of the latest consecutive inspections that found the API server not ready.
     failing_since: Option<Instant>,
 }
 

@@ -1,10 +1,10 @@
 //! The KubernetesCluster controller, which turns a set of Machines into a workload cluster.
 //!
-//! The controller selects and claims Machines, gives each one the cluster's topology, orders
-//! rollouts, checks the cluster's health, publishes its kubeconfig, and releases the Machines on
-//! deletion. The user's flake defines the Kubernetes distribution, and `nico-distribution` knows
-//! how to inspect the common ones. Every change to a host is requested through a
-//! `NixosConfiguration` or a `MachineOperation`.
+//! The controller selects and claims Machines, gives each one the list of cluster members
+//! (`cluster.nix`), orders rollouts, checks the cluster's health, publishes its kubeconfig, and
+//! releases the Machines on deletion. The user's flake defines the Kubernetes distribution, and
+//! `nico-distribution` knows how to inspect the common ones. Every change to a host is requested
+//! through a `NixosConfiguration` or a `MachineOperation`.
 //!
 //! - [`controller`]: watches, triggers, error policy; [`reconcile`]: one reconcile of one cluster
 //! - [`observe`]: reads the current state into one [`observed::Observed`], from which `nico-cluster-plan`

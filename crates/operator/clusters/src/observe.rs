@@ -3,7 +3,7 @@
 //! The cluster's own objects are read directly from the API server: the KubernetesCluster, the
 //! Machines that it has claimed, and the NixosConfigurations and Secrets that it owns. Unclaimed
 //! Machines and competing clusters come from the watch caches. Stale data is harmless there,
-//! because a claim is a conditional write.
+//! because a claim fails if the Machine has changed since it was read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -389,8 +389,8 @@ impl Observer {
     }
 
     /// Checks whether the machines have a different kubeconfig from the published one. A working
-    /// kubeconfig is compared periodically with the one on its source machine. For a broken one,
-    /// all control plane nodes are checked on every reconcile.
+    /// kubeconfig is compared periodically with the one on its source machine. If the published
+    /// kubeconfig is broken, all control plane nodes are checked on every reconcile.
     async fn check_for_new_kubeconfig(&self, observed: &mut Observed, now: Timestamp) {
         let (Some(hosts), KubeconfigState::Published(published)) =
             (&self.hosts, &observed.kubeconfig)

@@ -73,7 +73,7 @@ impl<'a> Ownership<'a> {
             || self.is_orphan(metadata) && (is_generated() || is_copy())
     }
 
-    /// Returns those of the cluster's configurations that it has not adopted yet.
+    /// Returns the configurations that belong to the cluster but that it has not adopted yet.
     pub(crate) fn orphans<'b>(
         &self,
         configurations: impl Iterator<Item = &'b ObjectMeta>,
@@ -96,8 +96,8 @@ impl<'a> Ownership<'a> {
         misowned.map(object_version).collect()
     }
 
-    /// Whether an object has the cluster's label and no existing owner. An object that a user
-    /// created can also match.
+    /// Whether an object has the cluster's label and no existing owner. This can also be true of an object
+    /// that a user created, so callers must also check that NICO generated the object.
     fn is_orphan(&self, metadata: &ObjectMeta) -> bool {
         let labels = metadata.labels.as_ref();
         let label = labels.and_then(|labels| labels.get(labels::CLUSTER));

@@ -84,9 +84,9 @@ impl Reconciler {
         Ok(Some(plan.requeue_after))
     }
 
-    /// Observes and plans. Cached inspections from before `started` are sufficient for a decision
-    /// to wait, but a plan that changes a control plane node is computed again from fresh
-    /// inspections.
+    /// Observes the cluster and computes a plan. If the plan changes a control plane node and is based on
+    /// inspections that were cached before `started`, the hosts are inspected again and the plan is
+    /// recomputed. For any other plan, such as a decision to wait, cached inspections are sufficient.
     async fn plan(
         &self,
         namespace: &str,

@@ -25,7 +25,7 @@ pub(crate) fn is_stalled(configuration: &NixosConfiguration) -> bool {
         && status.is_some_and(|status| condition::is_true(&status.conditions, STALLED))
 }
 
-/// The reason of the condition `Ready`, if the status is about the current spec.
+/// The reason of the `Ready` condition, if the status describes the current generation.
 pub(crate) fn reason_of(configuration: &NixosConfiguration) -> Option<&str> {
     let status = configuration.status.as_ref()?;
     let ready = condition::find(&status.conditions, READY)?;

@@ -1,4 +1,4 @@
-//! Counts the situations that runs reach. An invariant proves nothing about one that never occurs.
+//! Counts the situations that runs reach. An invariant proves nothing about a situation that never occurs.
 
 use std::collections::BTreeMap;
 

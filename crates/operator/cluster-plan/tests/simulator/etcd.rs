@@ -25,12 +25,12 @@ pub(crate) struct Member {
     /// The member's ID. A host that loses its data cannot rejoin with the same ID.
     pub(crate) id: u64,
     pub(crate) is_learner: bool,
-    /// Whether a user has deleted the member's Machine, or a restore has lost the record of it.
+    /// Whether a user has deleted the member's Machine, or a restore has lost the record of that Machine.
     pub(crate) lost_its_machine: bool,
 }
 
 impl Etcd {
-    /// Starts a new etcd cluster with one voter, and returns its ID.
+    /// Starts a new etcd cluster with one voter, and returns the ID of that member.
     pub(crate) fn initialize(&mut self, machine: &MachineName, now: i64) -> u64 {
         self.members.clear();
         let id = self.add_learner(machine);
@@ -75,7 +75,7 @@ impl Etcd {
         alarmed.map(|(machine, _)| machine)
     }
 
-    /// The machine whose member an operation removes, while the member exists.
+    /// The machine whose etcd member `operation` removes; `None` once that member is gone.
     pub(crate) fn removed_by(&self, operation: &MachineOperation) -> Option<&MachineName> {
         let MemberId(id) = operation.spec.etcd_member.as_ref()?.parse().unwrap();
         let member = self.members.iter().find(|(_, it)| it.id == id);

@@ -5,8 +5,8 @@ use nico_api::machine_operation::OperationType;
 use proptest::prelude::*;
 use serde_json::json;
 
-/// The longest time for which a bad revision works, in seconds. No rollout can catch one that works
-/// for longer than a node has to stay healthy.
+/// The maximum number of seconds for which a bad revision works before it breaks a component. A rollout
+/// cannot detect a bad revision that keeps working until the node has passed its health check.
 const LATEST_BREAK: i64 = 12;
 
 /// The clusters and machines of a run.
@@ -36,7 +36,7 @@ pub(crate) struct Shape {
 /// The Kubernetes distribution in the flake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Distribution {
-    /// One process. An etcd member leaves with its Node.
+    /// Runs as a single process. Deleting a Node also removes its etcd member.
     K3s,
     /// etcd and the API server outlive the kubelet. A member stays when its Node is deleted.
     Kubeadm,
@@ -158,7 +158,7 @@ pub(crate) enum Event {
     ToggleGit,
     /// The number of workers changes.
     Scale(usize, usize),
-    /// A plane of a cluster selects other machines.
+    /// A user changes the machine selector of a cluster's control plane or workers.
     Select(usize, Plane, Choice),
     /// A user moves a machine to the other pool by changing its label.
     ToggleLabel(usize),
@@ -184,7 +184,7 @@ pub(crate) enum Event {
     DeleteCluster(usize),
 }
 
-/// A plane of a cluster.
+/// The control plane or the data plane (the workers) of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Plane {
     Control,
@@ -255,7 +255,7 @@ pub(crate) enum Component {
 }
 
 impl Quality {
-    /// The same quality with a machine number below `machines`.
+    /// Returns this quality with its machine number reduced modulo `machines`.
     pub(crate) fn among(mut self, machines: usize) -> Self {
         if let Self::DoesNotEvaluate(machine)
         | Self::DoesNotActivate(machine)

@@ -19,7 +19,7 @@ pub(crate) struct Commit {
     pub(crate) minor: u32,
 }
 
-/// An activated system with Kubernetes.
+/// An activated NixOS system that runs Kubernetes.
 #[derive(Clone, Debug)]
 pub(crate) struct System {
     pub(crate) spec: NixosConfigurationSpec,
@@ -62,7 +62,7 @@ pub(crate) struct Host {
     pub(crate) has_api_server_fault: bool,
     pub(crate) system: Option<System>,
     pub(crate) data: Option<Data>,
-    /// Whether the host's Node or etcd member was removed. Neither returns until a restart.
+    /// Whether the host's Node or etcd member was removed. Neither is recreated until Kubernetes restarts.
     pub(crate) was_removed: bool,
     /// Whether NICO broke the working host by activating a bad revision.
     pub(crate) was_broken_by_update: bool,
@@ -149,7 +149,7 @@ impl Host {
 
     /// Whether the host's system breaks a component, immediately or some seconds after each start.
     ///
-    /// The API server of an unknown distribution does not count: NICO has no way to check it.
+    /// A broken API server is ignored if the distribution is unknown, because NICO cannot check it.
     pub(crate) fn has_bad_revision(&self) -> bool {
         let is_known = |system: &System| system.distribution != Distribution::Unknown;
         let is_checked = self.is_control_plane() && self.system.as_ref().is_some_and(is_known);
@@ -198,7 +198,7 @@ impl Host {
         self.has_api_server_fault = false;
     }
 
-    /// Completes the start immediately, to model an activation that outlasts it.
+    /// Marks Kubernetes as started now, to model an activation that takes longer than the startup.
     pub(crate) fn finish_start(&mut self, now: i64) {
         self.up_at = now;
     }

@@ -82,8 +82,8 @@ pub(crate) fn of_status(
     first_control_plane(world, number, after)
 }
 
-/// A cluster becomes ready only when its Nodes are observed to be, and is not ready during a long outage.
-/// The phase does not advance while the cluster is unreachable.
+/// `Ready` and `NodesHealthy` become true only when the Nodes are observed to be healthy, and do not stay
+/// true during a long outage. The phase does not become `Ready` while the cluster is unreachable.
 fn health(
     world: &World,
     number: usize,
@@ -260,7 +260,8 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
         let existing = world.clusters[number]
             .configurations
             .get(&created.name_any());
-        // The guard keeps a failed first activation whose member has joined.
+        // After a failed first activation, the guard keeps the new system if its etcd member has joined.
+        // Such a machine is already in the cluster, so this action is not a join.
         let is_member = world.has_member_data(number, &machine_of(created));
         if created.spec.hold
             || is_member
@@ -289,8 +290,8 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether the status of every Node is accurate. A Node that went down during a long outage counts as
-/// accurate, because the operator is required to wait until the cluster has noticed.
+/// Whether the status of every Node is accurate. The stale status of a Node that went down during a long
+/// outage also counts as accurate, because the operator must wait until Kubernetes has updated that status.
 fn node_status_is_accurate(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
     cluster.nodes.iter().all(|(machine, node)| {
@@ -374,7 +375,7 @@ fn members<'a>(observed: &'a Observed, plan: &Plan) -> Vec<&'a NixosConfiguratio
         .collect()
 }
 
-/// Whether the machine already runs the desired spec, because its staged one was never activated.
+/// Whether the machine already runs the desired spec, because the spec that is staged on it was never activated.
 fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> bool {
     let annotations = RolloutAnnotations::of(existing);
     let runs = annotations.previous();
@@ -385,7 +386,7 @@ fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> 
 /// Whether a configuration has ever been applied to its machine, regardless of its status.
 fn has_joined(world: &World, number: usize, configuration: &NixosConfiguration) -> bool {
     let worked = &world.clusters[number].worked;
-    // A machine that lost both its disk and its configuration is a new one.
+    // A machine that has lost both its disk and its configuration counts as a new machine.
     let has_system = world.hosts[&machine_of(configuration)].system.is_some();
     worked.contains_key(&configuration.name_any()) && (has_system || has_run(configuration))
 }

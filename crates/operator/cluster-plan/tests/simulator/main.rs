@@ -93,7 +93,11 @@ fn no_rollout_breaks_a_cluster_and_every_rollout_finishes() {
     }
     assert_eq!(totals.failures, BTreeMap::new());
     if steps >= STEPS {
-        assert_eq!(totals.coverage.missing(), [], "no run reached these");
+        assert_eq!(
+            totals.coverage.missing(),
+            [],
+            "no run reached these situations"
+        );
     }
 }
 

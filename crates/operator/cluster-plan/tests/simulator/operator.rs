@@ -18,7 +18,7 @@ use crate::events::Distribution;
 use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
 
-/// The maximum number of operator steps per machine before a cluster must have no work left.
+/// The number of operator steps per machine within which the operator must run out of work for a cluster.
 const MAX_STEPS_PER_MACHINE: usize = 200;
 
 /// The operator's pending actions and in-memory state for one cluster.
@@ -34,8 +34,8 @@ pub(crate) struct Operator {
     pub(crate) contact: Option<Contact>,
     /// The Nodes in the workload cluster's last response.
     pub(crate) last_nodes: Option<Vec<Node>>,
-    /// The Nodes that are down but still reported as Ready, after an outage long enough that this
-    /// operator must not trust their status.
+    /// The Nodes that are down but still reported as Ready. Only filled after an outage of the workload
+    /// cluster that was so long that the operator must not trust the status of Nodes.
     pub(crate) unnoticed: BTreeSet<MachineName>,
 }
 

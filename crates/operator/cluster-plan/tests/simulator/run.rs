@@ -28,7 +28,8 @@ impl Script {
             rng_seed: RngSeed::Fixed(seed),
             ..Config::default()
         });
-        // A bad join is scripted first, because few clusters are still forming when a later commit arrives.
+        // Some runs start with a commit that fails a join. A later commit would rarely affect a join, because
+        // most clusters have formed by then.
         let bad_join = (0..3_usize).prop_map(|it| Event::Push(0, Quality::FailsAfterJoining(it)));
         let first = prop::option::weighted(0.25, bad_join);
         let events = prop::collection::vec(events::any_event(), 0..EVENTS);
@@ -81,7 +82,8 @@ impl Script {
     }
 }
 
-/// The beginning of a violation without its numbers, which is the same for every machine.
+/// The kind of a violation: the start of its message with all digits removed, so that the kind does not
+/// depend on which machine is affected.
 pub(crate) fn kind(violation: &str) -> String {
     let describe = violation.split(['\n', ':', '(', '[']).next().unwrap();
     describe.replace(|it: char| it.is_ascii_digit(), "")

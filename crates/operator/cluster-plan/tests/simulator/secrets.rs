@@ -9,7 +9,7 @@ use nico_cluster_plan::secrets::{SecretCopy, Secrets};
 
 use crate::world::at;
 
-/// The join token of a cluster. Each value has a number.
+/// The join token of a cluster. Token values are modeled as numbers.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     cluster: String,

@@ -28,7 +28,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}]
 ";
 
 impl World {
-    /// Builds the snapshot of a cluster. Like the real operator, this runs only the planner's queries.
+    /// Builds the snapshot of a cluster. Like the real operator, this runs only the queries that the planner asks for.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
         let hosts = queries::hosts_to_inspect(&observed).into_iter();
@@ -58,7 +58,7 @@ impl World {
         observed
     }
 
-    /// The hosts whose API server this operator has seen failing for a short time only.
+    /// The hosts whose API server this operator has seen failing for less than `FAILURE_THRESHOLD` seconds.
     fn just_failed(&mut self, number: usize, observed: &Observed) -> BTreeSet<MachineName> {
         let since = &mut self.clusters[number].operator.failing_since;
         let failing = observed.inspections.iter().filter(|(_, inspection)| {

@@ -54,7 +54,7 @@ pub(crate) struct World {
     pub(crate) clusters: Vec<Cluster>,
     /// The MachineOperations, oldest first.
     pub(crate) operations: Vec<MachineOperation>,
-    /// The plan that approved or created each operation, by operation name.
+    /// The state that was observable when each operation was approved or created, by operation name.
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     fails_next_operation: bool,
     pub(crate) commits: Vec<Commit>,

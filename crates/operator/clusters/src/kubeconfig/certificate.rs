@@ -60,9 +60,9 @@ pub enum CertificateNameError {
 }
 
 /// Returns the name against which to verify the certificate of the server at `host` and `port`:
-/// `None` if the certificate is valid for `host`, and otherwise one of its other names. In both
-/// cases the certificate must be signed by the CA `authority` (base64-encoded PEM). No application
-/// data is sent.
+/// `None` if the certificate is valid for `host`, and otherwise one of the names that it is valid for.
+/// In both cases the certificate must be signed by the CA `authority` (base64-encoded PEM). Only a TLS
+/// handshake is performed; no application data is sent.
 pub async fn server_name(
     authority: &str,
     host: &str,
@@ -84,7 +84,7 @@ pub async fn server_name(
             deadline,
         })?;
     // A server that requires a client certificate aborts the handshake only after presenting its
-    // own, so a failed connection can still yield the name.
+    // own certificate, so a failed connection can still yield the name.
     match (verifier.seen(), connected) {
         (Some(NameMatch::Host), _) => Ok(None),
         (Some(NameMatch::OtherNames(names)), _) => preferred_name(names)

@@ -141,8 +141,8 @@ impl Categorized for RetrievalError {
     }
 }
 
-/// Retrieves the kubeconfig from the first of `machines` that has a working one. Its server address
-/// is rewritten to be reachable from the operator, and verified with a request.
+/// Retrieves the kubeconfig from the first of `machines` that has a working one. The server address is
+/// rewritten so that the operator can reach it, and the kubeconfig is then verified with a request.
 ///
 /// # Errors
 /// Returns the error of the last machine, or `None` if `machines` is empty.

@@ -176,8 +176,8 @@ impl Metrics {
         metrics
     }
 
-    /// Counts invalid clusters in the metric that the machine controllers registered, because a
-    /// name can be registered only once.
+    /// Sets the counter for invalid clusters. The counter is shared with the machine controllers, which
+    /// register it, because a metric name can be registered only once.
     #[must_use]
     pub fn with_validation_errors(mut self, validation_errors: ValidationErrors) -> Self {
         self.validation_errors = validation_errors;

@@ -107,7 +107,8 @@ impl Explainer<'_> {
         existing.is_some_and(|existing| references_secret_directly(&existing.spec, &desired.spec))
     }
 
-    /// Describes an `UpdateConfiguration` action, whose meaning depends on the planned move.
+    /// Describes an `UpdateConfiguration` action, whose meaning depends on the `Move` that the rollout has
+    /// planned for the machine.
     fn describe_update(&self, desired: &NixosConfiguration) -> Option<(String, String)> {
         let machine = &desired.spec.machine_ref.name;
         let revision = short(&desired.spec.reference);

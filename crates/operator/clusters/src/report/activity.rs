@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn two_hundred_machines_fit_into_one_line() {
+    fn the_progress_of_two_hundred_machines_is_summarized_in_one_line() {
         let [copy, build] = ["Copy", "Build"].map(|step| attempting(&json!({"step": step})));
         let finished = attempting(&json!({"step": "Build", "outcome": "Failed"}));
         let all = repeat_n(&build, 3)

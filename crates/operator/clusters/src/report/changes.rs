@@ -1,5 +1,5 @@
-//! Describes the differences between two status reports, one per line, for output that cannot be
-//! redrawn, such as a pipe.
+//! Describes the differences between two status reports, one difference per line. Used when the output
+//! cannot be redrawn, for example when it goes to a pipe.
 
 use std::collections::BTreeMap;
 

@@ -26,8 +26,8 @@ pub struct Inventory {
     pub machines: Vec<Entry>,
     /// One message for each kind or object that could not be read.
     pub unread: Vec<String>,
-    /// Warning that no operator is active, with advice. Absent if one is active, or if the user
-    /// cannot read its Lease.
+    /// A warning that no operator is active, with advice. Absent if an operator is active, or if the user
+    /// is not allowed to read the operator's Lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
 }

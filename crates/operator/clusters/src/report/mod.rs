@@ -2,7 +2,7 @@
 //!
 //! - [`snapshot`]: reads the clusters, Machines and configurations that the user has access to
 //! - [`status`]: builds a [`status::StatusReport`]; [`machine_state`]: the state of one machine
-//! - [`activity`]: progress of applies; [`inventory`]: all machines, for `nico machines`
+//! - [`activity`]: the progress of applying configurations; [`inventory`]: all machines, for `nico machines`
 //! - [`changes`]: differences between two status reports
 //! - [`read`]: observes a cluster as the controller does; [`plan_report`]: the resulting plan;
 //!   [`action_text`]: descriptions of its actions

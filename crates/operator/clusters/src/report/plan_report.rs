@@ -247,8 +247,8 @@ fn state_of(assessment: &Assessment) -> PlanState {
     }
 }
 
-/// Describes the retrieval of the kubeconfig. The controller does this while observing, so it is
-/// not a planned action, and a preview skips it.
+/// Describes the retrieval of the kubeconfig as a step. The controller retrieves the kubeconfig while it
+/// observes the cluster, so the plan has no action for it. `nico plan` does not perform the retrieval.
 fn kubeconfig_step(
     observed: &Observed,
     assessment: &Assessment,

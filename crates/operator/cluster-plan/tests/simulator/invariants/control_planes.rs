@@ -90,7 +90,8 @@ fn etcd_is_healthy(world: &World, number: usize, machine: &MachineName) -> Resul
     }
 }
 
-/// A control plane node with Pods is drained if another Node can take them, whatever its taints.
+/// A control plane node is drained before its update if another Node can take its Pods. This also applies
+/// if the control plane node is tainted.
 fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(), String> {
     let cluster = &world.clusters[number];
     let mut others = cluster.nodes.iter().filter(|(name, _)| *name != machine);
@@ -103,7 +104,7 @@ fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(),
     }
 }
 
-/// The update of a healthy leader starts after that of every other staged control plane node.
+/// A healthy etcd leader is updated only after every other control plane node on which the revision is staged.
 fn leader_is_last(
     world: &World,
     number: usize,

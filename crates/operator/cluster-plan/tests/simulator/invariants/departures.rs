@@ -96,7 +96,7 @@ fn others_are_ready(
         let ready = selected.iter().filter(is_ready).count();
         if ready < plane.size() {
             return Err(format!(
-                "{machine} leaves, and {ready} of {} others work: {selected:?}",
+                "{machine} leaves while only {ready} of the {} requested machines are Ready: {selected:?}",
                 plane.size()
             ));
         }

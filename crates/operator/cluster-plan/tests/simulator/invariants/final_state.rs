@@ -65,7 +65,8 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     }
     let control_planes = status.selected_control_plane_machines.len();
     if control_planes < cluster.shape.control_planes {
-        // The missing machines belong to another cluster, and no rollout is possible without an API.
+        // The missing control plane machines belong to another cluster. This cluster may then have no
+        // Kubernetes API, without which no rollout is possible.
         return Ok(());
     }
     members_match_selectors(world, cluster, &status, is_short)?;
@@ -155,7 +156,7 @@ fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), Stri
     });
     match left {
         Some(operation) => Err(format!(
-            "{} is left: {:?}, {:?}",
+            "MachineOperation {} is left over: {:?}, {:?}",
             operation.name_any(),
             operation.spec,
             cluster.object.status.as_ref().map(|it| &it.blockers)
@@ -164,8 +165,8 @@ fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), Stri
     }
 }
 
-/// A member that does not match its selector is reported in the status, and stays only if it is the
-/// first control plane node, has no replacement, or the cluster is missing machines.
+/// The status reports every member that does not match its selector. Such a member stays only if it is the
+/// first control plane node, if it has no replacement, or if the cluster is missing machines.
 fn members_match_selectors(
     world: &World,
     cluster: &Cluster,

@@ -57,13 +57,15 @@ fn every_node_is_current(
             return Err(format!("RollingOut is Finished, and {machine} is outdated"));
         }
         if host.was_broken_by_update {
-            return Err(format!("RollingOut is Finished, and it broke {machine}"));
+            return Err(format!(
+                "RollingOut is Finished, but the rollout broke {machine}"
+            ));
         }
     }
     Ok(())
 }
 
-/// A machine that is down, and known to be, never blocks staging.
+/// Staging never waits for a machine that the operator knows to be down.
 fn staging_waits_for_a_live_machine(
     world: &World,
     number: usize,

@@ -51,7 +51,7 @@ impl Decision {
         let cluster = &world.clusters[number];
         let reports_ready =
             |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.reports_ready);
-        // On a host that cannot be inspected, a Node is the only evidence of its member.
+        // If a host cannot be inspected, its Node is the only evidence of whether its etcd member works.
         let is_hidden = |name: &MachineName| {
             let is_blind = cluster.shape.distribution == Distribution::Unknown
                 || !world.machines.contains_key(name);
@@ -93,8 +93,8 @@ impl Decision {
     }
 }
 
-/// NICO never costs a cluster its quorum once that cluster has been reachable. Checked after each
-/// disruption before which there was a quorum.
+/// NICO never causes a cluster to lose its quorum once that cluster has been reachable. Checked after each
+/// disruption of a cluster that had a quorum.
 ///
 /// The documented exception is a restart in an etcd of one or two voters.
 pub(crate) fn of_quorum(
@@ -107,7 +107,8 @@ pub(crate) fn of_quorum(
     let cluster = &world.clusters[number];
     let voters = cluster.etcd.voters().count();
     let is_exception = disruption == Disruption::Restart && voters <= 2;
-    // Where etcd cannot be observed, a member that works is invisible without its Node and the API.
+    // If etcd cannot be observed, a working member appears to be down while its Node is not Ready or the
+    // Kubernetes API is unreachable.
     let looked_down = cluster.shape.distribution == Distribution::Unknown
         && (!decision.responded || decision.not_ready.contains(machine));
     let is_protected = cluster.has_responded() && !cluster.is_deleted() && decision.had_quorum;
@@ -135,7 +136,7 @@ pub(crate) fn of_quorum(
     ))
 }
 
-/// A control plane node that stays and has its data keeps its etcd member.
+/// NICO never removes the etcd member of a control plane node that is still selected and has its etcd data.
 pub(crate) fn of_member_removal(
     world: &World,
     number: usize,
@@ -170,7 +171,7 @@ pub(crate) fn of_reset(
 }
 
 /// Updates and reboots leave no more workers down than the budget allows. Checked after the restart of
-/// `machine`. Workers that failed by themselves count if their Nodes were not Ready.
+/// `machine`. A worker that failed by itself counts as down if its Node was not Ready when the plan was made.
 pub(crate) fn of_budget(
     world: &World,
     number: usize,

@@ -76,7 +76,7 @@ impl World {
                     host.has_bad_revision() && (worked || host.was_broken_by_update);
             }
         })?;
-        // A rollback uses the place in the budget that its update has taken.
+        // A rollback is not checked, because the failed update already counts against the worker budget.
         if RolloutAnnotations::of(configuration).failure.is_none() {
             invariants::of_budget(self, number, machine, &decision)?;
         }
@@ -111,7 +111,8 @@ impl World {
             cluster_init::join_target_in_spec(&system.spec) == Some(machine.as_str());
         let host = &self.hosts[machine];
         let fails_late = system.commit.quality == Quality::FailsAfterJoining(host.number);
-        // The guard cannot protect etcd data whose location it does not know.
+        // The guard keeps a failed system only if it finds etcd data, and it does not know where an unknown
+        // distribution stores that data. Workers and unknown distributions are therefore always rolled back.
         let may_fail_late = is_control_plane && distribution != Distribution::Unknown;
         let fails_early = system.commit.quality == Quality::DoesNotActivate(host.number)
             || (fails_late && !may_fail_late);
@@ -139,7 +140,7 @@ impl World {
             self.initialize(number, machine)?;
         } else if distribution != Distribution::Unknown {
             self.add_learner(number, machine);
-            // k3s is promoted before it starts its kubelet.
+            // k3s promotes its etcd member before it starts the kubelet, so even a bad revision adds a voter.
             let dies = distribution == Distribution::K3s && self.hosts[machine].has_bad_revision();
             if fails_late || dies {
                 self.clusters[number].etcd.promote(machine, now);
@@ -151,7 +152,7 @@ impl World {
         self.coverage.record(Situation::JoinFailedAfterPromotion);
         self.hosts.get_mut(machine).unwrap().finish_start(now);
         self.tick(number);
-        // The guard keeps a system whose host has etcd data.
+        // The guard does not roll back the failed activation, because the host now has etcd data.
         Ok(Reason::ActivationFailed)
     }
 

@@ -12,7 +12,7 @@ use crate::events::{Distribution, Event, Quality};
 use crate::host::Commit;
 use crate::invariants;
 
-/// Seconds without any action after which no timeout is left to expire.
+/// Seconds without any action after which a run counts as stuck, because every timeout has expired by then.
 const STUCK: i64 = 1000;
 
 /// Seconds after which the Node of a machine that has failed is no longer Ready.
@@ -149,8 +149,8 @@ impl World {
         }
     }
 
-    /// kubeadm does not join again with the data of a removed member. A user who takes such a
-    /// machine back into the control plane has to reinstall it.
+    /// Simulates a user who reinstalls a machine that is selected again after its etcd member was removed.
+    /// kubeadm cannot rejoin the control plane with the data of a removed member.
     fn reinstall_removed_members(&mut self) {
         let mut repaired = None;
         for (machine, host) in &mut self.hosts {
@@ -171,14 +171,14 @@ impl World {
         if let Some(number) = repaired {
             self.pass(NODE_FAILURE_DELAY);
             self.probe_machines();
-            // The rollout may have failed on that machine already.
+            // The rollout may already have failed on that machine, so push a new commit to start another rollout.
             self.commits.push(self.commits[self.clusters[number].head]);
             self.clusters[number].head = self.commits.len() - 1;
             self.log("a user reinstalls a control plane node");
         }
     }
 
-    /// Simulates a user who sets the order explicitly after NICO has refused a version change.
+    /// Simulates a user who sets the rollout order explicitly after NICO has refused a version change.
     fn follow_refusals(&mut self) {
         for number in 0..self.clusters.len() {
             let status = self.clusters[number].object.status.as_ref();

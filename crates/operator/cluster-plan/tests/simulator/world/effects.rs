@@ -163,12 +163,14 @@ impl World {
     }
 
     /// Restores the management cluster from a backup. Skipped while a cluster is still forming, because
-    /// NICO could not tell which machines have joined. If the configurations are lost, the restore also
-    /// requires a kubeconfig to recognize each cluster, and claims to recognize its machines.
+    /// NICO could not tell which machines have joined. With `with_owners` the configurations are lost, so the
+    /// restore is also skipped unless NICO can recognize each cluster by its kubeconfig and its machines by
+    /// their claims.
     fn restore(&mut self, with_owners: bool) {
         let is_known = |cluster: &Cluster| {
             let are_claimed = cluster.nodes.values().all(|node| !node.lost_its_machine);
-            // No record would remain of the control plane nodes that are being replaced.
+            // A majority of the voters must match the selector, because no record would remain of the control
+            // plane nodes that are being replaced.
             let selector = cluster.object.spec.control_plane.machine_selector.clone();
             let selector: Selector = selector.unwrap().try_into().unwrap();
             let stays = |name: &MachineName| {

@@ -20,7 +20,7 @@ const PROMOTION_COOLDOWN: i64 = 5;
 /// The longest time between two updates of the world, in seconds.
 const TICK: i64 = 5;
 
-/// Seconds after which only Leases change, unless a new event occurs.
+/// Seconds after an event at which the world has settled: until the next event, only Leases change.
 const TRANSIENT: i64 = 120;
 
 impl World {
@@ -69,7 +69,7 @@ impl World {
     pub(crate) fn accepts_member(&self, number: usize, machine: &MachineName) -> bool {
         let cluster = &self.clusters[number];
         let etcd = &cluster.etcd;
-        // Only k3s fails its activation: the others try again until they are accepted.
+        // During the cooldown, only k3s fails its activation. Other distributions retry until etcd accepts them.
         let is_settling = cluster.shape.distribution == Distribution::K3s
             && etcd.voters().count() > 1
             && etcd
@@ -134,7 +134,8 @@ impl World {
     /// Creates the Node and the etcd member of a machine, where they are missing.
     fn register(&mut self, number: usize, machine: &MachineName) {
         let cluster = &self.clusters[number];
-        // A Node that registers after its machine has become unmanaged is the user's to delete.
+        // Only managed machines register. A Node that registered later would have to be deleted by the user,
+        // so that case is not simulated.
         let claimed = self.machines.get(machine);
         let is_managed = claimed.is_some_and(|it| claimant_uid(it).is_some())
             && cluster
@@ -147,7 +148,7 @@ impl World {
         let host = &self.hosts[machine];
         let installation = host.installation;
         let is_control_plane = host.is_control_plane();
-        // kubeadm joins once. The others join again when they find that they were removed.
+        // kubeadm joins only once. Other distributions rejoin when they find that their member was removed.
         let joins = is_control_plane && distribution != Distribution::Kubeadm;
         if joins && !cluster.etcd.members.contains_key(machine) {
             if !self.accepts_member(number, machine) {
@@ -177,7 +178,7 @@ impl World {
         for (machine, node) in &mut cluster.nodes {
             let host = &self.hosts[machine];
             let system = host.system_of(number).filter(|_| host.kubelet_works(now));
-            // The password or certificate of a Node belongs to one installation.
+            // A reinstalled host cannot update its old Node, because it has lost that Node's password or certificate.
             match system.filter(|_| node.installation == host.installation) {
                 Some(system) => {
                     if now - node.renewed_at >= LEASE_INTERVAL {

@@ -15,7 +15,7 @@ use crate::invariants::{self, Disruption};
 /// Seconds after which an operation that cannot reach its host fails.
 const REACH_TIMEOUT: i64 = 60;
 
-/// Seconds after which a reboot or a restart fails once it has started.
+/// Seconds after its start at which an unfinished reboot or restart fails.
 const TIMEOUT: i64 = 900;
 
 impl World {
@@ -182,7 +182,7 @@ impl World {
         invariants::of_budget(self, number, machine, &decision)
     }
 
-    /// Removes a member through the etcd member of `host`. Returns whether it is gone.
+    /// Removes the operation's etcd member by sending a request to etcd on `host`. Returns whether the member is gone.
     fn remove_member(
         &mut self,
         operation: &MachineOperation,
