@@ -14,8 +14,8 @@ pub(crate) struct CopyError {
     pub(crate) source: io::Error,
 }
 
-/// Copies a tree using hard links, or by copying the contents if the file system does not support
-/// them. Creates `to`, which may already exist as an empty directory.
+/// Copies a directory tree by hard-linking its files. A file that cannot be hard-linked is copied
+/// instead. Creates `to`, which may already exist as an empty directory.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<(), CopyError> {
     let failed = |path: &Path| {
         let path = path.to_owned();

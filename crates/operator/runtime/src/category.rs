@@ -7,7 +7,7 @@ pub enum Category {
     Transient,
     /// A dependency is not ready. Requeued when the dependency changes, or after an interval.
     Waiting,
-    /// The user must fix the input. Retried when the input changes.
+    /// The user must fix something that they supplied, such as a spec. Retried when it changes.
     InvalidInput,
     /// A concurrent write won. Retried immediately with the current state.
     Conflict,

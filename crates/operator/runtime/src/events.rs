@@ -30,8 +30,8 @@ pub enum EventKind {
     Warning,
 }
 
-/// Publishes Events on behalf of one controller. An Event that repeats one of the last few hundred
-/// increments the count of that Event.
+/// Publishes Events on behalf of one controller. If an Event is identical to one of the last few hundred,
+/// the count of the existing Event is incremented and no new Event is created.
 #[derive(Clone)]
 pub struct Events {
     client: Client,
@@ -68,14 +68,14 @@ impl Events {
         }
     }
 
-    /// Logs an event on `object` and publishes it. A failure is logged.
+    /// Logs an Event about `object` and publishes it. A failure to publish is only logged.
     pub async fn publish(&self, object: &impl Resource<DynamicType = ()>, event: Event) {
         let reference = object.object_ref(&());
         log(&reference, &event);
         self.send(&reference, event).await;
     }
 
-    /// Publishes an Event that the caller has already logged. A failure is logged.
+    /// Publishes an Event that the caller has already logged. A failure to publish is only logged.
     pub async fn publish_logged(&self, object: &impl Resource<DynamicType = ()>, event: Event) {
         self.send(&object.object_ref(&()), event).await;
     }

@@ -384,7 +384,7 @@ impl Drop for Leadership {
     }
 }
 
-/// Maps the result of a write to `false` if it failed with a conflict.
+/// Returns `true` if a write succeeded and `false` if it failed with a conflict. Other errors are passed on.
 fn accepted(written: Result<Lease, kube::Error>) -> Result<bool, kube::Error> {
     match written {
         Ok(_) => Ok(true),

@@ -1,7 +1,7 @@
 //! The description of a metric, from which `docs/reference/metrics.md` is generated.
 //!
-//! Each crate that registers metrics has a table of these descriptions, and a test that compares it
-//! with what its registry exports.
+//! Each crate that registers metrics has a table of these descriptions, and a test that compares the
+//! table with the metrics that the crate exports.
 
 use std::collections::{BTreeMap, BTreeSet};
 

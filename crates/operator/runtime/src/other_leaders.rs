@@ -32,8 +32,8 @@ struct ObservedLease {
     is_reported: bool,
 }
 
-/// Checks for other leaders until shutdown. Each one is reported once, in the log and in an Event
-/// on this process's own Lease, `name`.
+/// Checks for other leaders until shutdown. `name` is the name of the operator's Lease. Each other leader
+/// is reported once, in the log and in an Event on this process's own Lease.
 pub async fn watch(context: Context, name: &str) {
     let Context {
         client,

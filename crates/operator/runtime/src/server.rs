@@ -42,7 +42,7 @@ pub struct ListenError {
     source: std::io::Error,
 }
 
-/// Serves `/metrics` on all addresses until `shutdown`; port 0 picks a free one.
+/// Serves `/metrics` on all addresses until `shutdown` is cancelled. If `port` is 0, a free port is chosen.
 ///
 /// Returns the address that it listens on.
 ///
@@ -59,8 +59,8 @@ pub async fn serve_metrics(
     serve(port, "metrics", router, shutdown).await
 }
 
-/// Serves `/healthz`, `/livez` and `/readyz` on all addresses until `shutdown`; port 0 picks a
-/// free one.
+/// Serves `/healthz`, `/livez` and `/readyz` on all addresses until `shutdown` is cancelled. If `port` is
+/// 0, a free port is chosen.
 ///
 /// Returns the address that it listens on.
 ///

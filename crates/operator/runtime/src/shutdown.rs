@@ -40,9 +40,9 @@ pub fn on_signal(second: SecondSignal) -> std::io::Result<CancellationToken> {
     Ok(token)
 }
 
-/// Completes if shutdown is requested before a controller's cache has synced, and never otherwise.
-/// In that case the graceful shutdown of `kube::runtime` would hang: it stops the watch and then
-/// waits for the cache.
+/// Completes only if shutdown is requested before a controller's cache has synced. Callers use this to end
+/// the controller, because the graceful shutdown of `kube::runtime` would hang at that stage: it stops the
+/// watch and then waits for a cache that can no longer sync.
 pub async fn before_sync<K>(shutdown: CancellationToken, cache: Store<K>)
 where
     K: Resource<DynamicType = ()> + Clone + 'static,

@@ -11,8 +11,8 @@ use std::fmt::Debug;
 
 /// Applies `status` to `object` with server-side apply.
 ///
-/// `manager` owns exactly the fields that `status` serializes: fields that it applied before
-/// and leaves out now are removed, fields of other managers stay.
+/// `manager` owns exactly the fields that `status` serializes. A field that `manager` applied earlier and
+/// now omits is removed. The fields of other managers are preserved.
 ///
 /// # Errors
 /// Returns API and connection errors, including 404 if the object no longer exists.

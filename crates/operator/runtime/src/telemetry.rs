@@ -42,8 +42,8 @@ pub fn start(format: LogFormat, default_filter: &str) -> Result<(), TryInitError
     }
 }
 
-/// Escapes bidirectional control characters in JSON style, because one in a name would reverse the
-/// rest of the log line. Each write must be a whole record.
+/// A writer that escapes Unicode bidirectional control characters in JSON style. Unescaped, such a
+/// character in a name would reverse the rest of the log line. Each write must be a whole log record.
 struct Escaping<W>(W);
 
 impl<W: Write> Write for Escaping<W> {

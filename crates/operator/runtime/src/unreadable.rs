@@ -71,8 +71,8 @@ impl Labels {
 /// The unreadable objects of one controller.
 #[derive(Debug)]
 pub struct Unreadable {
-    /// Field manager of the condition. It differs from the controller's own, so that the rest of
-    /// the status is preserved.
+    /// Field manager of the condition. It differs from the controller's own field manager, so that applying
+    /// the condition does not remove the status fields that the controller owns.
     manager: String,
     /// The last error reported for each object, by UID.
     reported: Mutex<HashMap<String, String>>,
@@ -91,7 +91,7 @@ impl Unreadable {
     /// has already been reported.
     ///
     /// # Errors
-    /// Fails if the condition temporarily cannot be written. The next call retries.
+    /// Fails if a temporary error prevents writing the condition. The next call retries.
     pub async fn report<K>(
         &self,
         context: &Context,
@@ -127,8 +127,8 @@ impl Unreadable {
         };
         let status = json!({"conditions": [condition]});
         match status::apply(&context.client, &self.manager, object, status).await {
-            // The object is gone, or the API server rejects status updates for such a spec, which
-            // it does with various status codes. The Event is then the only report.
+            // Either the object is gone, or the API server rejects status updates because the spec is
+            // invalid. The status code of that rejection varies. The Event is then the only report.
             Err(kube::Error::Api(response)) if !matches!(response.code, 409 | 429 | 503 | 504) => {
                 tracing::debug!(
                     code = response.code,

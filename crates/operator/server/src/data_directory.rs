@@ -23,8 +23,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const DATABASE: &str = "objects.redb";
 const CA_FILE: &str = "certificates/certificates.pem";
 
-/// Directories for the objects of a restore: while they are being written, and once they are
-/// complete.
+/// A restore writes its objects to the directory `RESTORING`, and renames that directory to `RESTORED`
+/// once all objects are written.
 const RESTORING: &str = "objects.restoring";
 const RESTORED: &str = "objects.restored";
 
@@ -100,8 +100,9 @@ impl DataDirectory {
     /// Fails if the directory cannot be written. It then contains either all old objects or all new
     /// ones.
     pub fn restore(&self, backup: &Backup) -> Result<(), Error> {
-        // `nico apiserver` locks only the database, so check that lock too. Other errors are
-        // ignored, because a restore must be able to replace a corrupt database.
+        // `nico apiserver` locks only the database and not the directory, so check the database's lock too.
+        // Other errors from opening the database are ignored, because a restore must be able to replace a
+        // corrupt one.
         if self.has_objects()
             && let Err(error @ OpenError::InUse(_)) = self.database()
         {

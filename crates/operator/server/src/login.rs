@@ -1,8 +1,8 @@
 //! Login links and sessions of the web UI.
 //!
-//! Like a bootstrap token, each is stored as a Secret in `kube-system`. The Secret is named after
-//! the hash of the token, so write access to that namespace is enough to log in, but read access is
-//! not.
+//! Like a bootstrap token, each link and session is stored as a Secret in `kube-system`. Only the hash of
+//! the token is stored, in the Secret's name. Anyone who can write Secrets in that namespace can therefore
+//! create a login, but reading the Secrets reveals no token.
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;

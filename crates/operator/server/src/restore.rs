@@ -97,9 +97,10 @@ pub async fn resume(client: &Client) -> kube::Result<bool> {
     Ok(!leases.is_empty())
 }
 
-/// Deletes the NixosConfigurations of running clusters, without touching their hosts. They pin the
-/// commit from the time of the backup, and would revert all machines to it at once. Each cluster
-/// recreates them with `spec.hold` set, so any difference is applied by a normal rollout.
+/// Deletes the NixosConfigurations of running clusters, without touching their hosts. The restored
+/// configurations pin the commit from the time of the backup, and would revert all machines to that commit
+/// at once. The cluster controller recreates them with `spec.hold` set, so that a machine that runs a
+/// different system is updated by a normal rollout.
 async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
     let clusters = Api::<KubernetesCluster>::all(client.clone())
         .list(&ListParams::default())

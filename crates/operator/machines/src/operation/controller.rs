@@ -119,7 +119,8 @@ async fn reconcile(
 impl Reconciler {
     /// Takes one step, and returns the delay before the next one.
     async fn advance(&self, namespace: &str, name: &str) -> Result<Option<Duration>, kube::Error> {
-        // Hold the host's lock until the operation's status has been updated to `Running`.
+        // Hold the host's lock until the operation's status has been updated to `Running`. From then on,
+        // that status tells other work that the host is busy.
         let Some((observed, _lock)) =
             observe(&self.context.client, &self.locks, namespace, name).await?
         else {

@@ -19,7 +19,8 @@ use serde_json::json;
 use super::plan::{Command, CommandError, INTERVAL, Step, status_after};
 use crate::nix::host;
 
-/// Timeout for a restart. On a control plane node, the unit is active only once its API is ready.
+/// Timeout for restarting Kubernetes. It is long because, on a control plane node, the systemd unit
+/// becomes active only once the node's API server is ready.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Timeout for removing an etcd member.
@@ -55,8 +56,8 @@ pub(super) async fn execute(
         Step::Run(command) => {
             let session = session.expect("a command is planned only for a reachable host");
             let result = run(session, operation, &command).await;
-            // The command takes long enough for an annotation to change, and its result must
-            // not be lost to a conflict.
+            // The operation may have changed while the command ran, for example by a new annotation. Read it
+            // again, so that a write conflict does not discard the command's result.
             let current = api.get_opt(&name).await?;
             let Some(current) = current.filter(|current| current.uid() == operation.uid()) else {
                 return Ok(None);
@@ -78,7 +79,8 @@ pub(super) async fn execute(
     }
 }
 
-/// Writes the status unless the object has changed, so that an operation whose approval was just
+/// Writes the status, and publishes an Event if the phase changes. The write fails with a conflict if
+/// the operation has changed since it was read, so that an operation whose approval was just
 /// withdrawn does not start.
 async fn report(
     context: &Context,
@@ -139,7 +141,8 @@ async fn run(
             ("remove the etcd member", script, REMOVE_TIMEOUT)
         }
     };
-    // The script ignores its argument, which only identifies it in errors and in the process list.
+    // The script ignores its argument, the operation type. The argument only identifies the script in
+    // errors and in the process list.
     let shell = format!("sh -s -- {:?}", operation.spec.type_);
     let output = session.run_as_root(&shell, script.as_bytes(), timeout);
     let output = output

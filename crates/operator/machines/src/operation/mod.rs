@@ -1,7 +1,7 @@
 //! The MachineOperation controller: reboots hosts, restarts Kubernetes and removes etcd members.
 //!
-//! It owns the status of every MachineOperation. The cluster controller decides whether a cluster
-//! can tolerate the disruption, and approves the operation.
+//! This controller owns the status of every MachineOperation. It does not decide whether a cluster can
+//! tolerate a disruption: the cluster controller does that, and then approves the operation.
 //!
 //! - `controller`: the watch and the reconciler
 //! - `observe`: reads the operation, its Machine and the state of the host

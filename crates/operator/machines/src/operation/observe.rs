@@ -54,7 +54,8 @@ pub(super) async fn observe(
 /// Returns the name of the disruptive operation that is running on `machine`, if any.
 ///
 /// # Errors
-/// Returns any API error except a missing CRD or permission, in which case no operation can run.
+/// Returns API errors. A missing CRD or RBAC permission yields `Ok(None)` instead, because no operation
+/// can run without them.
 pub(crate) async fn running_disruption(
     client: &Client,
     machine: &Machine,

@@ -15,8 +15,8 @@ use nico_etcd::MemberId;
 /// A running operation fails after this time.
 const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// An operation whose machine is missing or unreachable fails at this age, so that it does not
-/// take the host down by surprise much later.
+/// An operation fails if its Machine is missing or unreachable this long after the operation was
+/// created. Otherwise, it could take the host down by surprise much later.
 const REACH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for which "unhealthy cluster" errors are retried. etcd rejects membership changes for
@@ -62,7 +62,7 @@ pub(super) struct Host {
 /// The result of planning before the host is contacted.
 #[derive(Debug)]
 pub(super) enum Plan<'a> {
-    /// The step follows from the objects alone.
+    /// The step can be decided from the operation and its Machine alone.
     Step(Step),
     /// The step depends on the host: see [`plan_for_host`].
     InspectHost(&'a Machine),
@@ -257,8 +257,9 @@ fn in_maintenance(machine: &Machine) -> String {
     format!("Machine {} is in maintenance", machine.name_any())
 }
 
-/// Returns the status of an operation whose host is unreachable. Only a disruption that has started
-/// gets the full timeout; a member removal is better retried on another control plane node.
+/// Returns the status of an operation whose host is unreachable. A reboot or restart that has already
+/// started waits for the full `TIMEOUT`. Any other operation fails after `REACH_TIMEOUT`, even a running
+/// etcd member removal, because it is better to retry the removal on another control plane node.
 fn unreachable(
     operation: &MachineOperation,
     cause: &str,
@@ -272,7 +273,8 @@ fn unreachable(
     waiting(operation, cause, now)
 }
 
-/// Returns the status of an operation that keeps its phase, or fails it after the timeout.
+/// Returns a status with the current phase and a new message, or a failed status if the operation has
+/// been running for `TIMEOUT`.
 fn waiting(operation: &MachineOperation, message: &str, now: Timestamp) -> MachineOperationStatus {
     if running_for(operation, now) >= TIMEOUT {
         let minutes = TIMEOUT.as_secs() / 60;

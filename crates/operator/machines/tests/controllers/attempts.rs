@@ -1,5 +1,5 @@
-//! Tests attempts against a sandbox host: Linux namespaces with their own address, `sshd` and
-//! `/nix`. The tests use the real `git`, `nix` and SSH.
+//! Tests attempts to apply a NixosConfiguration to a sandbox host. Such a host is a set of Linux
+//! namespaces with its own address, `sshd` and `/nix`. The tests use the real `git`, `nix` and SSH.
 
 use nico_api::condition;
 use nico_api::nixos_configuration::Step;
@@ -11,7 +11,7 @@ use crate::support::{eventually, message, wait_until_deleted};
 
 const TOKEN: &str = "k3s-token-0123456789";
 
-/// The additional file `token`, from the Secret `join`.
+/// Returns spec fields that add the file `token`, whose content comes from the Secret `join`.
 fn token() -> serde_json::Value {
     json!({"additionalFiles": [{
         "path": "token", "valueType": "SecretRef",

@@ -158,7 +158,7 @@ impl Environment {
             .expect("a valid Machine");
     }
 
-    /// Creates an object of kind Machine with anything in its spec.
+    /// Creates a Machine whose spec is arbitrary JSON, which may be invalid.
     pub(crate) async fn create_raw(&self, name: &str, spec: Value) {
         let resource = ApiResource::erase::<Machine>(&());
         let machine = DynamicObject::new(name, &resource).data(json!({"spec": spec}));
@@ -227,7 +227,7 @@ impl Environment {
         self.wait_for_metrics(|text| text.contains(line)).await;
     }
 
-    /// Polls the metrics until they match, because they cannot be watched.
+    /// Polls the metrics until their text satisfies `expected`. Unlike objects, metrics cannot be watched.
     pub(crate) async fn wait_for_metrics(&self, expected: impl Fn(&str) -> bool) {
         let read = || {
             let mut text = String::new();

@@ -11,7 +11,7 @@ use crate::support::lab::Lab;
 
 const TOKEN: &str = "k3s-token-0123456789";
 
-/// Returns the spec of the output `web` with its additional file.
+/// Returns the spec fields of the configuration `web`: `hold`, and the additional file `token`.
 fn web(hold: bool) -> Value {
     json!({"hold": hold, "additionalFiles": [{
         "path": "token", "valueType": "SecretRef",

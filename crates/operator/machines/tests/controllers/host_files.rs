@@ -1,4 +1,5 @@
-//! Tests the delivery of host files, which must stay out of the Nix store.
+//! Tests host files: additional files with `deliver: Host`, which are copied directly to the host and
+//! must stay out of the Nix store.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -15,8 +16,9 @@ use crate::support::{eventually, message, wait_until_deleted};
 
 const TOKEN: &str = "host-token-0123456789";
 
-/// A fake `switch-to-configuration` that logs the content of `/var/lib/nio/files/deep/token`. It
-/// fails a unit if the token is `bad`, and waits if it is `slow`.
+/// A fake `switch-to-configuration` that logs the content of `/var/lib/nio/files/deep/token`. If the
+/// token is `bad`, the script makes a systemd unit fail. If the token is `slow`, the script waits while
+/// `/var/hold` exists.
 const SWITCH: &str = r#"#!/bin/sh
 system=$(readlink -f "$0")
 system=${system%/bin/switch-to-configuration}
@@ -55,7 +57,7 @@ fn holders(directory: &Path) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_file_precedes_activation_follows_its_secret_and_is_removed_with_the_object() {
+async fn a_host_file_is_written_before_activation_then_updated_and_finally_removed() {
     let Some(lab) = Lab::start().await else {
         return;
     };
@@ -207,7 +209,7 @@ async fn a_failed_activation_restores_the_previous_files() {
     assert_eq!(attempt.unwrap().outcome, Some(Outcome::RolledBack));
     let text = message(&failed, READY);
     assert!(text.contains("the token is refused"), "{text}");
-    // The old system was reactivated with the old files, and the new set was removed.
+    // The old system was reactivated with the old files, and the new files were removed.
     assert_eq!(lab.on_host("tail -n 1 /var/log/switches"), "test first");
     lab.until("[ ! -e /var/lib/nio/activation ]");
     assert_eq!(lab.on_host(SHOWN), "first\n1");
@@ -246,8 +248,8 @@ async fn an_unconfirmed_activation_restores_the_previous_files_without_the_opera
     assert_eq!(lab.on_host(SHOWN), "slow\n1");
 }
 
-/// A `chown` wrapper that pauses when the owners of the active files are set, which happens after
-/// the activation was confirmed.
+/// A `chown` wrapper that pauses the step that sets the owners of the active host files. That step runs
+/// after the activation has been confirmed.
 const CHOWN: &str = r#"#!/bin/sh
 case $2 in
 /var/lib/nio/files/*)

@@ -228,7 +228,7 @@ async fn a_configuration_that_lost_its_status_reinstalls_the_machine_only_on_req
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installation_marker_file_blocks_reinstalling_and_the_refusal_names_its_owner() {
+async fn an_installation_record_blocks_reinstalling_and_the_refusal_says_who_installed() {
     let Some(lab) = Lab::start().await else {
         return;
     };

@@ -1,5 +1,5 @@
-//! Tests a complete apply against real SSH servers with common settings for authentication methods
-//! and connection limits.
+//! Tests applying a configuration through real SSH servers that use common authentication methods and
+//! connection limits.
 
 use std::process::Command;
 
@@ -98,7 +98,7 @@ async fn keyboard_interactive_authentication_is_supported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_connection_at_a_time_and_one_session_in_each_are_enough() {
+async fn a_host_that_allows_one_connection_and_one_session_at_a_time_can_be_configured() {
     let Some(lab) = start("MaxStartups 1\nMaxSessions 1").await else {
         return;
     };
@@ -114,7 +114,7 @@ async fn one_connection_at_a_time_and_one_session_in_each_are_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn common_key_types_are_accepted_and_a_passphrase_is_explained() {
+async fn common_key_types_are_accepted_and_a_key_with_a_passphrase_is_rejected_with_a_hint() {
     let Some(lab) = start("").await else {
         return;
     };

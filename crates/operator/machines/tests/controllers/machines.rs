@@ -333,7 +333,7 @@ async fn a_changed_host_key_is_refused_until_the_user_names_the_new_one() {
 }
 
 #[tokio::test]
-async fn host_keys_of_the_spec_are_trusted_and_no_others() {
+async fn only_the_host_keys_listed_in_the_spec_are_trusted() {
     let environment = Environment::start().await;
     let server = start(host()).await;
     environment.create_key("ssh", &key(USER)).await;

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use crate::environment::{Environment, HasReason, with_timeout};
 use crate::machines::at;
 
-/// A fake host that responds to commands from this state, without running them.
+/// The state of a fake host. The host derives its replies from this state and never runs a command.
 #[derive(Default)]
 struct Host {
     boot: u32,
@@ -133,7 +133,7 @@ async fn a_reboot_survives_a_restart_of_the_operator_and_is_not_repeated() {
     assert_eq!(running.phase(), Running);
     assert_eq!(running.status.unwrap().boot_id.unwrap(), "boot-0");
 
-    // The first command got lost, so the next operator sends it again.
+    // The boot ID is unchanged, as if the command had been lost, so the next operator sends it again.
     let sent = lab.host().reboots.len();
     lab.environment.start_operator();
     lab.until_reboots(sent + 1).await;
@@ -205,7 +205,7 @@ async fn the_removal_of_a_member_is_retried_only_while_etcd_is_unhealthy() {
 }
 
 #[tokio::test]
-async fn the_other_controllers_run_until_the_crd_is_installed() {
+async fn a_missing_operation_crd_does_not_block_other_controllers_and_can_be_installed_later() {
     let mut lab = Lab::start().await;
     lab.environment.stop_operator().await;
     let definitions: Api<CustomResourceDefinition> = Api::all(lab.environment.client.clone());

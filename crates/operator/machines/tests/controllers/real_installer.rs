@@ -1,7 +1,7 @@
 //! Tests a full installation with the real `nixos-anywhere`, if it is in `PATH`, on a host that
-//! identifies as an installer. The parts that a sandbox host lacks are simulated: the flake's disko
-//! script mounts a directory, `nixos-install` creates no boot entry, and the test itself boots the
-//! host from the new disk.
+//! identifies itself as the NixOS installer. The parts that a sandbox host lacks are simulated: the
+//! flake's disko script mounts a directory, `nixos-install` creates no boot entry, and the test itself
+//! boots the host from the new disk.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,7 @@ fn is_skipped() -> bool {
     !can_run
 }
 
-/// Makes a host identify as an installer and use `authorized_keys` in root's home directory.
+/// Makes a host identify itself as the NixOS installer and use `authorized_keys` in root's home directory.
 fn become_installer(disk: &Path) {
     let edit = |path: &str, change: &dyn Fn(String) -> String| {
         let path = disk.join(path);
@@ -118,8 +118,8 @@ fn boot_from_new_disk(lab: &mut Lab, change: impl FnOnce(&Path)) {
     let text = std::fs::read_to_string(&release).unwrap();
     std::fs::write(&release, text.replace("VARIANT_ID=\"installer\"\n", "")).unwrap();
     change(&disk);
-    // `nixos-anywhere` polls every second until its own key is rejected, and could miss a fast
-    // reboot.
+    // `nixos-anywhere` detects the reboot by logging in every second until a login fails, so it could miss
+    // a fast reboot. Removing its key makes the next login fail.
     authorize_operator(&disk);
     host.power_on().unwrap();
 }
@@ -132,8 +132,8 @@ fn operator(lab: &Lab, installer: &Path) -> Operator {
     })
 }
 
-/// Requests an installation once the machine is reachable. Returns the Machine as it was before,
-/// and the commit.
+/// Requests an installation once the machine is reachable. Returns the Machine as it was before the
+/// installation, and the commit to install.
 async fn request_installation(lab: &Lab) -> (Machine, String) {
     let cluster = &lab.cluster;
     cluster.repository.write("hosts/flake.nix", FLAKE);
@@ -145,8 +145,8 @@ async fn request_installation(lab: &Lab) -> (Machine, String) {
     (machine, commit)
 }
 
-/// Installs the machine, applies `change` to the new disk and boots it. Returns the Machine as it
-/// was before.
+/// Installs the machine, applies `change` to the new disk and boots from that disk. Returns the Machine
+/// as it was before the installation.
 async fn install(lab: &mut Lab, change: impl FnOnce(&Path)) -> Machine {
     let (machine, commit) = request_installation(lab).await;
     let asked = lab.sandbox.hosts()[0].disk().join("var/reboot");
@@ -207,7 +207,7 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_system_with_a_new_host_key_is_recognized_by_its_marker() {
+async fn a_system_with_a_new_host_key_is_recognized_by_its_installation_record() {
     if is_skipped() {
         return;
     }

@@ -92,7 +92,7 @@ async fn defect_02_the_commit_that_was_looked_up_is_the_one_that_runs() {
     assert_eq!(lab.activations(), ["released"]);
 }
 
-// 3. `SecretRef` uses "the first key" of the Secret.
+// 3. A `SecretRef` without a key uses whichever key of the Secret comes first.
 
 #[tokio::test]
 async fn defect_03_an_ambiguous_secret_key_is_an_error() {
@@ -308,7 +308,7 @@ async fn defect_07_credentials_are_not_exposed_during_a_slow_fetch() {
     assert_eq!(places_with(&needles, cluster.base_path()), nowhere);
 }
 
-// 8. Host keys: "trust on first use" never stores the key.
+// 8. Host keys are meant to be trusted on first use, but the first key is never stored.
 
 #[tokio::test]
 async fn defect_08_a_changed_host_key_is_refused_after_an_operator_restart() {
@@ -438,7 +438,7 @@ async fn defect_11_a_second_configuration_does_not_get_the_machine_of_the_first(
     let refused = cluster.wait_for_reason("second", "MachineInUse").await;
     assert!(message(&refused, READY).contains("NixosConfiguration first"));
     assert_eq!(refused.status.unwrap().last_attempt, None);
-    // Requesting a retry does not change the holder of the Machine.
+    // Requesting a retry does not change which configuration owns the Machine.
     let annotation = "nio.homystack.com/reconcile-at";
     cluster.annotate("second", annotation, "now").await;
     cluster.annotate("first", annotation, "now").await;

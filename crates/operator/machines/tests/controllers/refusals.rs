@@ -83,7 +83,7 @@ async fn a_missing_repository_is_retried_until_it_exists() {
 }
 
 #[tokio::test]
-async fn a_second_configuration_reports_the_holder_of_the_machine() {
+async fn a_second_configuration_reports_which_configuration_owns_the_machine() {
     if git_is_missing() {
         return;
     }

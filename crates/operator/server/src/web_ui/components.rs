@@ -89,7 +89,7 @@ pub(super) fn link(kinds: &str, namespace: &str, name: &str) -> Markup {
     }
 }
 
-/// Renders a state as a word. Color only reinforces it.
+/// Renders a state as a colored word. The word alone conveys the state; the color only reinforces it.
 pub(super) fn state(tone: Tone, word: &str) -> Markup {
     let class = match tone {
         Tone::Good => Some("good"),

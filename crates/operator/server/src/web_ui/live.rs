@@ -25,8 +25,8 @@ use super::state::{Cache, WebUi};
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The start of a table row, at which a view's HTML is split into pieces. Text in a view cannot
-/// contain it, because `<` is escaped.
+/// The tag that starts a table row. A view's HTML is split into pieces at this tag. Text in a view cannot
+/// contain the tag, because `<` is escaped.
 const ROW: &str = "<tr";
 
 #[derive(Deserialize)]

@@ -1,6 +1,6 @@
 //! The web UI: server-rendered HTML, with a small script for live updates.
 //!
-//! - [`state`]: watches; [`session`]: authentication and CSRF protection
+//! - [`state`]: the cache of watched objects; [`session`]: authentication and CSRF protection
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`components`]
 //! - [`live`]: server-sent events; [`actions`]: form handlers; [`error`]: error pages
 

@@ -88,8 +88,8 @@ impl WebUi {
             .unwrap_or_default()
     }
 
-    /// Waits until the watches reflect a write. Without JavaScript, a stale page would not be
-    /// updated later.
+    /// Waits until the watches reflect a write, so that the next page shows the change. A browser without
+    /// JavaScript gets no live updates, and would keep showing the stale page.
     pub(super) async fn catch_up(&self, is_current: impl Fn(&Snapshot) -> bool) {
         let mut cache = self.cache.clone();
         let current = cache.wait_for(|cache| cache.snapshot.as_ref().is_some_and(&is_current));
@@ -111,8 +111,8 @@ impl WebUi {
     }
 }
 
-/// Whether the cache has an object at the written version or a newer one. This relies on the NICO
-/// server's resource versions being increasing integers.
+/// Whether the cache has the object `written` at the same resource version or a newer one. This relies on
+/// the NICO server's resource versions being increasing integers.
 pub(super) fn is_cached<K: ResourceExt>(known: &Known<K>, written: &K) -> bool {
     let version = |object: &K| object.resource_version()?.parse::<u64>().ok();
     let cache = known.get(

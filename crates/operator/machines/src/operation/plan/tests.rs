@@ -97,7 +97,8 @@ fn summary(status: MachineOperationStatus) -> String {
     format!("{:?}: {}", status.phase.unwrap(), status.message.unwrap())
 }
 
-/// Each row has the type, the facts, the time in seconds, and the start of the expected step.
+/// Checks the planned step for each row. A row has the operation type, the keywords for `Case::new`, the
+/// current time in seconds, and a prefix of the expected step's description.
 fn check(table: &[(OperationType, &str, i64, &str)]) {
     for (type_, facts, now, expected) in table {
         let step = match Case::new(*type_, facts).step(at(*now)) {
@@ -127,7 +128,7 @@ fn a_disruption_starts_only_when_nothing_blocks_it() {
 
 #[test]
 #[rustfmt::skip]
-fn the_removal_of_a_member_needs_no_approval_and_no_idle_host() {
+fn an_etcd_member_removal_does_not_wait_for_approval_or_an_idle_host() {
     check(&[
         (RemoveEtcdMember, "cluster guard", 0, "Running: Removing the etcd member a1"),
         (RemoveEtcdMember, "running guard rebooted", 1, "Run(RemoveEtcdMember("),
@@ -150,7 +151,7 @@ fn an_operation_that_cannot_reach_its_host_fails_after_a_minute() {
 
 #[test]
 #[rustfmt::skip]
-fn a_reboot_is_repeated_only_for_the_boot_at_which_it_started() {
+fn a_reboot_is_retried_only_while_the_boot_id_is_unchanged() {
     let started = Case::new(Reboot, "").step(at(5));
     let Step::Report(status) = started else { panic!("{started:?}") };
     assert_eq!(status.boot_id.as_deref(), Some("first"));

@@ -81,8 +81,8 @@ impl Cluster {
         std::fs::write(
             home.join("nix.conf"),
             format!(
-                // Use a private store, so that the system's store is untouched. Nix builds in such
-                // a store only with the sandbox, which needs access to a shell.
+                // Use a private Nix store, so that the system's store is untouched. Nix can build in such
+                // a store only with its build sandbox enabled, so `sandbox-paths` must provide a shell.
                 "store = local?root={}\nsandbox-paths = /bin /usr /lib /lib64\n\
                  build-users-group =\nsubstitute = false\n",
                 store.display()
@@ -210,7 +210,8 @@ impl Cluster {
         .await;
     }
 
-    /// Applies a configuration of the output `web` for `machine`. `change` overrides spec fields.
+    /// Applies a NixosConfiguration that deploys the flake output `web` to `machine`. `change` overrides
+    /// spec fields.
     pub async fn configuration(&self, name: &str, machine: &str, change: Value) {
         let mut spec = json!({
             "gitRepo": self.repository.url(),
@@ -429,7 +430,8 @@ impl Repository {
     }
 }
 
-/// Polls a condition outside the cluster, and returns whether it became true before the timeout.
+/// Polls `holds`, a check of state outside the Kubernetes API. Returns whether the check became true
+/// before the timeout.
 pub async fn eventually_true(holds: impl Fn() -> bool) -> bool {
     let check = async || if holds() { Ok(()) } else { Err(()) };
     nico_testbed::within(TIMEOUT, check).await.is_ok()

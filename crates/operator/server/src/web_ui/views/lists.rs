@@ -150,7 +150,8 @@ fn rows(machines: &[&Entry]) -> Markup {
     table(&["Name", "State", "Cluster", "Hardware", "Message"], &rows)
 }
 
-/// Renders a machine's messages, abridged if the list has many `machines`.
+/// Renders a machine's messages. `machines` is the number of machines in the list; in a long list, the
+/// messages are abridged.
 pub(super) fn reasons(reasons: &[String], machines: usize) -> Markup {
     html! {
         @if machines <= MAX_SECTION_ROWS { @for reason in reasons { (message(reason)) } }
