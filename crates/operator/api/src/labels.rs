@@ -37,8 +37,8 @@ pub const JOIN_TARGET: &str = "nico.homystack.com/join-target";
 /// cluster controller sets it. A user can set it to skip the disruption check.
 pub const APPROVED: &str = "nico.homystack.com/approved";
 
-/// Annotation on a MachineOperation: its UID when the operator first saw it. An operation that is
-/// restored from a backup has a different UID, and is not run.
+/// Annotation on a MachineOperation: the UID that the operation had when the operator first saw it.
+/// An operation that is restored from a backup gets a new UID that no longer matches, and is not run.
 pub const ORIGINAL_UID: &str = "nio.homystack.com/original-uid";
 
 /// Annotation on a Node of a workload cluster: the time at which NICO started to drain it (RFC
@@ -63,7 +63,8 @@ pub const COPY_OF: &str = "nico.homystack.com/copy-of";
 /// will uncordon it.
 pub const CORDONED: &str = "nico.homystack.com/cordoned";
 
-/// Annotation on a Machine: the fingerprint of the changed host key that the user trusts.
+/// Annotation on a Machine whose SSH host key has changed: the fingerprint of the new key. A user
+/// sets it to replace the pinned key with the new one.
 pub const RESET_HOST_KEY: &str = "nio.homystack.com/reset-host-key";
 
 /// Annotation that triggers an immediate reconcile and resets the backoff whenever its value

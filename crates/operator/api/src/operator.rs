@@ -25,13 +25,13 @@ pub enum Absence {
     NeverStarted,
     /// The Lease was last renewed at this time.
     Since(Timestamp),
-    /// The operator is paused because a backup, taken at this time, was restored and `nico server
-    /// resume` has not been run yet.
+    /// The operator is paused after a restore, because `nico server resume` has not been run yet.
+    /// The value is the time at which the backup was taken.
     Held(String),
 }
 
-/// Determines from the Leases named [`LEASE`] in all namespaces why no operator is active. Returns
-/// `None` if one is.
+/// Determines why no operator is active, or returns `None` if an operator is active. `leases` are
+/// the Leases named [`LEASE`] from all namespaces.
 pub fn absence<'a>(leases: impl IntoIterator<Item = &'a Lease>, now: Timestamp) -> Option<Absence> {
     let (mut paused, mut last) = (None, None);
     for lease in leases {

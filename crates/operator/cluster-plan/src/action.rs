@@ -55,8 +55,8 @@ pub enum Action {
         /// Name of the copy.
         copy: String,
     },
-    /// Copies the keys that machines use from a Secret into an immutable Secret, provided that they
-    /// still match the hash in the copy's name.
+    /// Creates an immutable copy of a Secret, with only the keys that machines use. The copy is
+    /// created only if the content of those keys still matches the hash in the copy's name.
     CopySecret {
         /// Name of the Secret.
         secret: String,
@@ -89,7 +89,8 @@ pub enum Action {
         /// The failure to record.
         failure: Failure,
     },
-    /// Copies the cluster's `reconcile-at` annotation to a machine's stalled first configuration.
+    /// Retries a machine's first NixosConfiguration after it has stalled, by copying the cluster's
+    /// `reconcile-at` annotation to it.
     RetryConfiguration {
         /// The machine.
         machine: MachineName,
@@ -279,7 +280,7 @@ impl Action {
             Self::Release { machine, .. } => step(
                 Some(machine),
                 format!("release Machine {machine}"),
-                "the cluster no longer uses it, and it has no configuration of the cluster"
+                "the cluster no longer uses it and has no NixosConfiguration for it"
                     .to_owned(),
             ),
             Self::CreateJoinToken => step(
@@ -341,7 +342,7 @@ impl Action {
             Self::DeleteNodePassword { machine, name, .. } => step(
                 Some(machine),
                 format!("delete Secret kube-system/{name} in the workload cluster"),
-                format!("{machine} joins with a new node password"),
+                format!("{machine} will join with a new node password"),
             ),
             Self::RemoveEtcdMember { operation, member } => {
                 let host = &operation.spec.machine_ref.name;
@@ -497,7 +498,8 @@ impl Action {
 }
 
 impl Description {
-    /// Describes an action on a configuration. `words` receives the machine and the short revision.
+    /// Describes an action on a configuration. `words` receives the machine's name and the short
+    /// revision, and returns the texts for `what` and `why`.
     fn of(
         configuration: &NixosConfiguration,
         words: impl FnOnce(&str, &str) -> (String, String),

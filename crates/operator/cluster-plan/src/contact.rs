@@ -23,8 +23,8 @@ pub struct Contact {
 }
 
 impl Contact {
-    /// The history before this process has made a request. If the last status reported the cluster's
-    /// state as unknown, the first response counts as a recovery from a long outage.
+    /// Creates the empty history of a newly started operator. If the last status reported the cluster's
+    /// state as unknown (`was_uncertain`), the first response counts as a recovery from a long outage.
     pub fn new(was_uncertain: bool) -> Self {
         Self {
             was_uncertain,
@@ -82,7 +82,7 @@ mod tests {
         assert_eq!(
             after_outage.responded(at(20)),
             Some(at(20)),
-            "however short"
+            "even a short outage ends in a recovery"
         );
         assert_eq!(Contact::new(false).responded(at(10)), None);
     }

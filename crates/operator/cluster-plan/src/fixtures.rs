@@ -96,7 +96,7 @@ fn kubeconfig_text(ca: &str, key: &str) -> String {
     )
 }
 
-/// A plane that lists its machines by name.
+/// A `controlPlane` or `dataPlane` spec that lists its machines by name.
 pub fn named(machines: &[&str]) -> Plane {
     Plane {
         machines: Some(machines.iter().map(|name| (*name).to_owned()).collect()),
@@ -104,7 +104,7 @@ pub fn named(machines: &[&str]) -> Plane {
     }
 }
 
-/// A plane of `count` machines with the label `role`.
+/// A `controlPlane` or `dataPlane` spec that selects `count` machines by their `role` label.
 pub fn by_label(role: &str, count: i32) -> Plane {
     Plane {
         machine_selector: Some(LabelSelector {
@@ -223,7 +223,7 @@ impl World {
         .map(|it| Node {
             name: it.spec.machine_ref.name.clone(),
             ready: true,
-            // Renewed whenever the operator has written the configuration.
+            // Simulates the kubelet: the Lease is renewed whenever the operator writes the configuration.
             lease: it.metadata.generation.map(at),
             ..Node::default()
         })

@@ -27,7 +27,8 @@ pub struct Observed {
     /// The KubernetesCluster, as stored in the management cluster.
     pub cluster: KubernetesCluster,
     /// All Machines of the namespace. Those that the cluster has claimed are up to date. The others
-    /// may be slightly stale, so one that looks free is only claimed once the write has succeeded.
+    /// may be slightly stale, so a Machine that appears to be free counts as claimed only after the
+    /// API server has accepted the write of the claim.
     pub machines: BTreeMap<MachineName, Arc<Machine>>,
     /// The Machines that exist but cannot be deserialized, each with its error.
     pub unreadable_machines: BTreeMap<String, String>,
@@ -175,7 +176,7 @@ pub enum Workload {
         since: Timestamp,
         /// The Nodes in the last response, if this process has ever received one.
         last_nodes: Option<Vec<Node>>,
-        /// Whether a server responded, but the credentials or its certificate were rejected.
+        /// Whether a server responded, but rejected the credentials or presented an untrusted certificate.
         is_rejected: bool,
         /// The error message.
         message: String,
@@ -385,7 +386,7 @@ impl Observed {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
     }
 
-    /// Whether machines already have a join token, in which case no new one may be generated.
+    /// Whether machines may already use a join token, in which case a new token must not be generated.
     pub fn has_token_on_machines(&self) -> bool {
         !self.configurations.is_empty() || self.has_responded()
     }

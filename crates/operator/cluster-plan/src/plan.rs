@@ -5,13 +5,14 @@
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
 //! - [`cluster_init`]: the init node, and the join targets of the other machines
-//! - [`topology`]: the file `cluster.nix`
+//! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
 //! - [`configuration`]: the NixosConfiguration of each machine
-//! - [`readiness`]: the state of each machine; [`identity`]: finds its Node; [`host`]: its host's state
-//! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: its version
+//! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
+//!   [`host`]: the state of a machine's host
+//! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
-//! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store its progress;
-//!   [`attempt`]: the hash that identifies it
+//! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
+//!   progress; [`attempt`]: the hash that identifies a rollout
 //! - [`deletion`]: the deletion of a cluster
 //! - [`actions`]: the ordered actions
 //! - [`history`]: the last rollout; [`status`]: the new status
@@ -76,7 +77,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Whether an action changes an inspected host or etcd, or records the health of such a host.
+    /// Whether an action changes etcd or an inspected host (normally a control plane node), or records
+    /// the health of such a host. The controller executes such a plan only with fresh inspections.
     pub fn changes_control_plane(&self, observed: &Observed) -> bool {
         let is_inspected = |name: &str| observed.inspections.keys().any(|it| it.as_str() == name);
         self.actions.iter().any(|action| match action {
@@ -258,7 +260,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     }
 }
 
-/// The topology for `cluster.nix`.
+/// The cluster's name, endpoint and members, from which `cluster.nix` is generated.
 fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
     let members = |plane: &[MachineName]| {
         plane

@@ -1,5 +1,6 @@
-//! Checks the import graph of the workspace: the operator does not depend on the side tools, and no
-//! import cycle includes a module directory.
+//! Checks the import graph of the workspace: the operator does not depend on the crates under
+//! `gitops`, `talos` and `tools` (the side tools), and no module that has its own directory is part
+//! of an import cycle.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -55,7 +56,8 @@ fn the_operator_does_not_depend_on_the_side_tools() {
     }
 }
 
-/// Also writes `target/tmp/imports.dot`, for the picture in docs/develop/architecture.md.
+/// Besides checking for cycles, this test writes the import graph to `target/tmp/imports.dot`, for
+/// the diagram in docs/develop/architecture.md.
 #[test]
 fn no_import_cycle_includes_a_module_directory() {
     let mut cycles = Vec::new();

@@ -67,7 +67,7 @@ fn modules_import_only_from_lower_layers() {
 }
 
 #[test]
-fn an_import_from_above_is_found_however_it_is_written() {
+fn an_import_from_a_higher_layer_is_detected_in_any_syntax() {
     for (path, text, expected) in [
         ("load/mod.rs", "use crate::rules::Rule;", Some("rules")),
         ("load/mod.rs", "use super::rules::Rule;", Some("rules")),
@@ -104,7 +104,8 @@ fn an_import_from_above_is_found_however_it_is_written() {
     }
 }
 
-/// Describes each import of a file from its own layer or a higher one. `path` is relative to `src`.
+/// Returns a message for each module that a file imports from although that module is in the same
+/// layer or a higher one. `path` is relative to `src`.
 fn upward_imports(layers: &Layers, path: &Path, text: &str) -> Vec<String> {
     let (own, imported) = imports(path, text);
     assert!(layer(layers, &own) < layers.len(), "`{own}` has no layer");

@@ -30,7 +30,7 @@ fn documented(page: &str) -> Vec<(&str, &str)> {
     pairs
 }
 
-/// Lists the reasons that the page omits, repeats or invents.
+/// Lists the reasons that the page omits or repeats, and those that it documents but that do not exist.
 fn problems(page: &str) -> Vec<String> {
     let all = nico_api::reason::all().into_iter();
     let known = BTreeSet::from_iter(all.map(|(kind, reason, _)| (kind, reason)));

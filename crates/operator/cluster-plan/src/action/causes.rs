@@ -42,7 +42,7 @@ pub enum Need {
 pub enum Cause {
     /// The published kubeconfig has a problem.
     Need(Need),
-    /// The kubeconfig file on the source machine has changed.
+    /// The kubeconfig file has changed on the source machine, from which the published one was read.
     Changed,
     /// The source machine is unknown, or is no longer a control plane node of the cluster.
     MachineLeft,

@@ -1,7 +1,7 @@
 //! Parses, validates and rewrites kubeconfigs.
 //!
-//! A kubeconfig from a machine is untrusted, so only known fields are copied. Otherwise it could name
-//! an exec plugin that runs on the host of whoever uses the kubeconfig.
+//! A kubeconfig from a machine is untrusted, so only known fields are copied. A verbatim copy could
+//! name an exec plugin, which would run on the host of whoever uses the kubeconfig.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -137,7 +137,8 @@ impl Contents {
         &self.ca
     }
 
-    /// The validity period of the client certificate; `None` without one, as with a token.
+    /// The validity period of the client certificate; `None` if there is no client certificate, for
+    /// example because the kubeconfig uses a token.
     pub fn validity(&self) -> Option<Validity> {
         self.validity
     }
@@ -380,7 +381,8 @@ fn is_routable(host: &str) -> bool {
     }
 }
 
-/// The location of a syntax error. The lines that the parser quotes are omitted: they may contain a key.
+/// Describes a syntax error by its location only. The parser's own message quotes lines of the file,
+/// which may contain a private key.
 fn syntax(error: &serde_saphyr::Error) -> String {
     error.location().map_or_else(
         || "unexpected document structure".to_owned(),

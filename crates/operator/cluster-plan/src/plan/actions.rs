@@ -66,8 +66,8 @@ pub(super) fn of(
     actions
 }
 
-/// Whether a machine has run a configuration that was restored without its status. The backup may
-/// have been taken while the cluster was still being created.
+/// Whether a machine has run a configuration that was restored without its status. This is not a
+/// given, because the backup may have been taken while the cluster was still being created.
 fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
     let observed = inventory.observed;
     let Some(configuration) = observed.configurations.get(configuration) else {
@@ -76,7 +76,8 @@ fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
     let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
     match (&observed.workload, machine) {
         (Workload::Reachable(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
-        // Before the API server was first reachable, a staged configuration was waiting to join.
+        // The API server has never been reachable, so a machine with a staged configuration is still
+        // waiting to join and has not run that configuration.
         (Workload::NotQueried, _) => !configuration.spec.hold,
         _ => true,
     }
@@ -174,7 +175,8 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
         .collect()
 }
 
-/// The action for one move; `None` while the machine's desired configuration is unknown.
+/// Converts one step of the rollout into an action; `None` while the machine's desired configuration
+/// is unknown.
 fn change(
     inventory: &Inventory<'_>,
     assessment: &Assessment,
@@ -193,7 +195,8 @@ fn change(
         }
         Some(Box::new(configuration))
     };
-    // A spec other than the desired one has its own join target.
+    // Builds the configuration with a spec other than the desired one, such as the previous spec. The
+    // join target annotation is taken from that spec, because its target may differ from the desired one.
     let with_spec = |spec: NixosConfigurationSpec, annotations: &RolloutAnnotations| {
         let mut configuration = desired(false, annotations)?;
         let stored = configuration.annotations_mut();
@@ -216,7 +219,7 @@ fn change(
         Move::StageJoin => match existing {
             None => desired(true, &RolloutAnnotations::default()).map(Action::CreateConfiguration),
             Some(_) => {
-                // The machine may already have tried to join.
+                // The machine may already have tried to join, so it is marked as being changed.
                 let annotations = RolloutAnnotations {
                     changing_since: Some(now),
                     ..RolloutAnnotations::default()
@@ -228,7 +231,8 @@ fn change(
             desired(false, &RolloutAnnotations::default()).map(Action::UpdateConfiguration)
         }
         Move::UpdateJoinTarget => desired(false, &annotations).map(Action::UpdateJoinTarget),
-        // The machine may have applied the earlier spec since the snapshot was taken.
+        // The machine may have applied the earlier spec since the snapshot was taken, so it is marked
+        // as being changed.
         Move::ReplaceFirstRevision => {
             let annotations = RolloutAnnotations {
                 changing_since: Some(now),
@@ -361,8 +365,8 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
         .collect()
 }
 
-/// Releases the machines that no longer have a configuration. Their etcd member and Node are removed
-/// first, because nothing links those to the cluster after the release.
+/// Releases the machines that no longer have a configuration. A machine's etcd member and Node are
+/// removed first, because after the release nothing links them to a machine of the cluster.
 fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let observed = inventory.observed;
     if may_have_unlisted_nodes(observed) {
@@ -402,8 +406,9 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     all.filter(|it| !has_member(it)).flat_map(release).collect()
 }
 
-/// Whether Nodes may exist that cannot be listed right now. No claim is released in that case. No
-/// Nodes exist before the first control plane node runs.
+/// Whether the workload cluster may have Nodes although they cannot be listed right now. Claims are
+/// kept in that case, because a machine's Node must be deleted before the machine is released. A
+/// cluster cannot have Nodes until its first control plane node runs.
 pub(super) fn may_have_unlisted_nodes(observed: &Observed) -> bool {
     let runs_a_control_plane = |configuration: &NixosConfiguration| {
         let status = configuration.status.as_ref();

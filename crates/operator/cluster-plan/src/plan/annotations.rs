@@ -16,7 +16,7 @@ use super::health_check::HealthCheck;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RolloutAnnotations {
     /// The spec that the machine ran before the rollout, as JSON. Parsed only on demand, because it
-    /// contains the whole topology.
+    /// contains the whole `cluster.nix`, which lists every member of the cluster.
     pub(super) previous: Option<String>,
     /// The start time of the update that is in progress on the machine.
     pub changing_since: Option<Timestamp>,

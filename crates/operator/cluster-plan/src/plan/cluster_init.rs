@@ -26,8 +26,8 @@ pub const CLUSTER_NIX: &str = "cluster.nix";
 /// The control plane node that `machine` joins when it starts with an empty disk, or the machine
 /// itself if it initializes the cluster. `None` if the cluster has no control plane nodes.
 ///
-/// The current join target is kept while it is healthy, to avoid needless changes. A node that is
-/// leaving remains a candidate, because it may be the only one with the cluster's data.
+/// The current join target is kept while it is healthy, to avoid needless changes. A control plane node
+/// that is leaving the cluster remains a candidate, because it may be the only one with the cluster's data.
 pub fn choose_join_target(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
@@ -48,7 +48,8 @@ pub fn choose_join_target(
         .or_else(|| others().filter(has_data).find(is_healthy))
         .or_else(|| others().find(has_data))
         .or_else(|| match has_joined(inventory, machine) {
-            // The init node has created the cluster, and the next control plane node is about to join.
+            // This machine is the init node and has created the cluster. Its join target becomes the
+            // next control plane node, which is about to join.
             true if has_ever_responded(inventory) => others().next(),
             // The API server has never responded, so the cluster may not exist although the
             // configuration was applied. The machine remains the init node.

@@ -102,13 +102,14 @@ impl DesiredState {
         &self.secrets
     }
 
-    /// The commit, and the hash of all generated inputs.
+    /// The revision: the Git commit, and the hash of everything that NICO adds to it (see `generated`).
     pub fn revision(&self) -> Revision {
         self.revision.clone()
     }
 
-    /// All generated inputs. Fields that later versions added are omitted at their default value, so
-    /// that upgrading NICO does not start a rollout.
+    /// The settings and generated content that go into the revision's hash. Fields that were added in
+    /// later versions of NICO are omitted while they have their default value, so that upgrading NICO
+    /// does not change the hash and start a rollout.
     fn generated(&self) -> Value {
         let mut generated = json!({
             "gitRepo": self.repository.as_str(),
@@ -194,7 +195,8 @@ impl DesiredState {
             secret_ref: Some(SecretKeyReference {
                 name: match self.secrets.get(name) {
                     Some(copy) => copy.clone(),
-                    // If the Secret and its copies were deleted, the machine keeps referencing its copy.
+                    // If the Secret and its copies were deleted, the configuration keeps the name of the
+                    // copy that it already references.
                     None => lost_copy(member.existing, path, name)
                         .unwrap_or(name)
                         .to_owned(),
@@ -272,7 +274,8 @@ pub fn uses_bootstrap_token(configuration: &NixosConfiguration) -> bool {
 /// - `hold`, which only controls the time of activation
 /// - the join target, which matters only on an empty disk
 /// - referencing a Secret instead of its copy, or the reverse
-/// - `activation`, which belongs to the user, unless only `desired` allows a reboot
+/// - `activation`, which belongs to the user. One exception counts as a difference: `desired` allows a
+///   reboot and `existing` does not.
 pub fn is_same_revision(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
@@ -296,7 +299,8 @@ pub fn is_same_revision(
         && (files(existing) == files(&with_existing_secret_names(existing, desired)))
 }
 
-/// Returns `desired` with the Secret names of `existing` wherever one is a copy of the other.
+/// Returns `desired` with each Secret name replaced by the corresponding name in `existing`, provided
+/// that one of the two Secrets is a copy of the other.
 fn with_existing_secret_names(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,
@@ -443,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn the_join_target_is_not_a_difference_but_allowing_a_reboot_is() {
+    fn a_new_join_target_keeps_the_revision_but_allowing_a_reboot_changes_it() {
         let mut cluster = cluster("home");
         let desired = configuration(&cluster, &machine("w-01")).spec;
         let mut existing = desired.clone();

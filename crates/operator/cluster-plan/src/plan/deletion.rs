@@ -1,9 +1,10 @@
 //! Actions for a cluster that is being deleted.
 //!
 //! The workers' configurations are deleted first, then those of the control plane nodes. Each machine
-//! is released once its configuration is gone. The Secrets follow, because resetting a machine may
-//! still need them, and the finalizer is removed last. The steps are derived from the objects that
-//! exist, not from the status, so a deletion cleans up everything whenever it starts.
+//! is released once its configuration is gone. The Secrets are deleted only after that, because
+//! resetting a machine may still need them, and the finalizer is removed last. The steps are derived
+//! from the objects that exist, not from the status, so the cleanup is complete no matter what state
+//! the cluster was in when it was deleted.
 
 use kube::ResourceExt;
 use nico_api::names::MachineName;
@@ -31,7 +32,8 @@ pub fn next(inventory: &Inventory<'_>) -> Deletion {
     let observed = inventory.observed;
     let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(inventory));
-    // The inventory has only one configuration per machine, but all of them must be deleted.
+    // The inventory keeps only one configuration per machine. A machine may have several, and all must
+    // be deleted, so they are read from the snapshot.
     let (workers, control_plane): (Vec<_>, Vec<_>) = (observed.configurations.values())
         .partition(|configuration| role_of(configuration) == Role::Worker);
     let (to_delete, later) = match (workers.is_empty(), control_plane.is_empty()) {

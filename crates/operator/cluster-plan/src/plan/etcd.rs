@@ -128,8 +128,9 @@ fn report_of<'a>(view: &MachineView<'a>) -> Option<&'a Report> {
     }
 }
 
-/// The reports from this cluster's members. A machine may run a different etcd cluster: before it has
-/// joined, or after it was reinstalled and initialized a cluster of its own.
+/// The hosts' etcd reports that come from members of this cluster's etcd. The reports are filtered because
+/// a machine may run a different etcd cluster: before it has joined, or after it was reinstalled and
+/// initialized a cluster of its own.
 fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     let has_activated =
         |configuration: &NixosConfiguration| has_run(configuration) || !configuration.spec.hold;
@@ -154,7 +155,7 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     {
         reports.retain(is_known);
     }
-    // A report from any other host counts if its member is in one of these member lists.
+    // A report from any other host counts if its member is listed in an accepted report or in the last status.
     let listed = reports.iter().flat_map(|report| &report.members);
     let listed: Vec<MemberId> = listed.map(|member| member.id).chain(known).collect();
     let others = others.into_iter().map(|(_, report)| report);
@@ -194,7 +195,8 @@ fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
     }
 }
 
-/// Explains why a member did not respond. A member that NICO cannot query is judged by its Node.
+/// Explains why a member did not respond. If NICO has no way to query the member, its Node decides:
+/// the result is `None`, meaning healthy, while that Node is Ready.
 fn explain_no_response(
     inventory: &Inventory<'_>,
     machine: Option<&MachineName>,
@@ -253,8 +255,8 @@ fn names_of_node(node: &Node) -> impl Iterator<Item = &str> {
         .map(String::as_str)
 }
 
-/// Whether one of the names or addresses is the member's. k3s and RKE2 append eight hexadecimal
-/// digits to the node's name.
+/// Whether any of `names` matches the member's name or the host in one of its peer URLs. k3s and RKE2
+/// name a member after its Node and append eight hexadecimal digits, so the name also matches without them.
 fn is_known_as<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> bool {
     let is_suffix = |text: &str| text.len() == 8 && text.bytes().all(|it| it.is_ascii_hexdigit());
     let node = match member.name.rsplit_once('-') {

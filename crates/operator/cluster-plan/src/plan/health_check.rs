@@ -1,9 +1,9 @@
 //! The evidence that a node is healthy after a change.
 //!
-//! A Node stays Ready for 50 s without its kubelet, so its status proves nothing about a change
-//! that has just finished. The kubelet has to renew its Lease afterwards, and keep renewing it while
-//! the node stays healthy. Lease times are only compared with each other, so the clocks of operator
-//! and node need not agree.
+//! A Node stays Ready for 50 s after its kubelet has stopped, so its status proves nothing about a
+//! change that has just finished. To pass the check, the kubelet has to renew its Lease after the
+//! change, and keep renewing it while the node stays healthy. Lease times are only compared with each
+//! other, so the clocks of operator and node need not agree.
 
 use std::time::Duration;
 
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_still_ready_from_before_never_passes() {
+    fn a_ready_node_does_not_pass_until_its_lease_is_renewed() {
         assert!(!passes(0, &[(0, -3, true), (1, -3, true), (45, -3, true)]));
         assert!(passes(0, &[(0, -3, true), (8, 7, true)]));
     }

@@ -15,7 +15,7 @@ pub(super) fn last_target(observed: &Observed) -> Option<Revision> {
     Some(Revision::new(&last.target_commit, &last.target_hash))
 }
 
-/// The stored status of the rollout to a revision, if that is the current or most recent rollout.
+/// The rollout in the stored status, provided that its target is the `desired` revision.
 pub(super) fn rollout_so_far(observed: &Observed, desired: &Revision) -> Option<RolloutStatus> {
     last_status(observed).rollout.filter(|last| {
         last.target_commit == desired.commit && last.target_hash == desired.configuration_hash

@@ -16,7 +16,7 @@ pub struct Host {
     pub is_available: bool,
     /// The host's own API server.
     pub api_server: ApiServer,
-    /// Whether the API server has been failing for a short time only.
+    /// Whether the API server began to fail so recently that it may only be slow or restarting.
     pub has_just_failed: bool,
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
@@ -39,7 +39,7 @@ impl Host {
         }
     }
 
-    /// The reason why the host's API server is not ready; `None` also if it cannot be checked.
+    /// The reason why the host's API server is not ready; `None` if it is ready or cannot be checked.
     pub fn api_problem(&self) -> Option<&str> {
         match &self.api_server {
             ApiServer::NotReady(cause) => Some(cause),
@@ -64,7 +64,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// Returns `None` for an operation that is not disruptive.
+    /// Converts a MachineOperation that takes its node down. Returns `None` for any other operation.
     pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
         let status = operation.status.as_ref();
         operation.spec.type_.is_disruptive().then(|| Self {

@@ -18,7 +18,7 @@ const SHOWN_NODES: usize = 5;
 /// The evidence that a Node belongs to a machine. Earlier fields take precedence over later ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Evidence {
-    /// The Node has the Machine's name, as a cluster's flake should arrange.
+    /// The Node has the Machine's name. A cluster's flake is expected to name its Nodes this way.
     by_machine_name: bool,
     /// The Node has the host name that the host itself reports, which is the kubelet's default.
     by_own_name: bool,

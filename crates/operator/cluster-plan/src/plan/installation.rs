@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn mode_never_wipes_nothing_and_mode_always_wipes_once() {
+    fn install_mode_never_does_not_wipe_and_install_mode_always_wipes_once() {
         let mut machine = running(&json!({"id": "debian"}));
         assert_eq!(
             decide(InstallMode::Never, &machine, None),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_decision_stays_when_facts_and_mode_change() {
+    fn an_existing_configuration_keeps_its_method_when_facts_and_mode_change() {
         let installer = running(&json!({"id": "nixos", "variantId": "installer"}));
         let mut existing = NixosConfiguration::default();
         assert_eq!(

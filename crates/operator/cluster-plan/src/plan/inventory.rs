@@ -107,8 +107,8 @@ impl<'a> Inventory<'a> {
         self.iter().filter(move |(_, it)| it.claim == Some(role))
     }
 
-    /// The state of a machine's own API server. `nico plan` inspects no hosts, and relies on the
-    /// operator's last status.
+    /// The state of a machine's own API server, from the inspection of its host. `nico plan` inspects
+    /// no hosts, so in that case the state comes from the operator's last status.
     pub fn api_server(&self, name: &MachineName) -> ApiServer {
         if !self.observed.inspections.is_empty() {
             let inspection = self.get(name).inspected();
@@ -144,7 +144,8 @@ impl<'a> MachineView<'a> {
     }
 }
 
-/// The cluster's distribution. The one in the status is kept unless hosts report only other ones.
+/// The cluster's distribution. The distribution in the last status is kept if any host still reports
+/// it, or if no host reports one. Otherwise the first distribution that a host reports is used.
 fn distribution(observed: &Observed) -> Option<Distribution> {
     let status = observed.cluster.status.as_ref();
     let known = status.and_then(|status| Distribution::parse(status.distribution.as_deref()?));

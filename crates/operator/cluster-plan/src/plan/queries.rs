@@ -22,7 +22,8 @@ use super::inventory::Inventory;
 use super::renewal::{self, Need};
 use super::{deletion, leaving, readiness, selection};
 
-/// Whether a rollout may need more from the workload cluster than its Nodes: Pods and etcd members.
+/// Whether an update, join, removal or disruptive operation is pending or in progress. If so, the controller
+/// reads Pods and etcd members from the workload cluster in addition to its Nodes.
 pub fn is_rollout_in_progress(observed: &Observed) -> bool {
     let changes = |configuration: &NixosConfiguration| {
         configuration.spec.hold
@@ -68,7 +69,7 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
         |(name, machine): &(&MachineName, &Arc<Machine>)| match observed.claim(machine) {
             Claim::Ours(Role::ControlPlane) => true,
             Claim::Ours(Role::Worker) => with_member.contains(&name.as_str()),
-            // A restore, or a recreated Machine, loses the claim while the host keeps running.
+            // After a restore, or when a Machine is recreated, the claim is lost but the host keeps running.
             Claim::None => observed.configuration_of(name).is_some_and(is_running),
             Claim::Other { .. } => false,
         };
@@ -76,8 +77,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     machines.map(|(name, _)| name.clone()).collect()
 }
 
-/// The time for which an inspection is reused. Each one costs an SSH session per control plane node,
-/// so the interval is short only while a change waits for the result or such a node is unhealthy.
+/// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,
+/// so the interval is short only while a change waits for the result or a control plane node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
     const AWAITED: [BlockerReason; 6] = [
         BlockerReason::ControlPlaneUnhealthy,

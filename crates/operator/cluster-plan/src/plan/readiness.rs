@@ -184,7 +184,7 @@ impl MachineState {
     }
 
     /// Whether the Node is Ready and the machine has passed the health check of its last change.
-    /// Without that check, `Ready` could be left over from before the change.
+    /// Without that check, the Node's `Ready` condition could be left over from before the change.
     pub fn runs_pods(&self) -> bool {
         self.is_verified() && self.node_is_ready()
     }
@@ -299,8 +299,9 @@ pub fn machine_state(
             .iter()
             .any(|etcd| etcd.peer_of(machine).is_some());
         let has_data = matches!(host.etcd, LocalEtcd::Down(_) | LocalEtcd::Running(_));
-        // A control plane node whose first activation failed after it had joined etcd keeps running,
-        // and its member counts toward the quorum. Its next revision is an update, not a join.
+        // If the first activation of a control plane node fails after the node has joined etcd, the node
+        // keeps running and its member counts toward the quorum. Applying the next revision to it is
+        // therefore treated as an update, not as a join.
         let has_joined = matches!(&state, ConfigurationState::New(progress)
             if annotations.previous.is_some()
                 || has_data && progress.error.is_failure()
@@ -348,8 +349,8 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
 
 /// Determines how a machine would start from an empty disk.
 ///
-/// An outdated join target is replaced if the machine is down, or if the target is the machine
-/// itself: a reinstall would then initialize a second cluster.
+/// A join target that differs from the desired one is replaced in only two cases: the machine is down,
+/// or the target is the machine itself. In the second case, a reinstall would initialize a second cluster.
 fn empty_disk(
     view: &MachineView<'_>,
     machine: &MachineName,
@@ -529,7 +530,7 @@ mod tests {
     }
 
     #[test]
-    fn until_a_kubeconfig_exists_the_configuration_alone_counts() {
+    fn until_a_kubeconfig_exists_an_applied_configuration_makes_a_machine_ready() {
         assert!(member(Workload::NotQueried).is_ready());
     }
 

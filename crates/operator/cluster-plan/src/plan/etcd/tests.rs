@@ -95,7 +95,7 @@ fn another_etcd_on_a_control_plane_node_does_not_replace_the_member_list() {
 }
 
 #[test]
-fn a_lost_quorum_is_reported_even_while_the_survivor_restarts() {
+fn a_lost_quorum_is_reported_even_while_the_last_reachable_member_restarts() {
     let lost = "EtcdQuorumLost: etcd has lost its quorum: 2 of 3 members are unreachable or have no data (cp-02, cp-03)";
     let mut world = healthy(&[1, 2, 3]);
     world.observed.workload = Workload::Unreachable {
@@ -135,7 +135,7 @@ fn members_are_observed_after_a_restore_has_lost_the_configurations() {
 }
 
 #[test]
-fn a_running_control_plane_is_inspected_without_its_claim() {
+fn a_running_control_plane_node_is_inspected_even_after_losing_its_claim() {
     let mut world = healthy(&[1, 2, 3]);
     world.change("cp-03", |machine| machine.metadata.labels = None);
     let hosts = crate::plan::queries::hosts_to_inspect(&world.observed);
