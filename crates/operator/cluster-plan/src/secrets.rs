@@ -14,9 +14,10 @@ use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 
 /// Whether a cluster's Secrets should have an owner reference: only while it is being deleted.
 ///
-/// A restore from backup gives the cluster a new uid, and Kubernetes would then garbage-collect the
-/// Secrets, without which the cluster cannot be readopted. The controller therefore deletes them
-/// itself. The owner reference matters only if someone removes the cluster's finalizer.
+/// A restore from backup gives the cluster a new uid. With an owner reference to the old uid, Kubernetes
+/// would garbage-collect the Secrets, which NICO needs to manage the running cluster again. The controller
+/// therefore deletes the Secrets itself. The owner reference that is set during deletion matters only if
+/// someone removes the cluster's finalizer.
 pub fn have_owner(cluster: &KubernetesCluster) -> bool {
     cluster.metadata.deletion_timestamp.is_some()
 }
@@ -80,7 +81,8 @@ pub fn runs_with(configuration: &NixosConfiguration, secret: &str) -> bool {
 
 /// Whether a configuration references a Secret, or did before the current rollout.
 pub(crate) fn names(configuration: &NixosConfiguration, secret: &str) -> bool {
-    // The previous spec contains the whole topology, so it is searched instead of parsed.
+    // The previous spec is large, because it contains all of `cluster.nix`, so it is searched as text
+    // instead of being parsed.
     let previous = configuration.annotations().get(PREVIOUS_SPEC);
     references_secret(configuration, secret)
         || previous.is_some_and(|text| text.contains(&format!("\"{secret}\"")))

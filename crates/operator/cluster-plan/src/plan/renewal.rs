@@ -7,7 +7,8 @@
 //! - the file on its source machine has changed
 //! - its source machine is no longer a control plane node of the cluster
 //!
-//! Each machine has its own client certificate, so a different file on another machine is not a reason.
+//! Each machine has its own client certificate, so the files on other machines are expected to differ
+//! from the published kubeconfig. Such a difference is no reason to replace it.
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::names::MachineName;
@@ -34,9 +35,9 @@ pub fn need(published: &Published, workload: &Workload, now: Timestamp) -> Optio
     is_expiring.then_some(Need::Expiring)
 }
 
-/// Selects and orders the `machines` from which to read a kubeconfig. The source of the published
-/// one comes first, because its file may have changed. The others follow only if the published
-/// kubeconfig has a problem or its source is not among them.
+/// Selects and orders the `machines` from which to read a kubeconfig. The machine that the published
+/// kubeconfig came from is first, because its file may have changed. The other machines follow only if
+/// the published kubeconfig has a problem, or if its source machine is not in `machines`.
 pub fn sources(
     published: &Published,
     need: Option<Need>,
@@ -51,9 +52,9 @@ pub fn sources(
     first
 }
 
-/// Whether the search can stop at `candidate`. The candidate must have the known CA, which rules out
-/// a second cluster that a reinstalled machine has initialized. If the published certificate is
-/// expiring, the candidate's must also expire later.
+/// Whether the search for a replacement can stop at `candidate`. The candidate must have the same CA as
+/// the published kubeconfig, which rules out a second cluster that a reinstalled machine has initialized.
+/// If the published client certificate is expiring, the candidate's certificate must also expire later.
 pub fn is_best(published: &Published, need: Option<Need>, candidate: &Contents) -> bool {
     let Ok(known) = &published.contents else {
         return true;
@@ -116,7 +117,8 @@ mod tests {
 
     /// The current time in every test; see [`LONG`] and [`SHORT`].
     const NOW: i64 = 10_000;
-    /// A validity period that is in its first half, and one that is in its last quarter.
+    /// Certificate validity periods. The current time is in the first half of `LONG`, and in the last
+    /// quarter of `SHORT`.
     const LONG: (i64, i64) = (9_000, 90_000);
     const SHORT: (i64, i64) = (1_000, 11_000);
 

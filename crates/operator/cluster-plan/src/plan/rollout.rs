@@ -2,16 +2,16 @@
 //!
 //! A new machine activates its first configuration as soon as it may [join](joining). A running
 //! machine goes through [`Stage`]s: the desired revision is staged on every machine, then workers
-//! are updated within their budget, and control plane nodes one at a time. A machine that fails is
-//! rolled back, and stops the rollout.
+//! are updated within `rollout.maxUnavailableWorkers`, and control plane nodes one at a time. A machine
+//! that fails is rolled back, and stops the rollout.
 //!
 //! The stage of a machine follows from its configuration, the annotations on it, and its Node. The
 //! planner keeps no state in memory.
 //!
-//! - [`cluster`]: the input; [`stage`]: the stage of a machine
+//! - [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
 //! - [`disruption`]: the single check that allows a node to go down; [`blocker`]: the reasons to wait
 //! - [`update`], [`reboot`], [`joining`], [`departure`]: the four kinds of change
-//! - [`order`]: the order of the roles; [`drain`]: drains
+//! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
 //! - [`membership`]: the removal of etcd members
 //! - [`state`]: the state of the rollout
@@ -74,8 +74,8 @@ pub struct RolloutPlan {
 pub enum Move {
     /// Creates the first configuration, which is activated at once.
     Create,
-    /// Recreates the configuration of a running machine, without activating it. Kubernetes deletes
-    /// objects that were restored from a backup with their old owner.
+    /// Recreates the lost configuration of a running machine, without activating it. This happens after a
+    /// restore from backup: Kubernetes garbage-collects objects that still reference their owner's old uid.
     Readopt,
     /// Stages the first configuration until it is the machine's turn to join.
     StageJoin,
@@ -83,7 +83,7 @@ pub enum Move {
     Join,
     /// Replaces a first configuration that has never worked with the desired revision.
     ReplaceFirstRevision,
-    /// Updates the join target or the copies of Secrets, which leaves the running system unchanged.
+    /// Updates the join target, or the references to copies of Secrets. Neither changes the running system.
     UpdateJoinTarget,
     /// Discards a staged revision, because the machine already runs the desired one.
     Unstage,
@@ -154,7 +154,8 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         let failure = failure::of(input, node)?;
         Some((node.machine.machine.clone(), failure))
     });
-    // Runs first: its moves rewrite a configuration's current spec, which later moves may replace.
+    // Health is recorded first. Its moves write back a configuration's current spec, and would otherwise
+    // overwrite a new spec from another move of this plan.
     health::record(&mut planner);
     joining::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());

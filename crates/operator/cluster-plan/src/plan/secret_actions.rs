@@ -9,7 +9,7 @@ use crate::observed::Observed;
 use crate::secrets::{DeliveredCopies, Secrets, have_owner, names};
 
 impl Secrets {
-    /// Creates the copies in `given` that do not exist yet.
+    /// Creates the copies in `delivered` that do not exist yet.
     pub fn copy(&self, delivered: &DeliveredCopies) -> impl Iterator<Item = Action> {
         let missing = delivered.iter();
         let missing = missing.filter(|(_, copy)| !self.copies.contains_key(*copy));
@@ -19,7 +19,7 @@ impl Secrets {
         })
     }
 
-    /// Deletes the copies that are not in `given`, not in use, and not needed for a rollback.
+    /// Deletes the copies that are not in `delivered`, not in use, and not needed for a rollback.
     pub fn clean_up(
         &self,
         delivered: &DeliveredCopies,

@@ -1,14 +1,15 @@
 //! Selects the machines of a cluster, and decides which to claim and which to release.
 //!
-//! The control plane is claimed all or nothing. Until a cluster has started, which means that it has
-//! configured a machine, it claims control plane machines only if enough are available, and releases
-//! its claims as soon as it cannot complete the control plane.
+//! The control plane is claimed all or nothing. A cluster has *started* once it has configured a machine.
+//! Before that, it claims control plane machines only if enough are available, and releases its claims
+//! as soon as it cannot complete the control plane.
 //!
 //! If two clusters have each claimed part of the same machines, the older one wins (by creation time,
 //! then uid): it keeps its claims and waits, while the younger one releases its claims. The youngest
-//! cluster therefore either completes or releases, then the next, so no partial claim lasts forever.
-//! A cluster also skips the free machines with which an older cluster could complete its control plane,
-//! so that clusters with the same view do not collide.
+//! cluster therefore either completes its control plane or releases its claims, and then the next youngest
+//! does the same, so no partial claim lasts forever. A cluster also skips the free machines with which an
+//! older cluster could complete its control plane, so that clusters that observe the same state do not
+//! try to claim the same machines.
 //!
 //! - [`candidates`]: checks whether a machine can be claimed
 //! - [`mismatch`]: replaces members that no longer match the selector
@@ -119,7 +120,8 @@ impl Selection {
             .extend(plane.free.iter().map(|name| (name.clone(), role)));
     }
 
-    /// Completes the selection of a plane. Leaving machines without a configuration are released now.
+    /// Completes the selection of a plane (the control plane or the workers). Leaving machines that have no
+    /// configuration are released now.
     fn finish_plane(
         &mut self,
         inventory: &Inventory<'_>,

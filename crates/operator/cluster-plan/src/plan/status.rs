@@ -307,8 +307,8 @@ impl Report<'_> {
         }
     }
 
-    /// The condition for a published kubeconfig. An unreachable server does not show that the
-    /// kubeconfig is broken, and a brief rejection is ignored.
+    /// The `KubeconfigAvailable` condition once a kubeconfig is published. The condition stays true if the
+    /// API server is unreachable, which does not show that the kubeconfig is broken, or rejects it only briefly.
     fn published(&self, published: &Published, secret: &str) -> ConditionState {
         let tried = match &published.problem {
             Some(problem) => format!("; no replacement was found: {}", problem.message),
@@ -347,8 +347,8 @@ impl Report<'_> {
         }
     }
 
-    /// Turns a true condition into Unknown if it rests on stale data from the workload cluster. A
-    /// condition that was already true stays true during a short outage, but none becomes true.
+    /// Turns a true condition into Unknown if it rests on stale data from the workload cluster. During a
+    /// short outage, a condition that was already true stays true, but no other condition becomes true.
     fn unless_uncertain(&self, kind: &str, state: ConditionState) -> ConditionState {
         let workload = &self.observed.workload;
         let was_true = condition::is_true(&last_status(self.observed).conditions, kind);
@@ -486,7 +486,7 @@ impl Report<'_> {
         let selection = &self.assessment.selection;
         let before = last_status(self.observed).phase;
         let was = |phases: &[Phase]| before.is_some_and(|before| phases.contains(&before));
-        // Once the cluster has been ready, a node that is being updated does not lower the phase.
+        // Once the cluster has been ready, the update of a node does not move it back to an earlier phase.
         let is_established = last_status(self.observed).revision.is_some();
         let has_served = is_established || was(&[Phase::Ready, Phase::ControlPlaneReady]);
         let serves = [

@@ -260,7 +260,7 @@ fn during_a_rollout_the_cluster_is_not_ready_but_keeps_its_phase() {
 }
 
 #[test]
-fn a_failed_node_is_rolled_back_and_the_rollout_accepts_a_new_target() {
+fn a_failed_node_is_rolled_back_and_a_retry_or_a_new_commit_resumes_the_rollout() {
     let mut world = home().applied().with_secrets();
     push(&mut world, "b");
     world.step();
@@ -470,7 +470,7 @@ fn a_removed_worker_leaves_once_all_other_machines_are_healthy() {
         ]
     );
     world.finish_removal("w-02");
-    // The machine may have a Node until the workload cluster shows otherwise.
+    // The claim is kept until the Nodes can be listed, because w-02 may still have a Node to delete.
     assert_eq!(action_names(&world), Vec::<String>::new());
     let selected = condition(&world, kind::MACHINES_SELECTED);
     assert!(
@@ -493,7 +493,7 @@ fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged(
     )
     .applied();
     world.observed.machines.remove(&name("w-02"));
-    // The machine may have a Node until the workload cluster shows otherwise.
+    // w-02 is not removed until the Nodes can be listed, because it may still have a Node to delete.
     assert_eq!(action_names(&world), ["stage cp-01", "stage w-01"]);
     world.observed.workload = reachable(vec![]);
     assert!(
@@ -543,7 +543,7 @@ fn the_transition_time_of_a_condition_changes_with_its_status_only() {
 }
 
 #[test]
-fn a_deletion_in_the_middle_of_a_creation_finds_everything_without_the_status() {
+fn deleting_a_partly_created_cluster_finds_its_configurations_without_the_status() {
     let mut world = World::of_one_control_plane_and_one_worker();
     for _ in 0..4 {
         world.step();

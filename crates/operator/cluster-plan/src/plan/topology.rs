@@ -59,7 +59,7 @@ impl MachineEntry {
 }
 
 impl Topology {
-    /// The text of `cluster.nix` without the join target, which is the same for all machines.
+    /// The part of `cluster.nix` that is the same for all machines: everything except the join target.
     pub fn to_nix(&self) -> String {
         let name = quote(&self.cluster);
         let endpoint = self.endpoint.as_ref().map(endpoint).unwrap_or_default();
@@ -101,7 +101,8 @@ fn split_join(text: &str) -> Option<(&str, &str)> {
     Some((&text[..start], lines[start..].strip_prefix(JOIN)?))
 }
 
-/// The default port is omitted, so that the file does not change for existing clusters.
+/// Renders the control plane endpoint. The default port is omitted, so that the file does not change for
+/// existing clusters.
 fn endpoint(endpoint: &Endpoint) -> String {
     let host = quote(&endpoint.host);
     match endpoint.port {

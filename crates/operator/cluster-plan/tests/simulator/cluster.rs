@@ -150,7 +150,7 @@ impl Cluster {
             configuration.status = None;
         }
         self.orphans = self.configurations.keys().cloned().collect();
-        // No record remains of the machines that were about to be removed.
+        // After the restore, NICO has no record of the machines that were about to be removed.
         let configurations = self.configurations.values();
         let machines = configurations.map(|it| it.spec.machine_ref.name.clone());
         let machines: BTreeSet<String> = machines.collect();

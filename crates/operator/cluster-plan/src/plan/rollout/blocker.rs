@@ -21,7 +21,8 @@ pub enum Blocker {
     SourceUnresolved,
     /// The state of the workload cluster is unknown or stale, with the cause.
     StateUnknown(String),
-    /// The desired revision is not staged on the machine yet, with its configuration's message.
+    /// The desired revision is not staged on the machine yet. Holds the status message of the machine's
+    /// NixosConfiguration.
     NotStaged(String),
     /// The desired revision is not staged on these other machines yet.
     OthersNotStaged(Vec<MachineName>),
@@ -47,7 +48,7 @@ pub enum Blocker {
     EtcdMemberRemains(Option<String>),
     /// The Node of the machine's previous installation has not been deleted yet.
     NodeRemains,
-    /// The budget for workers is used up.
+    /// The limit `rollout.maxUnavailableWorkers` has been reached.
     MaxUnavailable {
         /// The workers that are down or being changed.
         down: Vec<MachineName>,
@@ -58,13 +59,13 @@ pub enum Blocker {
     VersionSkew(MachineName),
     /// Pods are still on the node; `None` while they have not been listed.
     Draining(Option<Remaining>),
-    /// The machine is switching systems, with its configuration's message.
+    /// The machine is switching systems. Holds the status message of the machine's NixosConfiguration.
     Activating(String),
     /// The machine is unhealthy after its change, with the cause.
     NodeUnhealthy(String),
     /// The kubelet has not renewed its Lease since the change.
     AwaitingLease,
-    /// The node has been healthy since this time, which is not long enough.
+    /// The node has been healthy since this time, but not yet for `rollout.minHealthyTime`.
     HealthySince(Timestamp),
 }
 

@@ -25,7 +25,7 @@ use super::stage::{self, Stage};
 pub struct RolloutInput<'a> {
     /// The machines that stay, in the order in which they were selected.
     pub machines: &'a [MachineState],
-    /// The selected machines that get no configuration, because they are not known to run NixOS.
+    /// The selected machines that get no configuration, because NICO cannot tell that they run NixOS.
     pub excluded: &'a [MachineState],
     /// The machines that have a configuration and are no longer selected.
     pub leaving: &'a [Leaving],
@@ -47,7 +47,7 @@ pub struct RolloutInput<'a> {
     pub strategy: &'a RolloutStrategy,
     /// The hash that identifies this rollout. Failures of other rollouts do not count.
     pub attempt: &'a str,
-    /// Whether the desired revision is known. If not, the input describes the last rollout.
+    /// Whether the desired revision is known. If it is not, the other fields describe the last rollout.
     pub is_resolved: bool,
     /// The role that has gone first in this rollout so far.
     pub order_so_far: Option<RolloutOrder>,
@@ -169,8 +169,8 @@ impl RolloutNode<'_> {
         self.stage == Stage::Draining && self.active == Some(Change::Update)
     }
 
-    /// Whether updates wait until the revision is staged on this machine. They do not wait for a
-    /// machine that is down and cannot be changed.
+    /// Whether all updates have to wait until the revision is staged on this machine. Updates do not wait
+    /// for a machine that is down and is also unreachable or in maintenance.
     pub(super) fn blocks_staging(&self) -> bool {
         let error = self.machine.progress().map(|progress| progress.error);
         let can_be_staged =
@@ -182,7 +182,7 @@ impl RolloutNode<'_> {
         }
     }
 
-    /// Whether the machine has not been allowed to activate its first configuration.
+    /// Whether the machine is still waiting for permission to activate its first configuration.
     pub(super) fn has_yet_to_join(&self) -> bool {
         let machine = self.machine;
         let is_absent = machine.configuration == ConfigurationState::Absent;
@@ -206,7 +206,8 @@ impl<'a> ClusterState<'a> {
                 .peer_of(machine)
                 .is_some_and(|it| it.is_up && !it.is_learner);
             let stage = match machine.configuration {
-                // A new configuration would restart the member without the disruption check.
+                // A healthy etcd voter that has lost its configuration is not treated as a new machine: a first
+                // configuration is activated at once, which would restart etcd without the disruption check.
                 ConfigurationState::Absent if votes => Stage::Outdated,
                 _ => stage::of(machine, input.attempt),
             };
@@ -263,7 +264,8 @@ impl<'a> ClusterState<'a> {
     /// configuration was lost, for example in a restore of the management cluster.
     pub(super) fn down_and_unconfigured(&self, role: Role) -> impl Iterator<Item = &MachineState> {
         let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
-        // A machine blocked by version skew is waiting for these updates, so it must not block them.
+        // A machine whose join is blocked by version skew waits for the updates of the other nodes. Counting
+        // it as down would block those updates, and cause a deadlock.
         let may_join = joining::version_skew(self).is_none();
         let counted = joining
             .filter(move |it| may_join || !it.machine.host.is_available || !it.has_yet_to_join());
@@ -278,7 +280,8 @@ impl<'a> ClusterState<'a> {
             .is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
     }
 
-    /// Whether the removal of a machine has started, and the machine still serves.
+    /// Whether the machine's removal is in progress: it has started while the Node is still up, the
+    /// machine's etcd member is being removed, or the current plan advances the removal.
     pub(super) fn is_departing(&self, leaving: &Leaving) -> bool {
         let has_started = match leaving.machine.node {
             NodeState::NotQueried => leaving.is_being_removed(),

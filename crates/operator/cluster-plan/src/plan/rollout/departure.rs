@@ -4,9 +4,9 @@
 //! cluster of two members, the remaining one has no quorum to remove a member that is already down.
 //! Finally the configuration is removed from the host.
 //!
-//! A worker's Node is deleted last, when its claim is released. The Node of a control plane machine or
-//! of an unclaimed machine is deleted before the configuration, because nothing links the Node to the
-//! cluster's machines afterwards.
+//! A worker's Node is deleted last, when the claim on its Machine is released. The Node of a control plane
+//! machine or of an unclaimed machine is deleted before the configuration, because once the configuration
+//! is gone, nothing links that Node to one of the cluster's machines.
 
 use nico_api::kubernetes_cluster::Change;
 use nico_distribution::Distribution;
@@ -25,7 +25,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     for leaving in planner.cluster.input.leaving {
         let machine = &leaving.machine;
         if leaving.is_being_removed() {
-            // A control plane node that restarted before it was stopped has registered its Node again.
+            // If a control plane node restarts before the removal stops it, it registers its Node again.
             delete_node_early(planner, leaving);
             let step = Blocker::Activating("its configuration is being removed".to_owned());
             planner.block(machine, Change::Remove, [step]);

@@ -36,7 +36,7 @@ pub(super) enum Disruption<'a> {
 pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -> Vec<Blocker> {
     match disruption {
         Disruption::Update(machine) => {
-            // A drain takes time, and staging of a newer revision may have started in the meantime.
+            // Staging is checked again after a drain, because a newer revision may have appeared in the meantime.
             let unstaged = names(cluster.nodes.iter().filter(|node| node.blocks_staging()));
             let unstaged = unless_empty(unstaged, Blocker::OthersNotStaged);
             unstaged
@@ -44,7 +44,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .chain(restart(cluster, machine))
                 .collect()
         }
-        // Only a revision that was activated needs a restart to be undone.
+        // A rollback restarts the node, and so can endanger the quorum, only if the revision was activated.
         Disruption::RollBack(machine) => match machine.configuration {
             ConfigurationState::Applied => Vec::from_iter(quorum_at_risk(cluster, machine)),
             _ => vec![],
@@ -77,8 +77,9 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     }
     let others = || cluster.others(Role::ControlPlane, machine);
     let is_draining = own.is_some_and(RolloutNode::is_draining);
-    // A drain has restarted nothing yet, so it must not block the repair that it waits for. If two
-    // healthy nodes are being drained, the first one whose drain completes is updated.
+    // A node that is being drained has not restarted yet. It must not block the repair of an unhealthy
+    // node, because its own update waits for that repair. If two healthy nodes are being drained, the one
+    // whose drain completes first is updated.
     let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
     };
@@ -92,8 +93,9 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     blockers
 }
 
-/// Workers that are down count against the budget, whatever the cause. Joining machines do not count,
-/// because they have never served. If `machine` itself is down, only restarts in progress count.
+/// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
+/// count against this budget, whatever the cause. Joining machines do not count, because they have never
+/// served. If `machine` itself is down, only restarts in progress count.
 fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let others = || {
         let others = cluster.others(Role::Worker, machine);
@@ -127,8 +129,8 @@ fn budget(limit: &IntOrString, workers: usize) -> usize {
     number.max(1)
 }
 
-/// Whether an updated control plane node cannot recover until other such nodes are repaired too: the
-/// whole cluster is down, and as far as NICO can tell this machine is not the cause.
+/// Whether an updated control plane node can recover only after other control plane nodes are repaired:
+/// the whole cluster is down, and as far as NICO can tell this machine is not the cause.
 fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>) -> bool {
     let input = cluster.input;
     let is_outage = matches!(input.workload, Workload::Unreachable { .. });
@@ -179,12 +181,13 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
     blockers
 }
 
-/// An unhealthy control plane node may still have an etcd member that the quorum needs, or may have to
-/// join again.
+/// The blocker, if any, for restarting a control plane node that is already unhealthy. The quorum may
+/// still need the node's etcd member, or the node may have to wait until it can join the cluster again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     if machine.host.has_just_failed && machine.runs_pods() && machine.observed_node.is_some() {
-        // One slow response must not put a working node under the weaker rules for repairs.
+        // A node that is down may be restarted under weaker rules. One slow response from the API server of a
+        // working node must not be enough for those rules to apply.
         let cause = format!(
             "the API server of {} has just started failing and may recover",
             machine.machine
@@ -230,7 +233,7 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
             (quorum, is_up && machine.role == Role::ControlPlane)
         }
     };
-    // A leader proves a quorum, even if too few of its members can be checked.
+    // If etcd has a leader, it has a quorum, even if NICO can confirm the health of too few members.
     let has_leader = |etcd: &Membership| etcd.peers.iter().any(|peer| peer.is_leader);
     let holds = quorum.holds() || input.etcd.is_some_and(has_leader);
     (counts && holds && quorum.stopping(true) == Effect::Lost)
@@ -242,7 +245,7 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
 fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine) = (cluster.input, &leaving.machine);
     if input.has_left_etcd(machine) {
-        // k3s joins again at its next start, so the machine has to be stopped at once.
+        // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.
         return vec![];
     }
     let mut blockers = vec![];
@@ -277,8 +280,9 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     blockers
 }
 
-/// A healthy control plane node stays until all others are healthy and its replacement is a voter. One
-/// that is down leaves as soon as the others have a quorum, because etcd accepts no new member until then.
+/// The blockers for removing a control plane node. A healthy node stays until all others are healthy and
+/// its replacement is a voter. A node that is down leaves as soon as the others have a quorum, because
+/// etcd accepts no new member while the failed one is still in its member list.
 fn control_plane_removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine) = (cluster.input, &leaving.machine);
     let (joining, others): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster

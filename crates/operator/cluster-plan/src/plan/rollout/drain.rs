@@ -14,8 +14,9 @@ use super::{Move, Planner};
 
 /// The action that starts the drain of a machine; `None` if it needs none.
 ///
-/// A Node that is down is not drained, because no kubelet would stop its Pods. Nor is a machine whose
-/// update keeps its system. A control plane node is drained only if another Node can take its Pods.
+/// A Node that is down is not drained, because no kubelet would stop its Pods. A Node is not drained
+/// either if the update leaves its running system unchanged. A control plane node is drained only if
+/// another Node can take its Pods.
 pub(super) fn begin(
     input: &RolloutInput<'_>,
     machine: &MachineState,

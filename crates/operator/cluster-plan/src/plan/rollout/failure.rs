@@ -14,7 +14,7 @@ use super::blocker::Blocker;
 use super::cluster::{RolloutInput, RolloutNode};
 use super::{Stage, health};
 
-/// Extra time for a machine that may be rebooted: servers test their memory for minutes.
+/// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
 const BOOT: Duration = Duration::from_secs(900);
 
 /// The failure of this rollout on a machine, if there is one.
@@ -44,7 +44,8 @@ fn of_change(
     if !has_elapsed(since, limit, input.now) {
         return None;
     }
-    // A healthy node may finish its health check, which may start late after an operator restart.
+    // A healthy node may finish its health check after the timeout, because an operator restart can delay
+    // the start of the check.
     let blocker = health::blocker(input, machine);
     let phase = machine.annotations.health_check.phase;
     let is_on_track = matches!(blocker, Blocker::AwaitingLease | Blocker::HealthySince(_))

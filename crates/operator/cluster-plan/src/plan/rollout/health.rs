@@ -16,7 +16,8 @@ use super::{Move, Planner};
 /// The check that follows the activation of a staged system.
 pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> HealthCheck {
     let kubelet_version = match &machine.configuration {
-        // In an unknown distribution, the package with the version need not be the kubelet's.
+        // The kubelet version is checked only for known distributions. In any other, the staged version may
+        // come from a package other than the one that provides the kubelet.
         ConfigurationState::Staged(staged) if input.distribution.is_some() => {
             staged.kubernetes_version.clone()
         }
@@ -34,7 +35,7 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
     }
 }
 
-/// Stores the new evidence of every running health check.
+/// Stores the progress of every running health check.
 pub(super) fn record(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
     for machine in input.machines {
@@ -70,7 +71,7 @@ pub(super) fn record(planner: &mut Planner<'_>) {
     }
 }
 
-/// The check after this observation; `None` if it has not changed.
+/// The state of the health check after the current observation; `None` if it has not changed.
 fn progress(
     input: &RolloutInput<'_>,
     machine: &MachineState,

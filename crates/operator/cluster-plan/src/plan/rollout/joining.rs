@@ -90,8 +90,9 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
     }
 }
 
-/// The next machine to switch from Secrets to their copies. Machines switch one at a time, because a
-/// Secret may have just changed.
+/// The next machine whose configuration stops referencing Secrets directly, and references their immutable
+/// copies instead. Machines switch one at a time, because a Secret may have just changed, in which case
+/// the switch delivers a new value.
 fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutNode<'a>> {
     let mut running = nodes.iter().filter(|node| node.stage != Stage::Joining);
     let are_settled = running.clone().all(|node| {
@@ -147,13 +148,13 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> (Option<Move>, Op
     let is_turn = blocker.is_none();
     let step = match &machine.configuration {
         ConfigurationState::Absent if is_turn => Some(Move::Create),
-        // An installer has no room for a staged system.
+        // A host that has booted the NixOS installer has no room for a staged system.
         ConfigurationState::Absent if machine.disk.is_wiped => None,
         ConfigurationState::Absent => Some(Move::StageJoin),
         _ if !machine.updated && is_turn => Some(Move::ReplaceFirstRevision),
         _ if !machine.updated => Some(Move::StageJoin),
         _ if machine.is_on_hold && is_turn => Some(Move::Join),
-        // The join target went down during the join, so the failure does not count.
+        // The join target went down during the join, so the failed join is staged again for a later attempt.
         _ if !is_turn && has_failed(machine) => Some(Move::StageJoin),
         _ => None,
     };
@@ -222,7 +223,8 @@ pub(super) fn admission(
     let remains = own
         .filter(|own| membership::is_left_behind(cluster, own))
         .map(|_| Blocker::EtcdMemberRemains(None));
-    // k3s and RKE2 publish the time of a promotion some seconds after etcd shows it.
+    // k3s and RKE2 publish the time of a promotion on the Node some seconds after etcd lists the member as a
+    // voter. Until they do, the promotion is treated as recent.
     let is_unpublished = |peer: &Peer| {
         let mut machines = input.machines.iter();
         let node = machines
@@ -244,8 +246,9 @@ pub(super) fn admission(
         .or(is_settling.then_some(Blocker::EtcdSettling))
 }
 
-/// Blocks a machine that has no configuration in an existing cluster, because during an outage it may
-/// be a working node. After a long outage the init node is readopted, as the cluster may need it.
+/// Blocks the join of a machine that has no configuration in an existing cluster. During an outage, NICO
+/// cannot tell a new machine from a working node that has lost its configuration. After a long outage,
+/// the configuration of the init node is recreated anyway, because the cluster may need it to recover.
 fn without_configuration(
     input: &RolloutInput<'_>,
     machine: &MachineState,

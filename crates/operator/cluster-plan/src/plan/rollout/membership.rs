@@ -106,8 +106,9 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     })
 }
 
-/// A joining machine adds its member before it creates the data directory. Until the member has
-/// started, its peer URL is used as its name.
+/// Whether the member may belong to a join in progress, although the host has no etcd data: a joining
+/// machine adds its member before it creates the data directory. Until the member has started, its peer
+/// URL is used as its name.
 fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
     let is_activating = match &machine.configuration {
         ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {

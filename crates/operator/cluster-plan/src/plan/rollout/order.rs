@@ -47,7 +47,8 @@ pub fn decide(
             RolloutOrder::ControlPlaneFirst,
             "the servers need the new join token before the agents".to_owned(),
         ),
-        // The Nodes of the waiting machines may be missing briefly, and with them their versions.
+        // The versions are read from the Nodes of the machines that await their update. Those Nodes may be
+        // missing briefly, which must not change the order.
         (None, Some(so_far)) if changes.is_empty() => {
             (so_far, "the rollout started in this order".to_owned())
         }

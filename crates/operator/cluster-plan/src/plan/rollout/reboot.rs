@@ -7,7 +7,7 @@ use crate::action::Action;
 use super::disruption::{self, Disruption};
 use super::{Move, Planner};
 
-/// Approves the oldest waiting operation of each machine that the cluster can spare.
+/// Approves the oldest waiting operation of each machine, if the disruption check lets the machine go down.
 pub(super) fn approve(planner: &mut Planner<'_>) {
     let machines = planner.cluster.input.machines.iter();
     for machine in machines.filter(|machine| machine.host.is_available) {

@@ -11,7 +11,7 @@ use super::cluster::{ClusterState, RolloutNode};
 use super::order::Order;
 use super::stage::Stage;
 
-/// The blockers that only a healthier cluster can lift.
+/// The blockers that clear only when the health of the cluster improves.
 const UNHEALTHY: [BlockerReason; 4] = [
     BlockerReason::ControlPlaneUnhealthy,
     BlockerReason::EtcdMemberUnhealthy,
@@ -80,7 +80,8 @@ pub(super) fn of(
             State::Finished
         };
     }
-    // Another node failed during the drain, and nothing is being done that could repair it.
+    // A drained node cannot be updated because another node failed during the drain, and no change that
+    // could repair the failed node is in progress.
     let waits_after_drain = cluster.nodes.iter().any(RolloutNode::is_draining)
         && !any(|node| node.active.is_some() && !node.is_draining())
         && reasons(Change::Update).any(|reason| UNHEALTHY.contains(&reason));

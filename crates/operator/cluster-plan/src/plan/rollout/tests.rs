@@ -204,7 +204,7 @@ impl Case {
         }
     }
 
-    /// etcd members that are inferred from Nodes.
+    /// Adds etcd members as NICO infers them from Nodes, without IDs or a leader.
     fn etcd(mut self, members: &[(&str, EtcdMember)]) -> Self {
         let peer = |(name, state): &(&str, EtcdMember)| Peer {
             name: (*name).to_owned(),
@@ -221,7 +221,8 @@ impl Case {
         self
     }
 
-    /// A known distribution, with etcd's own member list. IDs count from 1, and the first member leads.
+    /// Sets a known distribution, and adds members as etcd itself lists them. IDs count from 1, and the first
+    /// member is the leader.
     fn observed(mut self, distribution: Distribution, members: &[(&str, EtcdMember)]) -> Self {
         self = self.etcd(members);
         self.distribution = Some(distribution);

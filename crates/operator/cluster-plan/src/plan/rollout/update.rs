@@ -193,7 +193,8 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
     }
 }
 
-/// The role that goes second waits for all machines of the first, except those that cannot be staged.
+/// Whether the machines of `role` may be updated now. The role that goes second waits for all machines of
+/// the first role, except those on which the revision cannot be staged.
 fn is_turn_of(role: Role, cluster: &ClusterState<'_>, first: RolloutOrder) -> bool {
     let first = match first {
         RolloutOrder::ControlPlaneFirst => Role::ControlPlane,

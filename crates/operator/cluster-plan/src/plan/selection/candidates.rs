@@ -130,7 +130,7 @@ pub(super) fn names(list: Option<&[String]>) -> BTreeSet<MachineName> {
 }
 
 impl Skipped {
-    /// The reason. The caller prepends the machine's name.
+    /// Describes why the machine was skipped, worded to follow the machine's name.
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Missing => "does not exist".to_owned(),

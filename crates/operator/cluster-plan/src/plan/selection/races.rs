@@ -62,7 +62,8 @@ impl Race {
         self.history.last().unwrap()
     }
 
-    /// The snapshot of contender `index`: its own machines are current, the rest are `age` writes old.
+    /// The state that contender `index` observes. The Machines that it has claimed are up to date, and its
+    /// view of the other Machines is `age` writes behind.
     fn observe(&self, index: usize, age: usize) -> Observed {
         let contender = &self.contenders[index];
         let uid = uid(index);

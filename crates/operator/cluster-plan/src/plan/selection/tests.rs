@@ -187,7 +187,7 @@ fn skipped_machines_are_counted_by_reason() {
 }
 
 #[test]
-fn selected_machines_keep_their_order_when_better_ones_appear() {
+fn the_selection_is_stable_when_a_better_candidate_appears() {
     let mut world = World::new(by_label("cp", 2), None, &["cp-02", "cp-03"]);
     world.step();
     world.step();
@@ -252,7 +252,7 @@ fn workers_are_claimed_after_the_control_plane_and_do_not_block_it() {
 }
 
 #[test]
-fn a_named_machine_of_another_cluster_is_reported_with_that_cluster() {
+fn the_shortage_message_names_the_cluster_that_has_claimed_a_listed_machine() {
     let mut world = World::new(named(&["cp-01"]), None, &["cp-01"]);
     world.claim_for("cp-01", Role::Worker, "other");
     let shortage = selected(&world).control_plane.shortage.unwrap();

@@ -63,7 +63,8 @@ impl Report<'_> {
             let machine = peer.machine.as_ref();
             machine.map_or_else(|| peer.name.clone(), ToString::to_string)
         };
-        // Without a quorum k3s exits and restarts, so surviving members respond only intermittently.
+        // Lost members are identified by their data, not by whether they respond: without a quorum k3s exits
+        // and restarts, so surviving members respond only intermittently.
         let lost: Vec<String> = voters().filter(|it| !has_data(it)).map(name).collect();
         let all = etcd.quorum().voters;
         let cause = match lost.len() {

@@ -121,7 +121,10 @@ fn the_first_responses_after_a_long_outage_are_not_trusted() {
     world.observed.workload = back(911, &nodes);
     assert_all(&world, ("Unknown", "ClusterUnreachable"));
     world.step();
-    assert!(world.observed.was_uncertain(), "for the next operator");
+    assert!(
+        world.observed.was_uncertain(),
+        "the status must record the outage for a restarted operator"
+    );
     let (_, _, message) = condition(&world, kind::READY);
     assert!(
         message.contains("reachable again at 1970-01-01T00:15:11Z"),
@@ -146,7 +149,8 @@ fn the_first_responses_after_a_long_outage_are_not_trusted() {
     assert_eq!(action_names(&world), ["update cp-01"]);
 }
 
-/// The machine's Node may have registered since the last response, and would then never be deleted.
+/// The machine may have registered a Node since the workload cluster last responded. If the claim were
+/// released now, that Node would never be deleted.
 #[test]
 fn a_removed_machine_stays_claimed_until_the_nodes_can_be_listed() {
     let mut world = World::of_one_control_plane_and_one_worker()

@@ -52,7 +52,7 @@ fn a_machine_without_a_node_joins_only_after_the_others_are_readopted() {
     assert_eq!(
         action_names(&world),
         expected,
-        "they may run an older Kubernetes"
+        "w-01 waits, because the control plane may run an older Kubernetes version"
     );
 }
 

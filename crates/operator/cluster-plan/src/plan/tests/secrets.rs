@@ -72,7 +72,7 @@ fn a_deleted_token_is_restored_from_its_copy_without_changing_machines() {
 }
 
 #[test]
-fn a_token_that_only_machines_have_is_never_regenerated() {
+fn no_new_token_is_generated_if_the_secret_and_its_copies_are_deleted() {
     let mut world = converged();
     world.observed.join_token = OwnedSecret::Missing;
     world.observed.secrets = Default::default();

@@ -71,7 +71,7 @@ fn a_rebooted_worker_uses_the_budget_until_it_has_passed_the_health_check() {
 }
 
 #[test]
-fn a_rollout_is_not_finished_while_one_node_is_updated_and_another_is_not_staged() {
+fn a_rollout_is_not_finished_while_a_node_is_updating_staging_or_joining() {
     let case = Case::of(&["cp-01 changing ready", "w-01 staging ready"]);
     assert_eq!(case.step().state, State::Changing);
     let joining = Case::of(&["cp-01 current ready", "w-01 new down"]);
@@ -113,7 +113,7 @@ fn a_rollback_waits_while_the_quorum_needs_the_member() {
 }
 
 #[test]
-fn without_visible_members_the_nodes_protect_the_quorum_during_a_repair() {
+fn node_readiness_decides_the_quorum_check_if_no_etcd_members_are_visible() {
     for (third, activates) in [("cp-03 current ready", true), ("cp-03 current down", false)] {
         let mut case = Case::of(&["cp-01 staged ready", "cp-02 current ready", third]);
         case.members[0].annotations.changing_since = Some(at(NOW - 10));
@@ -123,7 +123,7 @@ fn without_visible_members_the_nodes_protect_the_quorum_during_a_repair() {
 }
 
 #[test]
-fn a_node_that_is_down_counts_although_its_configuration_was_lost() {
+fn a_node_that_is_down_blocks_updates_even_if_its_configuration_was_lost() {
     for (staged, lost, reason) in [
         (
             "w-01 staged ready",
@@ -150,7 +150,7 @@ fn a_node_that_is_down_counts_although_its_configuration_was_lost() {
 }
 
 #[test]
-fn a_repair_waits_while_a_leader_proves_a_quorum_of_members_that_cannot_be_checked() {
+fn an_etcd_leader_is_not_restarted_while_the_other_members_appear_unhealthy() {
     let lines = [
         "cp-01 staged down",
         "cp-02 current ready",

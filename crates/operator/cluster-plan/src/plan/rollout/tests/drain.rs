@@ -142,7 +142,7 @@ fn a_node_that_fails_during_a_drain_is_repaired_before_the_drained_one_is_update
         assert_eq!(case.moves(), NOTHING, "{failed} is being repaired");
 
         let case = emptied(&[healthy, &drained, &format!("{failed} current down")]);
-        assert_eq!(case.moves(), NOTHING, "{failed} has no repair");
+        assert_eq!(case.moves(), NOTHING, "no update could repair {failed}");
         assert_eq!(case.step().state, State::Unhealthy);
     }
 }

@@ -56,7 +56,8 @@ fn a_control_plane_node_is_rolled_back_if_its_api_server_etcd_or_kubelet_version
         ),
         (
             |case| {
-                case.members[0].annotations.health_check.kubelet_version = Some("1.35.0".to_owned());
+                case.members[0].annotations.health_check.kubelet_version =
+                    Some("1.35.0".to_owned());
             },
             "reports version 1.34.3, but the system has 1.35.0",
         ),

@@ -99,7 +99,7 @@ fn a_control_plane_node_leaves_etcd_first_and_only_if_the_quorum_survives() {
     assert_eq!(
         moves(&one, &one_is_lost, &[]),
         removal,
-        "the lost one first"
+        "the machine that is down leaves first"
     );
     let updating = ["cp-01 current ready", "cp-02 changing down"];
     assert_eq!(moves(&updating, &["cp-03 current down"], &[]), NOTHING);
