@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::FutureExt;
-use kube::api::{DeleteParams, Preconditions};
+use kube::api::{DeleteParams, ListParams, Preconditions};
 use kube::{Api, ResourceExt};
 use nico_api::kubernetes_cluster::Change;
 use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT};
@@ -16,6 +16,7 @@ use nico_api::references::LocalReference;
 use nico_api::{
     KubernetesCluster, Machine, MachineOperation, MachineOperationSpec, condition, labels,
 };
+use nico_cluster_plan::naming;
 use nico_terminal::text::printable;
 use tokio::time::{Instant, sleep};
 
@@ -41,7 +42,7 @@ impl Fleet {
     pub async fn reboot(&self, name: &str, force: bool) -> Result<(), Error> {
         let machine = self.machines().get(name).await?;
         let cluster = match machine.label(labels::CLUSTER) {
-            Some(cluster) if !force => self.clusters().get_opt(cluster).await?,
+            Some(label) if !force => self.cluster_with_label(label).await?,
             _ => None,
         };
         match cluster {
@@ -51,6 +52,16 @@ impl Fleet {
         let note = format!("rebooted Machine {name}");
         edits::record(&self.events, &machine, "Rebooted", note).await;
         Ok(())
+    }
+
+    /// Finds the cluster that a Machine's label refers to. The label has a shortened form of a long name.
+    async fn cluster_with_label(&self, label: &str) -> Result<Option<KubernetesCluster>, Error> {
+        if let Some(cluster) = self.clusters().get_opt(label).await? {
+            return Ok(Some(cluster));
+        }
+        let clusters = self.clusters().list(&ListParams::default()).await?;
+        let mut clusters = clusters.into_iter();
+        Ok(clusters.find(|cluster| naming::label_value(&cluster.name_any()) == label))
     }
 
     async fn reboot_node(

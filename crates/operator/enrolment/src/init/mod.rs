@@ -111,7 +111,7 @@ async fn candidates(
     let mut machines = fleet.machines().list(&ListParams::default()).await?.items;
     machines.retain(|machine| {
         let reason = match machine.label(labels::CLUSTER) {
-            Some(name) if name == cluster => return true,
+            Some(label) if label == nico_cluster_plan::naming::label_value(cluster) => return true,
             Some(_) => "belongs to another cluster",
             None if machine.is_pending() => "has not been accepted yet",
             None if machine.spec.maintenance => "is in maintenance",
