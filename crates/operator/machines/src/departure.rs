@@ -70,8 +70,8 @@ pub(crate) async fn stop_kubernetes(session: &Session) -> Result<(), DepartureEr
 pub(crate) async fn allow_kubernetes(session: &Session) -> Result<(), DepartureError> {
     run(
         session,
+        "allow",
         "allow Kubernetes to start again",
-        "let Kubernetes start again",
         COMMAND_TIMEOUT,
     )
     .await?;

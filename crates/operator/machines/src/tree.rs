@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// An error while copying a file or directory.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot copy to {}: {source}", path.display())]
+#[error("cannot copy files: {}: {source}", path.display())]
 pub(crate) struct CopyError {
     /// The path that could not be read or written.
     pub(crate) path: PathBuf,

@@ -36,7 +36,7 @@ fn current_names() -> BTreeSet<String> {
     root.build();
     add_command(&mut names, "nico", &root);
     for (_, crd) in nico_api::crds::all() {
-        let schema = serde_json::to_value(&crd.spec.versions[0].schema).unwrap();
+        let schema = serde_json::to_value(&crd.spec.versions[0].schema).expect("a schema is JSON");
         add_fields(&mut names, &crd.spec.names.kind, &schema["openAPIV3Schema"]);
     }
     for (kind, reason, _) in nico_api::reason::all() {

@@ -76,7 +76,7 @@ pub(super) async fn execute(
             Action::Claim(machine) => {
                 claim::claim_machine(client, &machine, &configuration.name_any())
                     .await
-                    .map_err(failed("claim the Machine"))?
+                    .map_err(failed("claim the Machine"))?;
             }
             Action::Apply(attempt) => change_host(reconciler, configuration, &attempt).await?,
             Action::RemoveFiles { machine, progress } => {

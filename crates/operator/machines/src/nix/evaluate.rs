@@ -287,9 +287,9 @@ impl Nix {
             .await?;
         let unexpected = || {
             unexpected(
-                "an object with a derivation for each output",
+                "eval",
                 &stdout,
-                "an object with a derivation for each",
+                "an object with a derivation for each output",
             )
         };
         let paths: HashMap<String, String> =

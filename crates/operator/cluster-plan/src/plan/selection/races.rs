@@ -18,7 +18,6 @@ use crate::fixtures::{World, at, by_label, cluster, machine, name, named};
 use crate::observed::{Observed, OtherCluster, OwnedSecret, claimant_uid};
 use crate::plan::inventory::Inventory;
 use crate::plan::selection::select;
-use crate::role::Role;
 
 /// The objects in the management cluster.
 #[derive(Clone, Debug)]
@@ -302,8 +301,6 @@ proptest! {
                 prop_assert!(selection.control_plane.shortage.is_some(), "c-{} does not report its shortage", index);
             }
         }
-        let wants_none = |index: usize| !race.has_started(index);
-        prop_assert!((0..count).any(|index| race.has_started(index)) || (0..count).all(wants_none));
     }
 }
 
@@ -352,7 +349,6 @@ fn a_hundred_clusters_that_start_together_share_nothing() {
     assert_eq!((0..100).map(|index| workers(&index)).sum::<usize>(), 0);
     assert!(
         (0..100).all(|index| matches!(race.claimed_by(index), 0 | 3)),
-        "{:?}",
-        Role::ControlPlane
+        "a cluster has claimed only a part of its control plane"
     );
 }

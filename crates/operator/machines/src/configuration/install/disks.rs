@@ -176,9 +176,9 @@ fn text(value: &str) -> String {
 /// Converts a `blkid` type to a human-readable description.
 fn describe_type(kind: &str) -> &str {
     match kind {
-        "inactive LVM" => "LVM that is not active",
+        "LVM2_member" => "inactive LVM",
         "crypto_LUKS" | "BitLocker" => "encrypted",
-        "unassembled RAID" => "RAID that is not assembled",
+        "linux_raid_member" => "unassembled RAID",
         "zfs_member" => "ZFS",
         other => other,
     }

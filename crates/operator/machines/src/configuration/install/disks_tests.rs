@@ -185,3 +185,15 @@ fn system_names_are_bounded_and_truncated_output_is_rejected() {
     assert_eq!(system.name.len(), MAX_TEXT);
     assert_eq!(Disks::read(b"uptime\t5\n"), None);
 }
+
+#[test]
+fn content_that_cannot_be_inspected_is_described_by_its_blkid_type() {
+    for (kind, description) in [
+        ("LVM2_member", "inactive LVM"),
+        ("crypto_LUKS", "encrypted"),
+        ("linux_raid_member", "unassembled RAID"),
+        ("zfs_member", "ZFS"),
+    ] {
+        assert_eq!(super::describe_type(kind), description);
+    }
+}
