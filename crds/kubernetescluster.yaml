@@ -17,19 +17,19 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: Where the cluster is in its life
+    - description: Lifecycle phase of the cluster
       jsonPath: .status.phase
       name: Phase
       type: string
-    - description: Control-plane machines that are ready, of all
+    - description: Ready and desired control plane nodes
       jsonPath: .status.controlPlaneReady
       name: Control Plane
       type: string
-    - description: Workers that are ready, of all
+    - description: Ready and desired workers
       jsonPath: .status.dataPlaneReady
       name: Data Plane
       type: string
-    - description: Secret with the kubeconfig
+    - description: Name of the Secret that contains the kubeconfig
       jsonPath: .status.kubeconfigSecret
       name: Kubeconfig
       type: string
@@ -37,12 +37,12 @@ spec:
       jsonPath: .status.revision.shortCommit
       name: Revision
       type: string
-    - description: Address of the Kubernetes API
+    - description: Address of the cluster's API server
       jsonPath: .spec.controlPlaneEndpoint.host
       name: Endpoint
       priority: 1
       type: string
-    - description: What the rollout does
+    - description: Progress of the rollout
       jsonPath: .status.rollout.message
       name: Rollout
       priority: 1
@@ -55,14 +55,16 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          A Kubernetes cluster whose nodes are Machines and whose software is a NixOS
-          flake.
+          KubernetesCluster is a workload cluster whose nodes are Machines configured
+          from a NixOS flake.
         properties:
           spec:
-            description: A Kubernetes cluster on machines that NICO reaches over SSH.
+            description: The desired state of a workload cluster.
             properties:
               configurationSubdir:
-                description: "Directory of `flake.nix` in the repository: relative, without `..`."
+                description: >-
+                  Directory in the repository that contains `flake.nix`. Must be a relative path
+                  without `..`.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -70,29 +72,29 @@ spec:
                 - message: configurationSubdir must be relative and must not contain '..'
                   rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..')"
               controlPlane:
-                description: The machines that run the control plane; at least one.
+                description: The Machines that run the control plane. At least one is required.
                 properties:
                   count:
-                    description: How many Machines are chosen. Ignored when `machines` is given.
+                    description: Number of Machines to select. Ignored if `machines` is set.
                     format: int32
                     maximum: 5000.0
                     minimum: 0.0
                     nullable: true
                     type: integer
                   machineSelector:
-                    description: Which Machines may be chosen.
+                    description: Label selector for the Machines that are eligible for this role.
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Requirements on labels, all of which must hold.
+                        description: Label selector requirements. A Machine must meet all of them.
                         items:
                           properties:
                             key:
-                              description: Label that the requirement is about.
+                              description: Label key that the requirement applies to.
                               minLength: 1
                               type: string
                             operator:
-                              description: How the label is compared with the values.
+                              description: Relationship between the label and the values.
                               enum:
                               - In
                               - NotIn
@@ -119,9 +121,9 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   machines:
-                    description: >-
-                      Names of Machines, in the order in which they are used. Wins over selector and
-                      count.
+                    description: |-
+                      Names of the Machines, in the order in which they are used. Takes precedence over
+                      `machineSelector` and `count`.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -132,18 +134,22 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: controlPlane needs machines, or machineSelector with a count of at least 1
+                - message: >-
+                    controlPlane requires either machines, or machineSelector with a count of at
+                    least 1
                   rule: >-
                     (has(self.machines) && size(self.machines) > 0) || (has(self.count) &&
                     self.count > 0)
-                - message: controlPlane without machines needs machineSelector
+                - message: controlPlane requires machineSelector if machines is not set
                   rule: (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)
               controlPlaneEndpoint:
-                description: "Address of the Kubernetes API: a virtual address or a load balancer."
+                description: >-
+                  Stable address of the cluster's API server, such as a virtual IP or a load
+                  balancer.
                 nullable: true
                 properties:
                   host:
-                    description: DNS name or address.
+                    description: DNS name or IP address.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[A-Za-z0-9.:-]+$
@@ -160,12 +166,12 @@ spec:
                 type: object
               credentialsRef:
                 description: |-
-                  Secret with the credentials of the repository: `token`, or `username` and `password`, or
-                  `ssh-privatekey` and optionally `known_hosts`.
+                  Secret with the credentials for the Git repository. It must contain either `token`, or
+                  `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
                 nullable: true
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -173,30 +179,30 @@ spec:
                 - name
                 type: object
               dataPlane:
-                description: The machines that run workloads.
+                description: The Machines that run as workers.
                 nullable: true
                 properties:
                   count:
-                    description: How many Machines are chosen. Ignored when `machines` is given.
+                    description: Number of Machines to select. Ignored if `machines` is set.
                     format: int32
                     maximum: 5000.0
                     minimum: 0.0
                     nullable: true
                     type: integer
                   machineSelector:
-                    description: Which Machines may be chosen.
+                    description: Label selector for the Machines that are eligible for this role.
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Requirements on labels, all of which must hold.
+                        description: Label selector requirements. A Machine must meet all of them.
                         items:
                           properties:
                             key:
-                              description: Label that the requirement is about.
+                              description: Label key that the requirement applies to.
                               minLength: 1
                               type: string
                             operator:
-                              description: How the label is compared with the values.
+                              description: Relationship between the label and the values.
                               enum:
                               - In
                               - NotIn
@@ -223,9 +229,9 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   machines:
-                    description: >-
-                      Names of Machines, in the order in which they are used. Wins over selector and
-                      count.
+                    description: |-
+                      Names of the Machines, in the order in which they are used. Takes precedence over
+                      `machineSelector` and `count`.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -236,24 +242,24 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: dataPlane with a count needs machines or machineSelector
+                - message: dataPlane.count requires machines or machineSelector
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
-                - message: dataPlane with machineSelector needs a count
+                - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
               flux:
-                description: >-
-                  The Flux that `nico bootstrap` puts onto the cluster. The operator does not
-                  read this.
+                description: |-
+                  The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
+                  this field.
                 nullable: true
                 properties:
                   credentialsRef:
                     description: |-
-                      Secret with credentials for the repository, in the form of the cluster's `credentialsRef`. It is
-                      copied into the cluster.
+                      Secret with the credentials for the Git repository, in the same format as the cluster's
+                      `credentialsRef`. The Secret is copied to the workload cluster.
                     nullable: true
                     properties:
                       name:
-                        description: Name of the object, in the namespace of the object that refers to it.
+                        description: Name of the referenced object, which must be in the same namespace.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -262,12 +268,12 @@ spec:
                     type: object
                   decryptionRef:
                     description: |-
-                      Secret with age keys for SOPS, under names that end with `.agekey`. It is copied into the
-                      cluster as `sops-age`.
+                      Secret with age keys for SOPS. The name of each key must end with `.agekey`. The Secret is
+                      copied to the workload cluster as `sops-age`.
                     nullable: true
                     properties:
                       name:
-                        description: Name of the object, in the namespace of the object that refers to it.
+                        description: Name of the referenced object, which must be in the same namespace.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -275,22 +281,22 @@ spec:
                     - name
                     type: object
                   gitRepo:
-                    description: Git repository. That of the cluster, with its `ref`, when empty.
+                    description: URL of the Git repository. Defaults to the cluster's `gitRepo` and `ref`.
                     maxLength: 2048
                     nullable: true
                     type: string
                   path:
-                    description: Directory with the first applications, from the top of the repository.
+                    description: Directory that Flux applies first, relative to the root of the repository.
                     maxLength: 1024
                     minLength: 1
                     type: string
                   ref:
-                    description: Branch, or a full name such as `refs/tags/v1`.
+                    description: Git branch, or a full reference name such as `refs/tags/v1`.
                     maxLength: 255
                     nullable: true
                     type: string
                   version:
-                    description: Version of Flux, or a range. `2.x` when empty.
+                    description: Flux version or version range. Defaults to `2.x`.
                     maxLength: 64
                     nullable: true
                     type: string
@@ -298,32 +304,37 @@ spec:
                 - path
                 type: object
               gitRepo:
-                description: >-
-                  Git repository with the flake. The operator's `NICO_DEFAULT_GIT_REPO` when
-                  empty.
+                description: |-
+                  URL of the Git repository that contains the flake. Defaults to the operator's
+                  `NICO_DEFAULT_GIT_REPO`.
                 maxLength: 2048
                 nullable: true
                 pattern: ^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$
                 type: string
               installMode:
                 default: Auto
-                description: Whether a disk may be wiped to install a machine.
+                description: |-
+                  Controls which machines get a full install, which erases the disk. `Auto`: only machines
+                  that are running an installer from RAM. `Never`: none. `Always`: every machine that has not
+                  had a full install yet.
                 enum:
                 - Auto
                 - Never
                 - Always
                 type: string
               paused:
-                description: Finish the node in hand and start no other.
+                description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
               ref:
-                description: Branch, tag or full commit. The repository's default branch when empty.
+                description: >-
+                  Git branch, tag or full commit hash. Defaults to the repository's default
+                  branch.
                 maxLength: 255
                 nullable: true
                 pattern: ^([^\s~^:?*\[\\-][^\s~^:?*\[\\]*)?$
                 type: string
               rollout:
-                description: How changes are rolled out.
+                description: Strategy for rolling out changes to the nodes.
                 nullable: true
                 properties:
                   drain:
@@ -331,11 +342,13 @@ spec:
                       enabled: true
                       timeout: 300s
                       deleteEmptyDirData: true
-                    description: How workloads are moved away before a worker changes.
+                    description: Settings for draining a worker before it is updated.
                     properties:
                       deleteEmptyDirData:
                         default: true
-                        description: Whether Pods with `emptyDir` volumes are evicted, which deletes their data.
+                        description: >-
+                          Whether to evict Pods that have `emptyDir` volumes. The data in those volumes
+                          is lost.
                         type: boolean
                       enabled:
                         default: true
@@ -343,42 +356,50 @@ spec:
                         type: boolean
                       force:
                         description: >-
-                          Whether Pods that no controller owns are evicted, after which nothing makes
-                          them again.
+                          Whether to evict Pods that are not managed by a controller. Such Pods are not
+                          recreated.
                         type: boolean
                       timeout:
                         default: 300s
-                        description: How long a drain may take.
+                        description: Maximum duration of a drain.
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
                   maxUnavailableWorkers:
                     default: 1
-                    description: "How many workers may be down at once: a number of at least 1, or a percentage."
+                    description: |-
+                      Maximum number of workers that can be unavailable at the same time: an integer of at least
+                      1, or a percentage.
                     nullable: true
                     x-kubernetes-int-or-string: true
                   minHealthyTime:
                     default: 30s
                     description: |-
-                      How long a node must stay healthy after its change before it counts as updated. The time
-                      starts when its kubelet has renewed its Lease, and may end after `nodeReadyTimeout`.
+                      Minimum time for which a node must stay healthy after its update before it counts as
+                      updated. The period starts when the node's kubelet has renewed its Lease, and can extend
+                      beyond `nodeReadyTimeout`.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   nodeReadyTimeout:
                     default: 600s
-                    description: How long a node may take to be Ready after its change.
+                    description: Maximum time for a node to become Ready after its update.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   onFailure:
                     default: RollBackNode
-                    description: What becomes of a node that fails. The rollout stops in both cases.
+                    description: |-
+                      Action to take when the update of a node fails. `RollBackNode` rolls the node back to the
+                      previous revision. `Stop` leaves the node as it is. The rollout stops in both cases.
                     enum:
                     - RollBackNode
                     - Stop
                     type: string
                   order:
                     default: Auto
-                    description: Which role goes first.
+                    description: |-
+                      Order in which the roles are updated. `Auto` updates the control plane first if the rollout
+                      upgrades Kubernetes, and the workers first otherwise. `WorkersFirst` and `ControlPlaneFirst`
+                      set a fixed order.
                     enum:
                     - Auto
                     - WorkersFirst
@@ -386,9 +407,10 @@ spec:
                     type: string
                   reboot:
                     description: |-
-                      Whether a node is rebooted after its change where the change only then comes into use: a new
-                      kernel, or what NixOS does not replace in a running system. It is drained before, and has
-                      another 15 minutes to come back.
+                      Reboot policy for updates that take effect only after a reboot, such as a new kernel or a
+                      component that NixOS cannot replace in a running system. With `IfNeeded`, the node is
+                      drained and rebooted, and gets an additional 15 minutes to become Ready. With `Never`, it is
+                      not rebooted.
                     enum:
                     - Never
                     - IfNeeded
@@ -397,8 +419,9 @@ spec:
               secretDelivery:
                 default: Flake
                 description: |-
-                  How join token and SSH key reach the machines. `Flake`: with the sources, so they end in
-                  the world-readable Nix store. `Host`: never through a store.
+                  Delivery method for the join token and the SSH key. `Flake` adds them to the flake's source,
+                  which puts them in the world-readable Nix store. `Host` writes them directly to the host,
+                  and never to a Nix store.
                 enum:
                 - Flake
                 - Host
@@ -407,22 +430,22 @@ spec:
             - controlPlane
             type: object
             x-kubernetes-validations:
-            - message: a machine cannot be in controlPlane and in dataPlane
+            - message: a machine cannot be listed in both controlPlane and dataPlane
               rule: "!has(self.dataPlane) || !has(self.dataPlane.machines) || !has(self.controlPlane.machines) || !self.dataPlane.machines.exists(machine, machine in self.controlPlane.machines)"
           status:
-            description: What is known of a cluster.
+            description: The observed state of a workload cluster.
             nullable: true
             properties:
               apiServers:
-                description: The control planes' own API servers, as far as NICO can check them.
+                description: Readiness of the API server on each control plane node, where NICO can check it.
                 items:
-                  description: The API server of one control plane.
+                  description: Status of the API server on one control plane node.
                   properties:
                     machine:
-                      description: The control plane.
+                      description: Name of the control plane Machine.
                       type: string
                     message:
-                      description: The cause, if it is not ready.
+                      description: Explanation of why the API server is not ready.
                       nullable: true
                       type: string
                     ready:
@@ -436,15 +459,15 @@ spec:
               appliedMachines:
                 additionalProperties:
                   type: string
-                description: NixosConfiguration of each machine, by machine name.
+                description: Name of each Machine's NixosConfiguration, keyed by the name of the Machine.
                 type: object
               blockers:
-                description: The reasons for which updates, reboots, removals and joins are waiting.
+                description: Blockers that currently delay updates, reboots, removals and joins.
                 items:
-                  description: One reason for which a change is waiting.
+                  description: The reason why a change is blocked.
                   properties:
                     change:
-                      description: The change that is waiting.
+                      description: The type of change that is blocked.
                       enum:
                       - Update
                       - Reboot
@@ -452,14 +475,14 @@ spec:
                       - Join
                       type: string
                     machine:
-                      description: The machine whose change is waiting. Absent if the whole rollout is.
+                      description: The Machine whose change is blocked. Absent if the whole rollout is blocked.
                       nullable: true
                       type: string
                     message:
-                      description: The reason as a sentence.
+                      description: Human-readable explanation.
                       type: string
                     reason:
-                      description: The reason in one word, such as `EtcdQuorumAtRisk`.
+                      description: Machine-readable reason, such as `EtcdQuorumAtRisk`.
                       type: string
                   required:
                   - change
@@ -522,11 +545,11 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controlPlane:
-                description: The control plane.
+                description: Status of the control plane nodes.
                 nullable: true
                 properties:
                   ready:
-                    description: How many machines are ready.
+                    description: Number of ready Machines.
                     format: int32
                     type: integer
                   readyMachines:
@@ -535,11 +558,11 @@ spec:
                       type: string
                     type: array
                   total:
-                    description: How many machines are wanted.
+                    description: Desired number of Machines.
                     format: int32
                     type: integer
                   updated:
-                    description: How many machines are at the wanted revision.
+                    description: Number of Machines that run the desired revision.
                     format: int32
                     type: integer
                 required:
@@ -548,15 +571,15 @@ spec:
                 - updated
                 type: object
               controlPlaneReady:
-                description: "`ready/total` of the control plane, for people."
+                description: Control plane nodes as `ready/total`, for display.
                 nullable: true
                 type: string
               dataPlane:
-                description: The workers.
+                description: Status of the workers.
                 nullable: true
                 properties:
                   ready:
-                    description: How many machines are ready.
+                    description: Number of ready Machines.
                     format: int32
                     type: integer
                   readyMachines:
@@ -565,11 +588,11 @@ spec:
                       type: string
                     type: array
                   total:
-                    description: How many machines are wanted.
+                    description: Desired number of Machines.
                     format: int32
                     type: integer
                   updated:
-                    description: How many machines are at the wanted revision.
+                    description: Number of Machines that run the desired revision.
                     format: int32
                     type: integer
                 required:
@@ -578,12 +601,12 @@ spec:
                 - updated
                 type: object
               dataPlaneReady:
-                description: "`ready/total` of the workers, for people."
+                description: Workers as `ready/total`, for display.
                 nullable: true
                 type: string
               distribution:
                 description: |-
-                  The Kubernetes distribution that was detected on the control planes: `k3s`, `rke2`, `k0s`,
+                  The Kubernetes distribution detected on the control plane nodes: `k3s`, `rke2`, `k0s`,
                   `kubeadm`, or `unknown` for any other.
                 nullable: true
                 type: string
@@ -599,7 +622,7 @@ spec:
                       type: string
                     type: array
                   leader:
-                    description: Name of the member that leads. Absent without a quorum.
+                    description: Name of the leader. Absent if etcd has no quorum.
                     nullable: true
                     type: string
                   members:
@@ -608,7 +631,9 @@ spec:
                       description: A member of etcd.
                       properties:
                         healthy:
-                          description: Whether the member answers, follows a leader, keeps up and has no alarm.
+                          description: >-
+                            Whether the member responds, has a leader, is not lagging behind and has no
+                            alarm.
                           type: boolean
                         id:
                           description: The member's ID, in hexadecimal.
@@ -617,13 +642,13 @@ spec:
                           description: Whether the member is a learner, which does not vote.
                           type: boolean
                         machine:
-                          description: >-
-                            The Machine that runs the member. Absent if no control plane of the cluster
-                            does.
+                          description: |-
+                            The Machine that runs the member. Absent if the member does not belong to any control plane
+                            node of this cluster.
                           nullable: true
                           type: string
                         message:
-                          description: The cause, if it is not healthy.
+                          description: Explanation of why the member is unhealthy.
                           nullable: true
                           type: string
                         name:
@@ -639,7 +664,9 @@ spec:
                 - members
                 type: object
               kubeconfigSecret:
-                description: Secret with the kubeconfig; set once it exists and works.
+                description: |-
+                  Name of the Secret that contains the kubeconfig. Set once the kubeconfig has been verified
+                  to work.
                 nullable: true
                 type: string
               observedGeneration:
@@ -648,7 +675,7 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: Where a cluster is in its life.
+                description: Lifecycle phase of a cluster.
                 enum:
                 - Provisioning
                 - ControlPlaneReady
@@ -658,17 +685,17 @@ spec:
                 nullable: true
                 type: string
               revision:
-                description: What every node runs.
+                description: The revision that every node runs.
                 nullable: true
                 properties:
                   commit:
                     description: Git commit.
                     type: string
                   configurationHash:
-                    description: Hash (`sha256:…`) of everything that is generated for the nodes.
+                    description: Hash (`sha256:…`) of the configuration that NICO generates for the nodes.
                     type: string
                   shortCommit:
-                    description: The first seven digits of the commit, for people.
+                    description: The first seven characters of the commit hash, for display.
                     type: string
                 required:
                 - commit
@@ -676,11 +703,11 @@ spec:
                 - shortCommit
                 type: object
               rollout:
-                description: The rollout that is under way, or the last one.
+                description: The rollout in progress, or the most recent one.
                 nullable: true
                 properties:
                   current:
-                    description: Machines that are being changed now.
+                    description: Machines whose update is in progress.
                     items:
                       type: string
                     type: array
@@ -690,11 +717,11 @@ spec:
                       type: string
                     type: array
                   message:
-                    description: What the rollout does or waits for.
+                    description: Human-readable description of what the rollout is doing or waiting for.
                     nullable: true
                     type: string
                   order:
-                    description: Which role goes first in a rollout.
+                    description: Order in which a rollout updates the roles.
                     enum:
                     - Auto
                     - WorkersFirst
@@ -702,22 +729,22 @@ spec:
                     nullable: true
                     type: string
                   startedAt:
-                    description: When the rollout began.
+                    description: Time at which the rollout started.
                     format: date-time
                     nullable: true
                     type: string
                   targetCommit:
-                    description: Git commit that is rolled out.
+                    description: Git commit that is being rolled out.
                     type: string
                   targetHash:
-                    description: Hash (`sha256:…`) of everything that is generated for the nodes.
+                    description: Hash (`sha256:…`) of the generated configuration that is being rolled out.
                     type: string
                   total:
-                    description: How many nodes there are.
+                    description: Total number of nodes.
                     format: int32
                     type: integer
                   updated:
-                    description: How many nodes run the target.
+                    description: Number of nodes that run the target revision.
                     format: int32
                     type: integer
                 required:
@@ -727,12 +754,12 @@ spec:
                 - updated
                 type: object
               selectedControlPlaneMachines:
-                description: Machines of the control plane, in the order in which they were chosen.
+                description: Machines selected for the control plane, in order of selection.
                 items:
                   type: string
                 type: array
               selectedDataPlaneMachines:
-                description: Workers, in the order in which they were chosen.
+                description: Machines selected as workers, in order of selection.
                 items:
                   type: string
                 type: array

@@ -20,19 +20,19 @@ spec:
       jsonPath: .spec.hostname
       name: Hostname
       type: string
-    - description: Address that is preferred over the DNS name
+    - description: IP address, which takes precedence over the DNS name
       jsonPath: .spec.ipAddress
       name: IP Address
       type: string
-    - description: Whether the machine answered over SSH lately
+    - description: Whether the machine was recently reachable over SSH
       jsonPath: .status.discoverable
       name: Discoverable
       type: boolean
-    - description: Whether a NixosConfiguration is on the machine
+    - description: Whether a NixosConfiguration is applied to the machine
       jsonPath: .status.hasConfiguration
       name: Has Config
       type: boolean
-    - description: The NixosConfiguration that is on the machine
+    - description: Name of the applied NixosConfiguration
       jsonPath: .status.appliedConfiguration
       name: Applied Config
       type: string
@@ -47,57 +47,61 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A computer that is reached over SSH and can carry one NixOS configuration.
+        description: >-
+          Machine is a host that NICO reaches over SSH. At most one NixosConfiguration is
+          applied to it.
         properties:
           spec:
-            description: A computer that NICO reaches over SSH.
+            description: The address and SSH credentials of a host.
             properties:
               hostname:
-                description: DNS name or address of the machine. Used when `ipAddress` is empty.
+                description: DNS name or IP address of the machine. Used if `ipAddress` is empty.
                 maxLength: 253
                 nullable: true
                 pattern: ^[A-Za-z0-9]?[A-Za-z0-9.:_-]*$
                 type: string
               ipAddress:
-                description: IPv4 or IPv6 address of the machine; preferred over `hostname`.
+                description: IPv4 or IPv6 address of the machine. Takes precedence over `hostname`.
                 maxLength: 45
                 nullable: true
                 pattern: ^[0-9A-Fa-f.:]*$
                 type: string
               maintenance:
                 description: |-
-                  A machine in maintenance is probed and reported, but neither selected for a cluster nor
-                  changed.
+                  Puts the machine in maintenance mode. NICO still probes the machine and reports its status,
+                  but does not change it or select it for a cluster.
                 type: boolean
               proxyJump:
                 description: |-
-                  Jump hosts, for a machine that is reached through others only: the first is the one that the
-                  operator reaches, the last the one that reaches the machine, as with `ssh -J`.
+                  Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
+                  operator connects to the first one, and the last one connects to the machine.
                 items:
                   description: |-
-                    A host that passes connections on to machines behind it. Its SSH server has to allow that
-                    (`AllowTcpForwarding`); nothing is run there.
+                    An SSH jump host. Its SSH server must allow TCP forwarding (`AllowTcpForwarding`). NICO runs no
+                    commands on it.
                   properties:
                     hostname:
                       description: |-
-                        DNS name or address of the jump host, IPv6 without brackets, as it is known where the connection
-                        comes from.
+                        DNS name or IP address of the jump host, as seen from the previous hop. Write IPv6 addresses
+                        without brackets.
                       maxLength: 170
                       minLength: 1
                       pattern: ^[A-Za-z0-9:][A-Za-z0-9.:_-]*$
                       type: string
                     sshHostKeys:
                       description: |-
-                        Public host keys of the jump host in OpenSSH form. When set, no other host key is trusted; when
-                        empty, the first key that is seen is pinned for all machines of the namespace.
+                        Public SSH host keys of the jump host in OpenSSH format. If set, only these keys are
+                        trusted. If empty, the key presented on the first connection is pinned for all Machines in
+                        the namespace.
                       items:
                         type: string
                       maxItems: 16
                       type: array
                     sshKeySecretRef:
                       description: |-
-                        Secret with the private key for the jump host, under the key `ssh-privatekey`. Without it and
-                        `sshPasswordSecretRef`, key and password of the machine are tried.
+                        Secret that contains the SSH private key for the jump host, under the key `ssh-privatekey`.
+                        If neither this field nor `sshPasswordSecretRef` is set, the Machine's key and password are
+                        used.
                       nullable: true
                       properties:
                         name:
@@ -107,22 +111,22 @@ spec:
                           type: string
                         namespace:
                           description: |-
-                            Namespace of the Secret. Another namespace than the object's own is refused unless the
-                            operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
+                            Namespace of the Secret. Defaults to the namespace of this object. Any other namespace is
+                            rejected unless the operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
                           nullable: true
                           type: string
                       required:
                       - name
                       type: object
                     sshPasswordSecretRef:
-                      description: >-
-                        Secret with the password for the jump host, which is tried when no key is
+                      description: |-
+                        Secret that contains the SSH password for the jump host. The password is tried if no key is
                         accepted.
                       nullable: true
                       properties:
                         key:
                           default: password
-                          description: Key of the Secret that holds the password.
+                          description: Key in the Secret that contains the password.
                           type: string
                         name:
                           description: Name of the Secret.
@@ -130,7 +134,7 @@ spec:
                           minLength: 1
                           type: string
                         namespace:
-                          description: Namespace of the Secret, with the same rule as for `sshKeySecretRef`.
+                          description: Namespace of the Secret. The same restriction applies as for `sshKeySecretRef`.
                           nullable: true
                           type: string
                       required:
@@ -138,14 +142,14 @@ spec:
                       type: object
                     sshPort:
                       default: 22
-                      description: TCP port of its SSH server.
+                      description: TCP port of the jump host's SSH server.
                       format: int32
                       maximum: 65535.0
                       minimum: 1.0
                       type: integer
                     sshUser:
                       default: root
-                      description: User to log in as, who needs no rights.
+                      description: SSH user on the jump host. The user needs no privileges.
                       maxLength: 32
                       minLength: 1
                       pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
@@ -157,15 +161,15 @@ spec:
                 type: array
               sshHostKeys:
                 description: |-
-                  Public host keys of the machine in OpenSSH form (`ssh-ed25519 AAAA…`). When set, no
-                  other host key is trusted; when empty, the first key that is seen is pinned.
+                  Public SSH host keys of the machine in OpenSSH format (`ssh-ed25519 AAAA…`). If set, only
+                  these keys are trusted. If empty, the key presented on the first connection is pinned.
                 items:
                   type: string
                 maxItems: 16
                 type: array
               sshKeySecretRef:
-                description: >-
-                  Secret with the private key, in OpenSSH or PEM form, under the key
+                description: |-
+                  Secret that contains the SSH private key, in OpenSSH or PEM format, under the key
                   `ssh-privatekey`.
                 nullable: true
                 properties:
@@ -176,20 +180,22 @@ spec:
                     type: string
                   namespace:
                     description: |-
-                      Namespace of the Secret. Another namespace than the object's own is refused unless the
-                      operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
+                      Namespace of the Secret. Defaults to the namespace of this object. Any other namespace is
+                      rejected unless the operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
                     nullable: true
                     type: string
                 required:
                 - name
                 type: object
               sshPasswordSecretRef:
-                description: Secret with the password, which is tried when no key is accepted.
+                description: >-
+                  Secret that contains the SSH password. The password is tried if no key is
+                  accepted.
                 nullable: true
                 properties:
                   key:
                     default: password
-                    description: Key of the Secret that holds the password.
+                    description: Key in the Secret that contains the password.
                     type: string
                   name:
                     description: Name of the Secret.
@@ -197,7 +203,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the Secret, with the same rule as for `sshKeySecretRef`.
+                    description: Namespace of the Secret. The same restriction applies as for `sshKeySecretRef`.
                     nullable: true
                     type: string
                 required:
@@ -212,27 +218,27 @@ spec:
                 type: integer
               sshUser:
                 default: root
-                description: User to log in as. Another user than root needs `sudo` without a password.
+                description: SSH user. A user other than root needs passwordless `sudo`.
                 maxLength: 32
                 minLength: 1
                 pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
                 type: string
             type: object
             x-kubernetes-validations:
-            - message: set hostname or ipAddress, so that the machine can be reached
+            - message: either hostname or ipAddress must be set
               rule: >-
                 (has(self.hostname) && size(self.hostname) > 0) || (has(self.ipAddress) &&
                 size(self.ipAddress) > 0)
           status:
-            description: What is known of a machine.
+            description: The observed state of a Machine.
             nullable: true
             properties:
               appliedCommit:
-                description: Git commit of the configuration that is on the machine.
+                description: Git commit of the applied configuration.
                 nullable: true
                 type: string
               appliedConfiguration:
-                description: Name of the NixosConfiguration that is on the machine.
+                description: Name of the NixosConfiguration that is applied to the machine.
                 nullable: true
                 type: string
               conditions:
@@ -287,15 +293,17 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               discoverable:
-                description: Whether a session was opened and a command answered, lately.
+                description: Whether NICO was recently able to open an SSH session and run a command.
                 nullable: true
                 type: boolean
               hardwareFacts:
-                description: Facts about hardware and operating system; what is not known is absent.
+                description: |-
+                  Facts about the hardware and the operating system. Facts that could not be determined are
+                  omitted.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               hasConfiguration:
-                description: Whether a NixosConfiguration is on the machine, or is being put on it.
+                description: Whether a NixosConfiguration is applied, or is being applied, to the machine.
                 nullable: true
                 type: boolean
               lastAppliedTime:
@@ -309,12 +317,12 @@ spec:
                 nullable: true
                 type: string
               lastSeenTime:
-                description: Time of the last probe that succeeded.
+                description: Time of the last successful probe.
                 format: date-time
                 nullable: true
                 type: string
               nixFacterResult:
-                description: Report of `nixos-facter`, when the machine has it.
+                description: Report from `nixos-facter`, if it is installed on the machine.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:

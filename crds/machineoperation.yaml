@@ -39,24 +39,24 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "Work that runs once on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
         properties:
           spec:
-            description: Work that runs once on a host.
+            description: The operation to run, and its target Machine.
             properties:
               etcdMember:
                 description: |-
-                  For `RemoveEtcdMember`: the hexadecimal ID of the member, as in the cluster's `status.etcd`.
-                  `machineRef` names a control plane that stays.
+                  For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
+                  `status.etcd`. `machineRef` must name a control plane node that remains in the cluster.
                 maxLength: 16
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
               machineRef:
-                description: The machine on which the operation runs, in the same namespace.
+                description: The Machine on which the operation runs, in the same namespace.
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -65,8 +65,8 @@ spec:
                 type: object
               type:
                 description: |-
-                  The work to do. On a machine of a cluster, `Reboot` and `RestartKubernetes` wait until the
-                  cluster can spare the node.
+                  Type of the operation. If the Machine belongs to a cluster, `Reboot` and `RestartKubernetes`
+                  wait until the node can be disrupted safely.
                 enum:
                 - Reboot
                 - RestartKubernetes
@@ -89,8 +89,8 @@ spec:
             properties:
               bootId:
                 description: |-
-                  The host's boot ID when the operation started. It tells a restarted operator whether a
-                  reboot has happened.
+                  The host's boot ID when the operation started. After a restart, the operator uses it to
+                  determine whether the host has already rebooted.
                 nullable: true
                 type: string
               finishedAt:

@@ -16,7 +16,7 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: The machine that carries the configuration
+    - description: The Machine to which the configuration is applied
       jsonPath: .spec.machineRef.name
       name: Machine
       type: string
@@ -24,11 +24,11 @@ spec:
       jsonPath: .spec.flake
       name: Flake
       type: string
-    - description: Whether the machine runs what is wanted
+    - description: Whether the machine runs the desired configuration
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - description: Why it is ready or not
+    - description: Reason of the Ready condition
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
@@ -37,7 +37,7 @@ spec:
       name: Commit
       priority: 1
       type: string
-    - description: The store path that runs
+    - description: Nix store path of the applied system
       jsonPath: .status.systemPath
       name: System
       priority: 1
@@ -49,73 +49,83 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A NixOS configuration from a Git flake that is kept on one Machine.
+        description: >-
+          NixosConfiguration applies a NixOS configuration from a flake in Git to one
+          Machine, and keeps it up to date.
         properties:
           spec:
-            description: A NixOS configuration from a Git flake, to be put on one machine.
+            description: The desired NixOS configuration of one Machine.
             properties:
               activation:
-                description: How the configuration is activated, confirmed and undone.
+                description: Settings for activating, confirming and rolling back the configuration.
                 nullable: true
                 properties:
                   action:
-                    description: What `switch-to-configuration` is asked to do.
+                    description: |-
+                      Action passed to `switch-to-configuration`. `Switch` activates the system now and makes it
+                      the boot default. `Boot` only makes it the boot default. `Test` only activates it now.
                     enum:
                     - Switch
                     - Boot
                     - Test
                     type: string
                   confirmTimeout:
-                    description: >-
-                      How long the host waits for a confirmation over a new connection before it goes
-                      back.
+                    description: |-
+                      Time that the host waits for NICO to confirm the activation over a new SSH connection before
+                      it rolls back.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   reboot:
-                    description: Whether the machine may be rebooted.
+                    description: |-
+                      Reboot policy. `Never` only reports the need for a reboot in `status.rebootRequired`.
+                      `IfNeeded` reboots after `action: Boot`, after a change to the kernel, initrd or kernel
+                      modules, and if the change cannot be applied to the running system.
                     enum:
                     - Never
                     - IfNeeded
                     type: string
                   rollback:
-                    description: Whether the host goes back to the previous generation when nobody confirms.
+                    description: >-
+                      Whether the host rolls back to the previous generation if the activation is not
+                      confirmed.
                     type: boolean
                 type: object
               additionalFiles:
-                description: Files that are added to the flake or to the host.
+                description: Files to add to the flake's source or to write to the host.
                 items:
-                  description: A file beside the sources of the flake, or on the host.
+                  description: A file that is added to the flake's source or written to the host.
                   properties:
                     deliver:
                       default: Flake
                       description: |-
-                        Where the file is put. `Flake`: beside the sources, so it ends in the world-readable Nix
-                        store. `Host`: on the host only, never in a store.
+                        Delivery method. `Flake` adds the file to the flake's source, which puts it in the
+                        world-readable Nix store. `Host` writes it directly to the host, and never to a Nix store.
                       enum:
                       - Flake
                       - Host
                       type: string
                     inline:
-                      description: The content, for `Inline`.
+                      description: The file's content, if `valueType` is `Inline`.
                       maxLength: 524288
                       nullable: true
                       type: string
                     mode:
-                      description: Octal permissions of a file that is delivered to the host; `0400` when absent.
+                      description: Octal permissions of a file that is delivered to the host. Defaults to `0400`.
                       nullable: true
                       pattern: ^0?[0-7]{3}$
                       type: string
                     owner:
                       description: |-
-                        Owner of a file that is delivered to the host: `user` or `user:group`; `root:root` when
-                        absent. One that the configuration itself creates gets the file after the activation.
+                        Owner of a file that is delivered to the host, as `user` or `user:group`. Defaults to
+                        `root:root`. If the configuration itself creates the owner, ownership is set after the
+                        activation.
                       nullable: true
                       pattern: ^[A-Za-z_][A-Za-z0-9._-]*(:[A-Za-z_][A-Za-z0-9._-]*)?$
                       type: string
                     path:
                       description: |-
-                        Where the file goes: relative, without `..`. Under `configurationSubdir` when it is
-                        delivered with the flake, under `/var/lib/nio/files/` when it is delivered to the host.
+                        Relative path of the file, without `..`. The base directory is `configurationSubdir` for
+                        `deliver: Flake`, and `/var/lib/nio/files/` for `deliver: Host`.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -123,11 +133,11 @@ spec:
                       - message: path must be relative and must not contain '..', '.' or empty parts
                         rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..' || part == '' || part == '.')"
                     secretRef:
-                      description: The Secret that holds the content, for `SecretRef`.
+                      description: The Secret that contains the file's content, if `valueType` is `SecretRef`.
                       nullable: true
                       properties:
                         key:
-                          description: Key of the Secret. May be left out when the Secret has exactly one key.
+                          description: Key in the Secret. Optional if the Secret has exactly one key.
                           nullable: true
                           type: string
                         name:
@@ -139,7 +149,9 @@ spec:
                       - name
                       type: object
                     valueType:
-                      description: Where the content comes from.
+                      description: |-
+                        Source of the file's content: the `inline` field (`Inline`), a Secret (`SecretRef`), or the
+                        machine's `nixos-facter` report (`NixosFacter`).
                       enum:
                       - Inline
                       - SecretRef
@@ -150,14 +162,16 @@ spec:
                   - valueType
                   type: object
                   x-kubernetes-validations:
-                  - message: valueType Inline needs inline
+                  - message: inline is required if valueType is Inline
                     rule: self.valueType != 'Inline' || has(self.inline)
-                  - message: valueType SecretRef needs secretRef
+                  - message: secretRef is required if valueType is SecretRef
                     rule: self.valueType != 'SecretRef' || has(self.secretRef)
                 maxItems: 64
                 type: array
               configurationSubdir:
-                description: "Directory of `flake.nix` in the repository: relative, without `..`."
+                description: >-
+                  Directory in the repository that contains `flake.nix`. Must be a relative path
+                  without `..`.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -166,12 +180,12 @@ spec:
                   rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..')"
               credentialsRef:
                 description: |-
-                  Secret with the credentials of the repository: `token`, or `username` and `password`, or
-                  `ssh-privatekey` and optionally `known_hosts`.
+                  Secret with the credentials for the Git repository. It must contain either `token`, or
+                  `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
                 nullable: true
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -180,34 +194,34 @@ spec:
                 type: object
               flake:
                 description: |-
-                  Flake output: `#name` or `.#name` in `gitRepo`, or a full reference such as
-                  `github:owner/repo/ref#name`, which replaces `gitRepo` and `ref`.
+                  Flake output to apply: `#name` or `.#name` for an output in `gitRepo`, or a full flake
+                  reference such as `github:owner/repo/ref#name`, which overrides `gitRepo` and `ref`.
                 maxLength: 1024
                 minLength: 2
                 pattern: ^[^\s#]*#[A-Za-z0-9_][A-Za-z0-9_.-]*$
                 type: string
               fullInstall:
                 default: false
-                description: Install the machine from scratch once, with `nixos-anywhere`. Wipes the disk.
+                description: Performs a one-time full install with `nixos-anywhere`. This erases the disk.
                 type: boolean
               gitRepo:
                 description: |-
-                  Git repository with the flake: an `https`, `http`, `ssh` or `file` URL, or
-                  `user@host:path`. `file` only when the operator runs with `NIO_ALLOW_FILE_URLS=true`.
+                  URL of the Git repository that contains the flake: `https`, `http`, `ssh`, `file`, or
+                  `user@host:path`. `file` URLs require the operator to run with `NIO_ALLOW_FILE_URLS=true`.
                 maxLength: 2048
                 nullable: true
                 pattern: ^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$
                 type: string
               hold:
                 description: |-
-                  Evaluate, build and copy, and leave the host as it is: `status.staged` says what would
-                  be activated. It is activated when this becomes false.
+                  Stages the configuration without activating it: the system is evaluated, built and copied to
+                  the host, and reported in `status.staged`. Setting this field to false activates the system.
                 type: boolean
               machineRef:
-                description: The machine, in the same namespace.
+                description: The Machine to configure, in the same namespace.
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -216,7 +230,7 @@ spec:
                 type: object
               onRemoveFlake:
                 description: >-
-                  Flake output that is applied when this object is deleted, in the forms of
+                  Flake output to apply when this object is deleted, in the same format as
                   `flake`.
                 maxLength: 1024
                 nullable: true
@@ -224,7 +238,7 @@ spec:
                 type: string
               ref:
                 default: main
-                description: Branch, tag or full commit.
+                description: Git branch, tag or full commit hash.
                 maxLength: 255
                 minLength: 1
                 pattern: ^[^\s~^:?*\[\\-][^\s~^:?*\[\\]*$
@@ -235,17 +249,17 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: >-
-                gitRepo is needed unless flake is a full reference such as
+                gitRepo is required unless flake is a full reference such as
                 github:owner/repo#name
               rule: >-
                 (has(self.gitRepo) && size(self.gitRepo) > 0) || !self.flake.startsWith('#') &&
                 !self.flake.startsWith('.#')
           status:
-            description: What is known of a configuration on its machine.
+            description: The observed state of a NixosConfiguration.
             nullable: true
             properties:
               additionalFilesHash:
-                description: Hash (`sha256:…`) of paths and contents of the additional files.
+                description: Hash (`sha256:…`) of the paths and contents of the additional files.
                 nullable: true
                 type: string
               appliedCommit:
@@ -307,25 +321,26 @@ spec:
                 x-kubernetes-list-type: map
               configurationHash:
                 description: >-
-                  Hash (`sha256:…`) of all that decides what the machine should run, except the
+                  Hash (`sha256:…`) of all inputs that determine the desired system, except the
                   commit.
                 nullable: true
                 type: string
               failedUnits:
                 description: |-
-                  Units of the machine that failed before the configuration was activated, and still did
-                  when it was. The change was kept, for it did not break them.
+                  systemd units that were failing both before and after the activation. They did not cause a
+                  rollback, because the new configuration did not break them.
                 items:
                   type: string
                 type: array
               fullDiskInstallCompleted:
-                description: True after one successful full install; never causes a second one.
+                description: True once a full install has succeeded. The full install is then never repeated.
                 nullable: true
                 type: boolean
               fullInstallStartedTime:
                 description: |-
-                  When the full install began, which may have wiped the disk since. Another one is not
-                  begun unless the annotation `nio.homystack.com/repeat-full-install` has this very time.
+                  Time at which the full install started. The disk may have been erased since then. NICO
+                  starts another full install only if the annotation `nio.homystack.com/repeat-full-install`
+                  is set to exactly this time.
                 format: date-time
                 nullable: true
                 type: string
@@ -335,14 +350,16 @@ spec:
                 nullable: true
                 type: integer
               hostFiles:
-                description: Paths, below `/var/lib/nio/files`, of the files that were delivered to the host.
+                description: >-
+                  Paths of the files that were delivered to the host, relative to
+                  `/var/lib/nio/files`.
                 items:
                   type: string
                 type: array
               kubernetesStopped:
                 description: |-
-                  Whether Kubernetes is kept from running on the machine: its control plane leaves a
-                  cluster, and must not come back before the configuration is off the machine.
+                  Whether NICO has stopped Kubernetes on the machine. A control plane node that is leaving its
+                  cluster must stay stopped until the configuration has been removed.
                 nullable: true
                 type: boolean
               lastAppliedTime:
@@ -351,7 +368,7 @@ spec:
                 nullable: true
                 type: string
               lastAttempt:
-                description: The last time that a change of the host was attempted.
+                description: The most recent attempt to apply the configuration.
                 nullable: true
                 properties:
                   commit:
@@ -359,25 +376,25 @@ spec:
                     nullable: true
                     type: string
                   failures:
-                    description: Number of failed attempts in a row for the same wanted state.
+                    description: Number of consecutive failed attempts for the same desired state.
                     format: int64
                     nullable: true
                     type: integer
                   finishedAt:
-                    description: When the attempt ended; absent while it is under way.
+                    description: Time at which the attempt finished. Absent while it is in progress.
                     format: date-time
                     nullable: true
                     type: string
                   inputHash:
-                    description: Hash (`sha256:…`) of the wanted state that was attempted.
+                    description: Hash (`sha256:…`) of the desired state that was attempted.
                     nullable: true
                     type: string
                   message:
-                    description: The last lines that the tool said, without secrets.
+                    description: The last lines of the tool's output, with secrets redacted.
                     nullable: true
                     type: string
                   outcome:
-                    description: How an attempt ended.
+                    description: Outcome of an attempt.
                     enum:
                     - Succeeded
                     - Failed
@@ -386,22 +403,22 @@ spec:
                     type: string
                   progress:
                     description: |-
-                      How far a long step is, for people: what is built, how much is copied, the phase of an
-                      installation.
+                      Human-readable progress of a long-running step, such as the derivation being built, the
+                      amount copied, or the phase of a full install.
                     nullable: true
                     type: string
                   rollbacks:
-                    description: How many attempts for the same wanted state were rolled back.
+                    description: Number of attempts for the same desired state that were rolled back.
                     format: int64
                     nullable: true
                     type: integer
                   startedAt:
-                    description: When the attempt began.
+                    description: Time at which the attempt started.
                     format: date-time
                     nullable: true
                     type: string
                   step:
-                    description: The steps of an apply, in their order.
+                    description: The steps of applying a configuration, in order.
                     enum:
                     - Source
                     - Files
@@ -421,23 +438,25 @@ spec:
                 nullable: true
                 type: integer
               rebootRequired:
-                description: >-
-                  Whether the configuration, or its kernel, initrd or modules, run only after a
-                  reboot.
+                description: |-
+                  Whether a reboot is required for the configuration, or its kernel, initrd or kernel modules,
+                  to take effect.
                 nullable: true
                 type: boolean
               remark:
-                description: What is to be known of an activation that was kept and was not perfect.
+                description: Warning about an activation that had problems but was not rolled back.
                 nullable: true
                 type: string
               runningSystemPath:
                 description: |-
-                  Nix store path of the system that runs until the next reboot. Absent when it is that of
+                  Nix store path of the system that runs until the next reboot. Absent if it equals
                   `systemPath`.
                 nullable: true
                 type: string
               staged:
-                description: What is on the host and waits for its activation, while `spec.hold` is true.
+                description: >-
+                  The system that is staged on the host and awaits activation while `spec.hold`
+                  is true.
                 nullable: true
                 properties:
                   commit:
@@ -445,8 +464,8 @@ spec:
                     type: string
                   kubernetesVersion:
                     description: >-
-                      Version of Kubernetes in the closure, such as `1.31.4`; absent when it cannot
-                      be told.
+                      Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
+                      determined.
                     nullable: true
                     type: string
                   systemPath:
@@ -461,7 +480,7 @@ spec:
                 nullable: true
                 type: string
               targetMachine:
-                description: The machine that carries the configuration.
+                description: Name of the Machine to which the configuration is applied.
                 nullable: true
                 type: string
             type: object
