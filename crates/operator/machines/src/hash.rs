@@ -12,7 +12,7 @@ pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
 }
 
 /// Hashes a sequence of fields. Each field is prefixed with its length, so that different sequences
-/// never produce the same input.
+/// never feed the same bytes to the hash function.
 #[derive(Default)]
 pub(crate) struct FieldHash(Sha256);
 

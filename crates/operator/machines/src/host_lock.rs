@@ -1,8 +1,9 @@
 //! Prevents activations and disruptive operations from running on the same machine concurrently.
 //!
-//! The locks are kept in the memory of the leading operator. They cover the period before the work
-//! becomes visible elsewhere. After a restart, the activation guard on the host and the
-//! MachineOperation phase `Running` provide the exclusion instead.
+//! The locks are kept in the memory of the leading operator. They cover the period before an
+//! activation is visible on the host, or an operation in its status. After an operator restart, the
+//! locks are gone, and the activation guard on the host and the MachineOperation phase `Running`
+//! prevent concurrent work instead.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -115,7 +115,7 @@ impl ReconcileMetrics {
         self.error(kind, namespace, Category::InvalidInput);
     }
 
-    /// Drops the series of a namespace without objects of this kind.
+    /// Drops the series of a namespace that no longer has any objects of this kind.
     pub(crate) fn forget(&self, kind: &'static str, namespace: &str) {
         for category in Category::ALL {
             let labels = ErrorLabels::new(kind, namespace, category);
@@ -136,7 +136,8 @@ impl ErrorLabels {
     }
 }
 
-/// Returns buckets from 10 ms (a probe of a nearby host) to about an hour (the longest apply).
+/// Returns a histogram with buckets from 10 ms (a probe of a nearby host) to about an hour (the
+/// longest time that applying a configuration takes).
 fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.01, 2.0, 19))
 }
@@ -151,8 +152,8 @@ mod tests {
     use super::*;
     use crate::metrics::configurations::BuildType;
 
-    /// Returns the exported text after every metric was recorded once. Gauges have no labels
-    /// because there are no objects.
+    /// Records every metric once and returns the exported text. The gauges appear without labels,
+    /// because there are no objects to count.
     fn exported() -> String {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);

@@ -26,7 +26,7 @@ impl Export {
         &self.path
     }
 
-    /// Returns the commit's `revCount`, if one of its Nix files uses that attribute.
+    /// Returns the commit's `revCount`, if any Nix file in the commit mentions that attribute.
     #[must_use]
     pub fn revisions(&self) -> Option<u64> {
         self.revisions
@@ -45,8 +45,8 @@ impl Drop for Export {
 type Part = (String, Arc<Export>);
 
 impl Mirror {
-    /// Returns the export of a commit. Fetches the commit if the mirror lacks it, and checks it out
-    /// unless an export is already in use.
+    /// Returns the export of a commit. Fetches the commit if the mirror lacks it. If an export of
+    /// the commit is already in use, that export is shared; otherwise the commit is checked out.
     ///
     /// # Errors
     /// [`MirrorError`].
@@ -66,8 +66,9 @@ impl Mirror {
                 submodules => submodules?,
             }
         };
-        // A submodule can be another commit of this repository, so no lock is held here. The
-        // recursion terminates because a commit cannot contain itself.
+        // No lock is held here, because a submodule can be another commit of this repository, whose
+        // export needs the same lock. The recursion terminates because a commit cannot contain
+        // itself.
         let mut parts = Vec::new();
         for submodule in submodules {
             let export = Box::pin(self.export_submodule(&submodule)).await?;

@@ -19,7 +19,8 @@ use super::submodules;
 /// Pointer files are smaller than this many bytes.
 const MAX_POINTER_BYTES: u64 = 1024;
 
-/// The first lines that `git lfs` accepts in a pointer. The second one predates its first release.
+/// The version lines with which a pointer may begin. The second dates from before the first release
+/// of `git lfs`, which still accepts it.
 const VERSIONS: [&str; 2] = [
     "version https://git-lfs.github.com/spec/v1",
     "version https://hawser.github.com/spec/v1",
@@ -120,8 +121,9 @@ fn replace(tree: &Path, files: &[LargeFile], lfs: &Path) -> Result<(), MirrorErr
                 return Ok(0);
             }
             let mut content = File::open(&from)?;
-            // The modification time records the last use. Setting it can fail if the content comes
-            // from a local repository that belongs to another user, who then keeps it anyway.
+            // The modification time records the last use, which delays the removal of the content.
+            // Setting it can fail if the content comes from a local repository that belongs to
+            // another user. That is harmless, because that repository still has the content.
             let _ = content.set_modified(SystemTime::now());
             io::copy(&mut content, &mut pointer)
         };
@@ -163,9 +165,9 @@ impl Mirror {
     /// Replaces the pointers in a commit's tree with their content. The tree must contain exactly
     /// the files in `index`.
     ///
-    /// Pointers are replaced even without `filter=lfs` in `.gitattributes`, because that usually
-    /// means the author forgot to commit the attribute and sees the real content locally. To keep a
-    /// pointer as text, give it the attribute `-filter`.
+    /// Pointers are replaced even without `filter=lfs` in `.gitattributes`, because a missing
+    /// attribute usually means that the author forgot to commit it and sees the real content
+    /// locally. To keep a pointer as text, give it the attribute `-filter`.
     pub(super) async fn fetch_large_files(
         &self,
         commit: &CommitId,
@@ -213,8 +215,9 @@ impl Mirror {
         if !needed.is_empty() {
             let server = self.large_file_server(commit, tree).await?;
             let fetched = self.fetch_objects(commit, server.as_ref()).await;
-            // The fetch also covers pointers that are kept as text, so its error matters only if
-            // needed content is missing.
+            // `git lfs` also tries to fetch the content of pointers that are kept as text, which
+            // may not exist. A fetch error therefore matters only if needed content is still
+            // missing.
             let missing = missing(&needed);
             if !missing.is_empty() {
                 return Err(MirrorError::LargeFiles {

@@ -88,8 +88,8 @@ impl Mirror {
 
     /// Resolves a branch or tag to a commit. A full commit hash is returned without a request.
     ///
-    /// All lookups of the same reference within the interval share one `git ls-remote`. Failures
-    /// are cached too, with exponential backoff.
+    /// All lookups of the same reference within the cache interval share one `git ls-remote`.
+    /// Failures are cached too, with exponential backoff.
     ///
     /// # Errors
     /// [`LookupFailure`].
@@ -211,7 +211,7 @@ impl Mirror {
     }
 
     /// Returns whether a commit has been unused for `keep_unused`. Uses by earlier processes are
-    /// unknown, so every commit counts as used when the mirror was opened.
+    /// unknown, so a commit with no recorded use counts as last used when this mirror was opened.
     fn is_unused(&self, commit: &CommitId) -> bool {
         let used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         let last = used.get(commit).copied().unwrap_or(self.opened);
@@ -220,11 +220,12 @@ impl Mirror {
 
     /// Fetches a commit unless the mirror already has it.
     ///
-    /// If the fetch fails, a crash may have corrupted the mirror, so a new mirror is tried. It
-    /// replaces the old one only once it has the commit, so a server outage never discards fetched
-    /// commits.
+    /// If the fetch fails, a crash may have corrupted the mirror, so the fetch is retried in a new
+    /// mirror. The new mirror replaces the old one only once it has the commit, so a server outage
+    /// never discards fetched commits.
     pub(super) async fn fetch(&self, commit: &CommitId) -> Result<(), MirrorError> {
-        // An incomplete mirror counts too: a killed `git init` leaves lock files behind.
+        // Even an incomplete mirror counts as existing and may need to be recreated, because a
+        // killed `git init` leaves lock files behind.
         let is_old = self.path().exists();
         if is_old && self.has(&self.path(), &marker(commit)).await? {
             return Ok(());
@@ -276,7 +277,8 @@ impl Mirror {
             Err(MirrorError::Remote(GitError::Failed { .. })) => {}
             decided => return decided,
         }
-        // Old servers cannot send a commit by hash, so fetch all references and look for it.
+        // Old servers cannot send a commit by its hash, so fetch all branches and tags and look for
+        // the commit in their history.
         let all = [
             "+refs/heads/*:refs/nio/heads/*",
             "+refs/tags/*:refs/nio/tags/*",

@@ -23,7 +23,7 @@ pub struct Settings {
     pub allow_file_urls: bool,
     /// Time for which a resolved reference is cached.
     pub interval: Duration,
-    /// Backoff for which a failed lookup is cached.
+    /// Backoff that determines how long a failed lookup is cached.
     pub backoff: Backoff,
     /// Timeout for one `git ls-remote`.
     pub lookup_timeout: Duration,
@@ -142,8 +142,8 @@ impl Set {
     }
 
     /// Drops unused mirrors while holding the lock, so that they cannot be requested concurrently.
-    /// Directories that belong to no known mirror are removed once they are old enough. A
-    /// directory's modification time records its last use, so that it survives a restart.
+    /// Directories that belong to no known mirror are removed once they are old enough. The last
+    /// use of a mirror is stored as its directory's modification time, which survives a restart.
     fn remove_unused(&self) -> Result<(), MirrorError> {
         let directory = self.settings.directory.join("mirrors");
         let mut unused = Vec::new();

@@ -12,7 +12,8 @@ use super::mirror::{Mirror, marker};
 
 const TASK: &str = "count the commits of";
 
-/// Equivalent to `git fetch --unshallow`, but does not fail on a complete mirror.
+/// The `git fetch` option that fetches the whole history. Unlike `--unshallow`, it does not fail on
+/// a mirror that is already complete.
 const ALL_HISTORY: &str = "--depth=2147483647";
 
 impl Mirror {

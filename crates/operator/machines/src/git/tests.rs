@@ -395,7 +395,8 @@ async fn an_unused_mirror_is_removed() {
     mirrors.remove_unused().unwrap();
     assert_ne!(on_disk(), 0, "it was used just now");
 
-    // A new process has no record of the last use, so it relies on the directory's time.
+    // A new process has no record of the last use, so it relies on the modification time of the
+    // mirror's directory.
     let mirrors = open(keeping(Duration::from_secs(3600)));
     mirrors.remove_unused().unwrap();
     assert_ne!(on_disk(), 0, "it was used within the hour");

@@ -148,7 +148,7 @@ pub(crate) async fn run(
             Err(controller::Error::QueueError(error)) => {
                 tracing::warn!(error = chain(&error), "cannot watch Machines; retrying");
             }
-            // These are deleted objects, or failures that the error policy has already logged.
+            // Either the object was deleted, or the error policy has already logged the failure.
             Err(error) => tracing::debug!(%error, "Machine reconcile failed"),
             Ok(_) => {}
         }
@@ -274,7 +274,8 @@ impl Controller {
         Ok(Action::await_change())
     }
 
-    /// Drops the cached state and metrics of a deleted Machine.
+    /// Drops the cached state of a deleted Machine. If it was the last Machine in its namespace,
+    /// also drops the metrics of that namespace.
     fn forget_deleted(&self, event: &WatchEvent<Guarded>, store: &Store<Guarded>) {
         let WatchEvent::Delete(guarded) = event else {
             return;
@@ -360,8 +361,9 @@ fn refers_to(machine: &Machine, namespace: &str, secret: &str) -> bool {
     })
 }
 
-/// Strips large fields that the controller does not need, to keep the cache small. Only the NixOS
-/// facts are kept, and the `nixos-facter` report becomes an empty object that marks its presence.
+/// Strips large fields that the controller does not need, to keep the cache small. Of the facts,
+/// only the `nixos` entry is kept. The `nixos-facter` report is replaced by an empty object, which
+/// shows that a report exists.
 fn strip_large_fields(guarded: &mut Guarded) {
     guarded.meta_mut().managed_fields = None;
     let Some(status) = guarded

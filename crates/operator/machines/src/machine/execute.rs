@@ -15,8 +15,9 @@ use thiserror::Error;
 use super::plan::{Action, Plan};
 use crate::claim;
 
-/// The field manager of `status.hardwareFacts` and `status.lastHardwareScanTime`. With a separate
-/// manager, other status writes do not have to include the facts, so they need not be cached.
+/// The field manager of `status.hardwareFacts` and `status.lastHardwareScanTime`. Server-side apply
+/// removes the fields that their manager omits. With a separate manager, other status writes can
+/// omit the facts, so the watch cache does not need to hold them.
 const FACTS_MANAGER: &str = "nio-machine-controller-facts";
 
 /// The field manager of `status.nixFacterResult`, separate for the same reason.

@@ -23,12 +23,13 @@ use crate::departure;
 use crate::facts;
 use crate::metrics::machines::MachineMetrics;
 
-/// A probe that has not connected after this time releases its slot and keeps waiting, which is
-/// cheap. Unreachable machines therefore do not delay the others.
+/// A probe that has not connected after this time releases its concurrency slot and keeps waiting
+/// for the connection, which is cheap. Unreachable machines therefore do not delay the others.
 const SLOT_LIMIT_CONNECTING: Duration = Duration::from_millis(500);
 
 /// A session that lasts longer than this releases its slot and continues, so hung machines do not
-/// delay the others. The limit is high enough that sessions slowed by a busy operator keep theirs.
+/// delay the others. The limit is high enough that a session keeps its slot if it is slow only
+/// because the operator is busy.
 const SLOT_LIMIT_IN_SESSION: Duration = Duration::from_secs(10);
 
 /// Prints the store path of the running system on NixOS, and nothing elsewhere.
@@ -43,7 +44,8 @@ const FACTER: &[u8] = b"PATH=\"$PATH:/run/current-system/sw/bin\"
 ! command -v nixos-facter >/dev/null || nixos-facter 2>/dev/null </dev/null
 ";
 
-/// Larger reports are not stored, because a Kubernetes object is limited to 1.5 MB.
+/// Size limit of a `nixos-facter` report. Larger reports are not stored, because a Kubernetes
+/// object is limited to 1.5 MB.
 const MAX_FACTER_BYTES: usize = 512 * 1024;
 
 /// The result of a probe.
@@ -64,7 +66,7 @@ pub(super) struct Contact {
     pub(super) trusted: Vec<String>,
     /// The facts, if they were gathered.
     pub(super) scan: Option<Scan>,
-    /// The cluster leftovers on the machine, if they were checked successfully.
+    /// What a former cluster left behind on the machine. `None` if the check was skipped or failed.
     pub(super) leftovers: Option<Vec<String>>,
 }
 
@@ -102,8 +104,8 @@ pub(super) struct Slot {
 }
 
 impl Slot {
-    /// Awaits `work`. If it takes longer than `limit`, the slot is released and `None` is returned
-    /// in its place.
+    /// Awaits `work` and returns its result together with the slot. If `work` takes longer than
+    /// `limit`, the slot is released while `work` continues, and `None` is returned for the slot.
     async fn hold_for<T>(
         self,
         limit: Duration,
@@ -201,7 +203,8 @@ impl Prober {
         slot.hold_for(SLOT_LIMIT_IN_SESSION, session).await.0
     }
 
-    /// Runs the session. If the host key has changed and the new key may be trusted, runs it again.
+    /// Runs the probe's session. If the host key has changed and the new key may be trusted (for
+    /// example, after a requested reset), connects again and repeats the session.
     async fn contact_over(
         &self,
         line: Line,
@@ -279,7 +282,8 @@ impl Prober {
     }
 }
 
-/// Returns whether the running system differs from the recorded facts. Always false without NixOS.
+/// Returns whether the running system differs from the one recorded in the facts. Always false for
+/// a host that has never run NixOS.
 fn system_changed(machine: &Machine, current: &str) -> bool {
     let known = machine
         .fact("nixos.currentSystem")

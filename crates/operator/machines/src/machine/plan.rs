@@ -19,8 +19,8 @@ use crate::claim;
 /// The conditions that this controller writes; others belong to other controllers.
 const OWNED_CONDITIONS: [&str; 3] = [REACHABLE, HARDWARE_INSPECTED, READY];
 
-/// Grace period, in probe intervals since the last success, during which a machine stays
-/// discoverable despite failed probes.
+/// The number of probe intervals after the last successful probe during which a machine stays
+/// discoverable despite failed probes (the grace period).
 const GRACE_INTERVALS: u32 = 2;
 
 /// The intervals that planning depends on.
@@ -52,7 +52,8 @@ pub(super) enum Action {
     ApplyStatus(Box<MachineStatus>),
     /// Write the `nixos-facter` report, which is too large to include in every status write.
     ApplyFacterReport(Map<String, Value>),
-    /// Update the `ClusterRemains` condition with the leftovers that were found.
+    /// Update the `NeedsCleanup` condition (reason `ClusterRemains`) with what a former cluster
+    /// left behind on the machine.
     UpdateLeftovers(Vec<String>),
     /// Publish an Event.
     Publish(Event),
@@ -147,8 +148,8 @@ pub(super) fn plan(
     Plan { actions }
 }
 
-/// Returns the status fields of this controller's main field manager. Facts have a separate
-/// manager, so that they need not be cached.
+/// Returns the status fields that this controller's main field manager owns. The facts are not
+/// included: they have a separate manager, so that the watch cache does not need to hold them.
 fn owned(mut status: MachineStatus) -> MachineStatus {
     status
         .conditions

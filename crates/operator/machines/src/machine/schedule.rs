@@ -26,8 +26,8 @@ pub(super) struct Schedule {
 struct Probe {
     /// `None` until the first probe is recorded.
     last: Option<Recorded>,
-    /// Set if a referenced Secret changed since the last probe started, or its result was not
-    /// recorded.
+    /// Forces a new probe. Set if a referenced Secret changed since the last probe started, or if
+    /// the result of the last probe could not be written.
     expired: bool,
     last_success: Option<Timestamp>,
     failures: u32,
@@ -135,10 +135,10 @@ impl Cause {
     }
 }
 
-/// Returns the delay from `now` until the machine's next slot. The delay is between 0.25 and 1.25
-/// intervals, so that two probes never run in quick succession.
+/// Returns the delay from `now` until the machine's next periodic probe. The delay is between 0.25
+/// and 1.25 intervals, so that two probes never run in quick succession.
 ///
-/// `phase` is the slot's offset within the interval, from 0 to 1.
+/// `phase` is the offset of the machine's probes within the interval, from 0 to 1.
 pub(super) fn until_next(now: Timestamp, interval: Duration, phase: f64) -> Duration {
     let period = interval.as_secs_f64();
     if period <= 0.0 {
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_secret_triggers_a_probe_even_during_another() {
+    fn a_secret_that_changes_during_a_probe_triggers_another_probe() {
         let (schedule, machine) = (Schedule::default(), machine("w-01"));
         schedule.probed(&machine, None, INTERVAL);
         schedule.expire(&machine);
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn recording_failures_are_counted_until_a_success() {
+    fn failures_to_record_a_probe_are_counted_until_one_is_recorded() {
         let (schedule, machine) = (Schedule::default(), machine("w-01"));
         assert_eq!(schedule.failed(&machine), 1);
         assert_eq!(schedule.failed(&machine), 2);

@@ -223,7 +223,7 @@ impl ConfigurationMetrics {
         self.exhausted.get_or_create(&in_namespace(namespace)).inc();
     }
 
-    /// Drops the series of a namespace without configurations.
+    /// Drops the series of a namespace that no longer has any configurations.
     pub(crate) fn forget_namespace(&self, namespace: &str) {
         self.retries.remove(&in_namespace(namespace));
         self.exhausted.remove(&in_namespace(namespace));

@@ -71,7 +71,8 @@ impl MachineMetrics {
         self.watched.set(store);
     }
 
-    /// Counts a probe. If the namespace no longer has any Machine, its series are dropped again.
+    /// Counts a probe. A probe can finish after the last Machine of its namespace was deleted, in
+    /// which case the series of that namespace are dropped instead of being recreated.
     pub(crate) fn connected(&self, namespace: &str, result: MachineReason, took: Duration) {
         let labels = ConnectionLabels {
             namespace: namespace.to_owned(),
@@ -87,7 +88,7 @@ impl MachineMetrics {
         }
     }
 
-    /// Drops the series of a namespace without machines.
+    /// Drops the series of a namespace that no longer has any Machines.
     pub(crate) fn forget(&self, namespace: &str) {
         for reason in MachineReason::ALL {
             let labels = ConnectionLabels {

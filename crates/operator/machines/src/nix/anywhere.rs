@@ -1,9 +1,9 @@
 //! Performs a full installation with `nixos-anywhere`.
 //!
 //! `nixos-anywhere` disables host key checking with options that cannot be overridden. NICO
-//! therefore puts a wrapper script named `ssh` first in its `PATH`, which enables checking before
-//! it calls the real `ssh`. Connections succeed only with the host key seen before the
-//! installation, which the installer image inherits from the system that it replaces.
+//! therefore puts a wrapper script named `ssh` first in the `PATH` of `nixos-anywhere`. The wrapper
+//! enables checking and calls the real `ssh`. Connections succeed only with the host key seen
+//! before the installation. The installer image inherits that key from the system that it replaces.
 //!
 //! When a login fails, `nixos-anywhere` usually retries forever, so it is killed after several
 //! failures. The temporary key pair that it generates stays in the attempt's workspace.
@@ -37,8 +37,8 @@ const LOGIN_FAILURES: [&str; 3] = [
     "command not found",
 ];
 
-/// Number of login failures in one phase after which the installer is killed. A few are normal
-/// while a machine boots.
+/// Number of login failures in one phase after which `nixos-anywhere` is killed. A few failures are
+/// normal while a machine boots.
 const MAX_LOGIN_FAILURES: usize = 5;
 
 /// Path of the marker file that identifies an installation, relative to the root of the new disk.
@@ -73,8 +73,8 @@ impl Nix {
     /// Erases the disk of `host` and installs `nixosConfigurations.<attribute>` of a flake. Returns
     /// when the host reboots into the new system. `on_line` receives each output line, redacted.
     ///
-    /// The existing host keys are copied to the installed system, although its configuration may
-    /// still replace them.
+    /// The existing host keys are copied to the installed system, although the NixOS configuration
+    /// may still replace them.
     ///
     /// # Errors
     /// Returns [`NixError::Install`] if the disk may already be erased. Any other error means that
@@ -159,8 +159,8 @@ impl Nix {
     }
 }
 
-/// Parses a phase announcement. The `step` function of `nixos-anywhere` prints `### Installing
-/// NixOS ###`.
+/// Returns the name of the phase that `line` announces, if any. The `step` function of
+/// `nixos-anywhere` announces each phase with a line such as `### Installing NixOS ###`.
 pub fn phase(line: &str) -> Option<&str> {
     Some(line.strip_prefix("### ")?.trim_end_matches(" ###"))
 }
@@ -188,7 +188,8 @@ async fn private_directories(host: &Host<'_>) -> Result<(PathBuf, PathBuf), NixE
     Ok(directories)
 }
 
-/// Creates the `--extra-files` tree with the marker. It is copied to the new disk with its modes.
+/// Creates the directory for `--extra-files`, which contains the marker file that identifies this
+/// installation. `nixos-anywhere` copies it to the new disk and preserves the permissions.
 async fn extra_files(host: &Host<'_>) -> Result<PathBuf, NixError> {
     let tree = host.directory.join("installer_files");
     let marker = tree.join(MARKER_PATH);
@@ -226,7 +227,8 @@ async fn checking_path(
     let configuration = host.directory.join("installer_ssh_config");
     let text = SshConfig {
         address: &host.target.address,
-        // A custom port is passed as an argument, because the installer image uses the default one.
+        // A custom port is passed with `--ssh-port` instead of being set here, because it no longer
+        // applies once the host runs the installer image, which listens on the default port.
         port: DEFAULT_PORT,
         user: &host.target.user,
         authentication,
@@ -257,7 +259,8 @@ async fn checking_path(
     Ok(path)
 }
 
-/// Returns the wrapper script. Its options win because `ssh` uses the first value of each option.
+/// Returns the `ssh` wrapper script. Its options override those of `nixos-anywhere` because they
+/// come first, and `ssh` uses the first value of each option.
 fn checking_ssh(real: &Path, configuration: &Path, known_hosts: &Path) -> String {
     let word = |path: &Path| quote(&path.to_string_lossy());
     format!(

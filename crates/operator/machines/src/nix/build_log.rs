@@ -13,8 +13,8 @@ const MESSAGES: usize = 20;
 /// Size limit in bytes, both for one message and for the whole error text.
 const BYTES: usize = 16 * 1024;
 
-/// Patterns of the follow-up errors that Nix prints for each derivation that depends on a failed
-/// one.
+/// Patterns of the follow-up errors that Nix prints for each derivation whose dependency failed to
+/// build.
 const FOLLOW_UP_ERRORS: [&str; 3] = [
     "dependencies of derivation",
     " dependency failed",

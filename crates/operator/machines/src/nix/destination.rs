@@ -1,6 +1,7 @@
 //! Lets OpenSSH connect to a host. The private key is served by NICO's in-process SSH agent, and a
-//! generated configuration trusts only the verified host key. For password logins, which cannot be
-//! passed to `ssh`, and for jump hosts, the connection is bridged through NICO's own SSH client.
+//! generated configuration trusts only the verified host key. If the login needs a password (which
+//! cannot be passed to `ssh`) or a jump host, `ssh` connects to a local bridge instead, which
+//! forwards the session through NICO's own SSH client.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -32,7 +33,8 @@ enum Transport {
 
 impl Destination {
     /// Prepares `ssh` access to `target` with the host key and credentials that `session` used.
-    /// Writes its files, which contain no secrets, to `directory`. The caller removes them.
+    /// Writes the `ssh` configuration and `known_hosts` to `directory`. These files contain no
+    /// secrets, and the caller removes them.
     ///
     /// # Errors
     /// [`NixError::Agent`], [`NixError::Bridge`] or [`NixError::Storage`].

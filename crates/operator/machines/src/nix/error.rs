@@ -192,7 +192,8 @@ impl Categorized for NixError {
         match self {
             Self::Evaluate { source, .. } | Self::Build { source, .. } => match source {
                 killed if killed.was_killed() => Category::Transient,
-                // Access can be granted without any change to the object or the repository.
+                // Keep retrying: access to a private flake input can be granted without any change
+                // to the object or the repository.
                 ProgramError::Failed { tail, .. } if is_access_denied(tail) => Category::Waiting,
                 ProgramError::Failed { tail, .. } if !is_outage(tail) => Category::InvalidInput,
                 _ => Category::Transient,
@@ -215,9 +216,9 @@ impl Categorized for NixError {
     }
 }
 
-/// Returns a hint if the login shell printed output where Nix expected `nix-store --serve`. Nix
-/// reports that as "protocol mismatch" with the start of the output
-/// (`LegacySSHStore::openConnection`).
+/// Returns a hint if the host's login shell printed text where Nix expected the response of
+/// `nix-store --serve`. Nix reports this as "protocol mismatch", followed by the start of that text
+/// (see `LegacySSHStore::openConnection` in Nix).
 fn login_shell_hint(tail: &str) -> &'static str {
     match tail.contains("protocol mismatch") {
         true => {
@@ -240,7 +241,7 @@ fn memory(bytes: u64) -> String {
     )
 }
 
-/// Returns whether Nix failed because of its environment rather than its input.
+/// Returns whether Nix failed because of its environment rather than an error in the flake.
 fn is_outage(tail: &str) -> bool {
     const OUTAGES: &[&str] = &[
         "unable to download",

@@ -20,8 +20,8 @@ use super::local::{Nix, acquire, store_path, unexpected};
 use super::sources::{Tree, nix_string};
 use crate::metrics::configurations::BuildType;
 
-/// Time for which results are cached. Unlocked flake inputs can change in this time, but Nix's own
-/// cache has the same lifetime.
+/// Time for which results are cached. Unlocked flake inputs can change during this time, which is
+/// acceptable because Nix itself caches them for just as long.
 const CACHE_TTL: Duration = Duration::from_secs(3600);
 
 /// Maximum number of outputs that are evaluated in one process.
@@ -116,8 +116,9 @@ impl Outputs {
         batch
     }
 
-    /// Narrows the batches after a failure. The expected outputs are dropped first, since the error
-    /// may be in one of them. After another failure, each output is evaluated alone.
+    /// Makes later batches smaller after a batch failed. First, the outputs that are only expected
+    /// are dropped, since the error may be in one of them. After another failure, each output is
+    /// evaluated alone.
     fn split_batch(&self) {
         let mut state = self.state();
         if state.expected.is_empty() {
@@ -206,8 +207,8 @@ impl Nix {
     }
 
     /// Returns the reset configuration for a machine: `<attribute>-<machine>` if the flake has that
-    /// output, otherwise `attribute`. Machines may need their own because disks and boot loaders
-    /// differ.
+    /// output, otherwise `attribute`. A machine may need its own reset configuration because disks
+    /// and boot loaders differ.
     ///
     /// # Errors
     /// The same as for [`evaluate`](Self::evaluate).

@@ -30,8 +30,9 @@ const GUARD: &str = concat!(
 /// Timeout for inspecting a host and for other short commands.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time that the guard gets in addition to the activation steps. It may wait for the boot to
-/// finish, for units that are still starting, and for the removal of its etcd member.
+/// Extra time that the guard gets on top of the timeouts of the activation steps. The guard may
+/// wait for the boot to finish, for units that are still starting, and for the removal of the
+/// host's etcd member.
 const GUARD_ALLOWANCE: Duration = Duration::from_secs(660);
 
 /// Exit code of the script when the guard of another attempt is running.
@@ -113,7 +114,8 @@ impl HostError {
 /// One request to activate a system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Activation<'a> {
-    /// The attempt's name. The host does not repeat an attempt for which it has a record.
+    /// The name of this attempt to apply a configuration. The host does not repeat an attempt for
+    /// which it has a record.
     pub attempt: &'a str,
     /// The system, which must already be on the host.
     pub system: &'a StorePath,
@@ -124,8 +126,9 @@ pub struct Activation<'a> {
     pub confirm_timeout: Option<Duration>,
     /// Timeout for each step on the host.
     pub timeout: Duration,
-    /// The file set to activate with the system, relative to `/var/lib/nio`. `/var/lib/nio/files`
-    /// points to it unless the activation is rolled back. `None` keeps the current set.
+    /// The directory of delivered files to activate with the system, relative to `/var/lib/nio`.
+    /// The link `/var/lib/nio/files` points to this directory unless the activation is rolled back.
+    /// `None` keeps the current files.
     pub files: Option<&'a str>,
 }
 
@@ -146,9 +149,9 @@ pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
     .await
 }
 
-/// Activates a system. If the host already has a record of the attempt, returns that state instead.
-/// Returns when the host is waiting for a confirmation or the activation has finished. The host
-/// continues on its own if the connection is lost.
+/// Activates a system. If the host already has a record of this attempt, only returns the host's
+/// state. Returns when the host is waiting for a confirmation or the activation has finished. The
+/// host continues on its own if the connection is lost.
 ///
 /// # Errors
 /// [`HostError`]. The result of the activation itself is in the [`Record`].
@@ -181,8 +184,9 @@ pub async fn activate(
     run_and_parse(session, task, &arguments, timeout, redactor).await
 }
 
-/// Confirms an attempt's activation and waits until the host has kept it or rolled back. `session`
-/// must have been opened after the activation, to prove that the host is still reachable.
+/// Confirms an attempt's activation and waits until the host has either kept the new system or
+/// rolled back. `session` must have been opened after the activation, to prove that the host is
+/// still reachable.
 ///
 /// # Errors
 /// [`HostError`]. The result of the activation itself is in the [`Record`], which is absent after a
@@ -270,8 +274,9 @@ async fn run(
     }
 }
 
-/// Returns the script as it is sent. The text is first assigned to a variable, so that it runs only
-/// if it arrived completely and so that the guard process can be started from it.
+/// Returns the script as it is sent to the host. The script's text is assigned to a shell variable
+/// and then evaluated. This way a truncated script never runs, and the script can start the guard
+/// process from the same variable.
 fn script() -> String {
     let layouts = Distribution::ALL.map(|distribution| {
         let data = distribution.etcd_data_directory();

@@ -1,8 +1,8 @@
 //! Gives Nix access to private flake inputs on the same server as the flake's repository.
 //!
-//! Nix fetches `git+…` inputs with `git`, and `github:`, `gitlab:` and `sourcehut:` inputs itself,
-//! using an access token. Credentials that the administrator has configured for a server take
-//! precedence.
+//! Nix fetches `git+…` inputs by running `git`. It downloads `github:`, `gitlab:` and `sourcehut:`
+//! inputs itself, using an access token. Credentials that the administrator has configured for a
+//! server take precedence over those of the repository.
 
 use std::ffi::OsString;
 
@@ -82,7 +82,8 @@ impl InputAccess {
 }
 
 /// Returns the Nix setting with the access token for a repository's host. Nix uses the first token
-/// for each host, so the administrator's token takes precedence.
+/// for each host and this setting is appended, so a token that the administrator has configured
+/// takes precedence.
 fn access_token(repository: &str, secret: &str) -> Option<String> {
     let authority = repository.strip_prefix("https://")?.split('/').next()?;
     let host = authority

@@ -30,7 +30,7 @@ fn version_of<'a>(path: &'a str, package: &str) -> Option<&'a str> {
         .unwrap_or(version.len());
     let rest = &version[end..];
     let version = version[..end].trim_end_matches('.');
-    // `k3s-1.31.4-doc` is another output of the same package.
+    // Skip names such as `k3s-1.31.4-doc`, which are secondary outputs of the same package.
     let is_version = version.split('.').count() >= 2
         && version.split('.').all(|number| !number.is_empty())
         && !rest.starts_with('-');

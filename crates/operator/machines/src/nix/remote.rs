@@ -14,8 +14,8 @@ use crate::metrics::configurations::BuildType;
 
 const REALISE: &str = include_str!("realise.sh");
 
-/// The GC root that protects the result until it becomes the system profile. Each host has only
-/// one, so a new build replaces an obsolete one.
+/// The GC root that protects the built system until it becomes the system profile. Each host has
+/// only one such root, so a new build replaces the root of an obsolete build.
 const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
 
 /// Log lines are truncated after about this many bytes.

@@ -26,12 +26,12 @@ struct Tools {
     config: String,
     /// The error from a test write to the store.
     store_error: Option<String>,
-    /// Whether the group of `build-users-group` is missing or empty.
+    /// Whether the group named by the Nix setting `build-users-group` is missing or empty.
     lacks_build_users: bool,
 }
 
 /// Checks the tools that the operator runs, and returns one message for each problem or limitation.
-/// `home` is their home directory, and `architectures` lists the machines' `uname -m` values.
+/// `home` is the tools' home directory, and `architectures` lists the machines' `uname -m` values.
 pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<String> {
     let is_missing = |name: &&str| nico_process::find(Path::new(name)).is_none();
     let mut tools = Tools {
@@ -120,8 +120,8 @@ impl Tools {
             {
                 findings.push(format!(
                     "Nix on this machine builds for {own}, but some machines are {platform}: \
-                     without a remote builder, they build their own systems and cannot use a \
-                     full installation"
+                     without a remote builder, those machines build their own systems and \
+                     cannot use a full installation"
                 ));
             }
         }

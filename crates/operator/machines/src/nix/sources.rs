@@ -88,8 +88,9 @@ impl Tree<'_> {
 
     /// Returns the commit time in seconds since the Unix epoch.
     ///
-    /// Lix and Nix before 2.25 derive this value from the newest file in the tree and reject any
-    /// other value. Determinate Nix uses only the value that it is given.
+    /// Lix and Nix before 2.25 derive `lastModified` from the newest file in the tree and reject a
+    /// flake reference with any other value. Determinate Nix uses only the value in the reference.
+    /// Reading the time from the root, which is the newest entry in the tree, satisfies them all.
     fn time(&self) -> Result<u64, NixError> {
         let modified = fs::metadata(self.root).and_then(|root| root.modified());
         let modified = modified.map_err(storage(self.root))?;

@@ -1,7 +1,7 @@
-//! Measures the progress of a copy on the host.
+//! Measures the progress of a closure copy by querying the destination host.
 //!
-//! `nix copy` does not report what a host downloads from its own substituters, and in Nix 2.8 it
-//! reports no byte counts at all.
+//! The output of `nix copy` is not sufficient: it does not report what a host downloads from its
+//! own substituters, and in Nix 2.8 it reports no byte counts at all.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -17,7 +17,8 @@ use super::local::{Nix, ProgressSender};
 
 const MISSING: &str = include_str!("missing.sh");
 
-/// Interval between measurements. It also precedes the first one, so short copies cause none.
+/// Interval between measurements, and the delay before the first one. Shorter copies are therefore
+/// never measured.
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Timeout for one measurement.

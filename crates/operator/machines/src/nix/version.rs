@@ -11,8 +11,8 @@ const MINIMUM_VERSION: (u32, u32) = (2, 18);
 /// Timeout for `nix --version`.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Phrases from the error that nixpkgs prints for an older Nix. The text is long and may be
-/// truncated to its end, so phrases from several parts are matched.
+/// Phrases from the error that nixpkgs prints for an older Nix. The error is long and only its end
+/// may be kept, so phrases from several parts of it are matched.
 const VERSION_ERRORS: [&str; 3] = [
     "This version of Nixpkgs requires",
     "You are evaluating with Nix",

@@ -155,7 +155,7 @@ fn each_failure_has_its_own_reason() {
 }
 
 #[test]
-fn one_failed_probe_shows_in_reachable_and_leaves_the_machine_discoverable() {
+fn one_failed_probe_updates_the_reachable_condition_but_the_machine_stays_discoverable() {
     let machine = after(known(), &failed_probe(MachineReason::TimedOut), at(60));
     assert!(machine.is_discoverable());
     assert_eq!(reason(&machine, REACHABLE), "TimedOut");
@@ -366,7 +366,7 @@ fn fields_and_conditions_of_other_controllers_are_not_applied() {
 }
 
 #[test]
-fn the_host_key_is_pinned_before_the_status_is_written_unless_the_spec_names_it() {
+fn the_host_key_is_pinned_before_the_status_is_written_unless_the_spec_lists_host_keys() {
     let first = plan(&machine(), &successful_probe(None), None, at(0), INTERVALS);
     assert!(matches!(first.actions.first(), Some(Action::PinHostKey(_))));
     let mut machine = machine();

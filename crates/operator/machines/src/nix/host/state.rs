@@ -23,15 +23,15 @@ pub struct HostState {
     pub is_guarded: bool,
     /// Whether the host is still booting.
     pub is_booting: bool,
-    /// Whether the running system failed to activate without a rollback, and no activation has
-    /// succeeded since.
+    /// Whether the activation of the running system failed and was not rolled back, and no
+    /// activation has succeeded since.
     pub has_failed: bool,
     /// The record of an activation that is in progress, failed, or succeeded with warnings.
     pub record: Option<Record>,
 }
 
-/// The host's record of an activation. It is kept until a clean confirmation, or until the operator
-/// has reported the result.
+/// The host's record of an activation. It is kept until the activation is confirmed without
+/// warnings, or until the operator has reported the result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// The name of the attempt.
@@ -81,7 +81,8 @@ pub enum Cause {
     Switch,
     /// Units failed that were healthy before the activation.
     Units,
-    /// The running system cannot switch without a reboot, and deferring was not allowed.
+    /// The running system cannot switch to the new one without a reboot, and deferring the
+    /// activation to the next boot was not allowed.
     Refused,
     /// The system profile could not be set.
     Profile,
@@ -134,7 +135,7 @@ impl Record {
                 self.broken.join(", ")
             ),
             Some(Cause::Refused) => {
-                "the running system cannot switch to it without a reboot".to_owned()
+                "the running system cannot switch to the new system without a reboot".to_owned()
             }
             Some(Cause::Profile) => {
                 format!("cannot set the system profile (nix-env exited with code {status})")
@@ -273,7 +274,8 @@ impl HostState {
         }
     }
 
-    /// Returns the running system if `system` is only set up for the next boot.
+    /// Returns the system that keeps running until the next reboot, if `system` is set up for the
+    /// next boot but is not running yet.
     pub fn runs_before(&self, system: &StorePath) -> Option<&StorePath> {
         let current = self.current.as_ref()?;
         (self.profile.as_ref() == Some(system) && current != system).then_some(current)
