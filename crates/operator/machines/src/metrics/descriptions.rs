@@ -23,7 +23,7 @@ pub const MACHINES: &[Metric] = &[
     Metric::histogram(
         "nio_ssh_connection_duration_seconds",
         &[],
-        "duration of a probe, including the time in the queue",
+        "duration of a probe",
     ),
 ];
 

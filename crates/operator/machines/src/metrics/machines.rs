@@ -59,7 +59,7 @@ impl MachineMetrics {
         );
         registry.register(
             "nio_ssh_connection_duration_seconds",
-            "Duration of a probe, including the time in the queue",
+            "Duration of a probe",
             metrics.connection_seconds.clone(),
         );
         registry.register_collector(Box::new(Machines(metrics.watched.clone())));
