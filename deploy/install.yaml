@@ -33,19 +33,19 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: Where the cluster is in its life
+    - description: Lifecycle phase of the cluster
       jsonPath: .status.phase
       name: Phase
       type: string
-    - description: Control-plane machines that are ready, of all
+    - description: Ready and desired control plane nodes
       jsonPath: .status.controlPlaneReady
       name: Control Plane
       type: string
-    - description: Workers that are ready, of all
+    - description: Ready and desired workers
       jsonPath: .status.dataPlaneReady
       name: Data Plane
       type: string
-    - description: Secret with the kubeconfig
+    - description: Name of the Secret that contains the kubeconfig
       jsonPath: .status.kubeconfigSecret
       name: Kubeconfig
       type: string
@@ -53,12 +53,12 @@ spec:
       jsonPath: .status.revision.shortCommit
       name: Revision
       type: string
-    - description: Address of the Kubernetes API
+    - description: Address of the cluster's API server
       jsonPath: .spec.controlPlaneEndpoint.host
       name: Endpoint
       priority: 1
       type: string
-    - description: What the rollout does
+    - description: Progress of the rollout
       jsonPath: .status.rollout.message
       name: Rollout
       priority: 1
@@ -71,14 +71,16 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          A Kubernetes cluster whose nodes are Machines and whose software is a NixOS
-          flake.
+          KubernetesCluster is a workload cluster whose nodes are Machines configured
+          from a NixOS flake.
         properties:
           spec:
-            description: A Kubernetes cluster on machines that NICO reaches over SSH.
+            description: The desired state of a workload cluster.
             properties:
               configurationSubdir:
-                description: "Directory of `flake.nix` in the repository: relative, without `..`."
+                description: >-
+                  Directory in the repository that contains `flake.nix`. Must be a relative path
+                  without `..`.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -86,29 +88,29 @@ spec:
                 - message: configurationSubdir must be relative and must not contain '..'
                   rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..')"
               controlPlane:
-                description: The machines that run the control plane; at least one.
+                description: The Machines that run the control plane. At least one is required.
                 properties:
                   count:
-                    description: How many Machines are chosen. Ignored when `machines` is given.
+                    description: Number of Machines to select. Ignored if `machines` is set.
                     format: int32
                     maximum: 5000.0
                     minimum: 0.0
                     nullable: true
                     type: integer
                   machineSelector:
-                    description: Which Machines may be chosen.
+                    description: Label selector for the Machines that are eligible for this role.
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Requirements on labels, all of which must hold.
+                        description: Label selector requirements. A Machine must meet all of them.
                         items:
                           properties:
                             key:
-                              description: Label that the requirement is about.
+                              description: Label key that the requirement applies to.
                               minLength: 1
                               type: string
                             operator:
-                              description: How the label is compared with the values.
+                              description: Relationship between the label and the values.
                               enum:
                               - In
                               - NotIn
@@ -135,9 +137,9 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   machines:
-                    description: >-
-                      Names of Machines, in the order in which they are used. Wins over selector and
-                      count.
+                    description: |-
+                      Names of the Machines, in the order in which they are used. Takes precedence over
+                      `machineSelector` and `count`.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -148,18 +150,22 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: controlPlane needs machines, or machineSelector with a count of at least 1
+                - message: >-
+                    controlPlane requires either machines, or machineSelector with a count of at
+                    least 1
                   rule: >-
                     (has(self.machines) && size(self.machines) > 0) || (has(self.count) &&
                     self.count > 0)
-                - message: controlPlane without machines needs machineSelector
+                - message: controlPlane requires machineSelector if machines is not set
                   rule: (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)
               controlPlaneEndpoint:
-                description: "Address of the Kubernetes API: a virtual address or a load balancer."
+                description: >-
+                  Stable address of the cluster's API server, such as a virtual IP or a load
+                  balancer.
                 nullable: true
                 properties:
                   host:
-                    description: DNS name or address.
+                    description: DNS name or IP address.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[A-Za-z0-9.:-]+$
@@ -176,12 +182,12 @@ spec:
                 type: object
               credentialsRef:
                 description: |-
-                  Secret with the credentials of the repository: `token`, or `username` and `password`, or
-                  `ssh-privatekey` and optionally `known_hosts`.
+                  Secret with the credentials for the Git repository. It must contain either `token`, or
+                  `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
                 nullable: true
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -189,30 +195,30 @@ spec:
                 - name
                 type: object
               dataPlane:
-                description: The machines that run workloads.
+                description: The Machines that run as workers.
                 nullable: true
                 properties:
                   count:
-                    description: How many Machines are chosen. Ignored when `machines` is given.
+                    description: Number of Machines to select. Ignored if `machines` is set.
                     format: int32
                     maximum: 5000.0
                     minimum: 0.0
                     nullable: true
                     type: integer
                   machineSelector:
-                    description: Which Machines may be chosen.
+                    description: Label selector for the Machines that are eligible for this role.
                     nullable: true
                     properties:
                       matchExpressions:
-                        description: Requirements on labels, all of which must hold.
+                        description: Label selector requirements. A Machine must meet all of them.
                         items:
                           properties:
                             key:
-                              description: Label that the requirement is about.
+                              description: Label key that the requirement applies to.
                               minLength: 1
                               type: string
                             operator:
-                              description: How the label is compared with the values.
+                              description: Relationship between the label and the values.
                               enum:
                               - In
                               - NotIn
@@ -239,9 +245,9 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   machines:
-                    description: >-
-                      Names of Machines, in the order in which they are used. Wins over selector and
-                      count.
+                    description: |-
+                      Names of the Machines, in the order in which they are used. Takes precedence over
+                      `machineSelector` and `count`.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -252,24 +258,24 @@ spec:
                     x-kubernetes-list-type: set
                 type: object
                 x-kubernetes-validations:
-                - message: dataPlane with a count needs machines or machineSelector
+                - message: dataPlane.count requires machines or machineSelector
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
-                - message: dataPlane with machineSelector needs a count
+                - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
               flux:
-                description: >-
-                  The Flux that `nico bootstrap` puts onto the cluster. The operator does not
-                  read this.
+                description: |-
+                  The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
+                  this field.
                 nullable: true
                 properties:
                   credentialsRef:
                     description: |-
-                      Secret with credentials for the repository, in the form of the cluster's `credentialsRef`. It is
-                      copied into the cluster.
+                      Secret with the credentials for the Git repository, in the same format as the cluster's
+                      `credentialsRef`. The Secret is copied to the workload cluster.
                     nullable: true
                     properties:
                       name:
-                        description: Name of the object, in the namespace of the object that refers to it.
+                        description: Name of the referenced object, which must be in the same namespace.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -278,12 +284,12 @@ spec:
                     type: object
                   decryptionRef:
                     description: |-
-                      Secret with age keys for SOPS, under names that end with `.agekey`. It is copied into the
-                      cluster as `sops-age`.
+                      Secret with age keys for SOPS. The name of each key must end with `.agekey`. The Secret is
+                      copied to the workload cluster as `sops-age`.
                     nullable: true
                     properties:
                       name:
-                        description: Name of the object, in the namespace of the object that refers to it.
+                        description: Name of the referenced object, which must be in the same namespace.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -291,22 +297,22 @@ spec:
                     - name
                     type: object
                   gitRepo:
-                    description: Git repository. That of the cluster, with its `ref`, when empty.
+                    description: URL of the Git repository. Defaults to the cluster's `gitRepo` and `ref`.
                     maxLength: 2048
                     nullable: true
                     type: string
                   path:
-                    description: Directory with the first applications, from the top of the repository.
+                    description: Directory that Flux applies first, relative to the root of the repository.
                     maxLength: 1024
                     minLength: 1
                     type: string
                   ref:
-                    description: Branch, or a full name such as `refs/tags/v1`.
+                    description: Git branch, or a full reference name such as `refs/tags/v1`.
                     maxLength: 255
                     nullable: true
                     type: string
                   version:
-                    description: Version of Flux, or a range. `2.x` when empty.
+                    description: Flux version or version range. Defaults to `2.x`.
                     maxLength: 64
                     nullable: true
                     type: string
@@ -314,32 +320,37 @@ spec:
                 - path
                 type: object
               gitRepo:
-                description: >-
-                  Git repository with the flake. The operator's `NICO_DEFAULT_GIT_REPO` when
-                  empty.
+                description: |-
+                  URL of the Git repository that contains the flake. Defaults to the operator's
+                  `NICO_DEFAULT_GIT_REPO`.
                 maxLength: 2048
                 nullable: true
                 pattern: ^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$
                 type: string
               installMode:
                 default: Auto
-                description: Whether a disk may be wiped to install a machine.
+                description: |-
+                  Controls which machines get a full install, which erases the disk. `Auto`: only machines
+                  that are running an installer from RAM. `Never`: none. `Always`: every machine that has not
+                  had a full install yet.
                 enum:
                 - Auto
                 - Never
                 - Always
                 type: string
               paused:
-                description: Finish the node in hand and start no other.
+                description: Pauses the rollout. Updates in progress are completed.
                 type: boolean
               ref:
-                description: Branch, tag or full commit. The repository's default branch when empty.
+                description: >-
+                  Git branch, tag or full commit hash. Defaults to the repository's default
+                  branch.
                 maxLength: 255
                 nullable: true
                 pattern: ^([^\s~^:?*\[\\-][^\s~^:?*\[\\]*)?$
                 type: string
               rollout:
-                description: How changes are rolled out.
+                description: Strategy for rolling out changes to the nodes.
                 nullable: true
                 properties:
                   drain:
@@ -347,11 +358,13 @@ spec:
                       enabled: true
                       timeout: 300s
                       deleteEmptyDirData: true
-                    description: How workloads are moved away before a worker changes.
+                    description: Settings for draining a worker before it is updated.
                     properties:
                       deleteEmptyDirData:
                         default: true
-                        description: Whether Pods with `emptyDir` volumes are evicted, which deletes their data.
+                        description: >-
+                          Whether to evict Pods that have `emptyDir` volumes. The data in those volumes
+                          is lost.
                         type: boolean
                       enabled:
                         default: true
@@ -359,42 +372,50 @@ spec:
                         type: boolean
                       force:
                         description: >-
-                          Whether Pods that no controller owns are evicted, after which nothing makes
-                          them again.
+                          Whether to evict Pods that are not managed by a controller. Such Pods are not
+                          recreated.
                         type: boolean
                       timeout:
                         default: 300s
-                        description: How long a drain may take.
+                        description: Maximum duration of a drain.
                         pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                         type: string
                     type: object
                   maxUnavailableWorkers:
                     default: 1
-                    description: "How many workers may be down at once: a number of at least 1, or a percentage."
+                    description: |-
+                      Maximum number of workers that can be unavailable at the same time: an integer of at least
+                      1, or a percentage.
                     nullable: true
                     x-kubernetes-int-or-string: true
                   minHealthyTime:
                     default: 30s
                     description: |-
-                      How long a node must stay healthy after its change before it counts as updated. The time
-                      starts when its kubelet has renewed its Lease, and may end after `nodeReadyTimeout`.
+                      Minimum time for which a node must stay healthy after its update before it counts as
+                      updated. The period starts when the node's kubelet has renewed its Lease, and can extend
+                      beyond `nodeReadyTimeout`.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   nodeReadyTimeout:
                     default: 600s
-                    description: How long a node may take to be Ready after its change.
+                    description: Maximum time for a node to become Ready after its update.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   onFailure:
                     default: RollBackNode
-                    description: What becomes of a node that fails. The rollout stops in both cases.
+                    description: |-
+                      Action to take when the update of a node fails. `RollBackNode` rolls the node back to the
+                      previous revision. `Stop` leaves the node as it is. The rollout stops in both cases.
                     enum:
                     - RollBackNode
                     - Stop
                     type: string
                   order:
                     default: Auto
-                    description: Which role goes first.
+                    description: |-
+                      Order in which the roles are updated. `Auto` updates the control plane first if the rollout
+                      upgrades Kubernetes, and the workers first otherwise. `WorkersFirst` and `ControlPlaneFirst`
+                      set a fixed order.
                     enum:
                     - Auto
                     - WorkersFirst
@@ -402,9 +423,10 @@ spec:
                     type: string
                   reboot:
                     description: |-
-                      Whether a node is rebooted after its change where the change only then comes into use: a new
-                      kernel, or what NixOS does not replace in a running system. It is drained before, and has
-                      another 15 minutes to come back.
+                      Reboot policy for updates that take effect only after a reboot, such as a new kernel or a
+                      component that NixOS cannot replace in a running system. With `IfNeeded`, the node is
+                      drained and rebooted, and gets an additional 15 minutes to become Ready. With `Never`, it is
+                      not rebooted.
                     enum:
                     - Never
                     - IfNeeded
@@ -413,8 +435,9 @@ spec:
               secretDelivery:
                 default: Flake
                 description: |-
-                  How join token and SSH key reach the machines. `Flake`: with the sources, so they end in
-                  the world-readable Nix store. `Host`: never through a store.
+                  Delivery method for the join token and the SSH key. `Flake` adds them to the flake's source,
+                  which puts them in the world-readable Nix store. `Host` writes them directly to the host,
+                  and never to a Nix store.
                 enum:
                 - Flake
                 - Host
@@ -423,22 +446,22 @@ spec:
             - controlPlane
             type: object
             x-kubernetes-validations:
-            - message: a machine cannot be in controlPlane and in dataPlane
+            - message: a machine cannot be listed in both controlPlane and dataPlane
               rule: "!has(self.dataPlane) || !has(self.dataPlane.machines) || !has(self.controlPlane.machines) || !self.dataPlane.machines.exists(machine, machine in self.controlPlane.machines)"
           status:
-            description: What is known of a cluster.
+            description: The observed state of a workload cluster.
             nullable: true
             properties:
               apiServers:
-                description: The control planes' own API servers, as far as NICO can check them.
+                description: Readiness of the API server on each control plane node, where NICO can check it.
                 items:
-                  description: The API server of one control plane.
+                  description: Status of the API server on one control plane node.
                   properties:
                     machine:
-                      description: The control plane.
+                      description: Name of the control plane Machine.
                       type: string
                     message:
-                      description: The cause, if it is not ready.
+                      description: Explanation of why the API server is not ready.
                       nullable: true
                       type: string
                     ready:
@@ -452,15 +475,15 @@ spec:
               appliedMachines:
                 additionalProperties:
                   type: string
-                description: NixosConfiguration of each machine, by machine name.
+                description: Name of each Machine's NixosConfiguration, keyed by the name of the Machine.
                 type: object
               blockers:
-                description: The reasons for which updates, reboots, removals and joins are waiting.
+                description: Blockers that currently delay updates, reboots, removals and joins.
                 items:
-                  description: One reason for which a change is waiting.
+                  description: The reason why a change is blocked.
                   properties:
                     change:
-                      description: The change that is waiting.
+                      description: The type of change that is blocked.
                       enum:
                       - Update
                       - Reboot
@@ -468,14 +491,14 @@ spec:
                       - Join
                       type: string
                     machine:
-                      description: The machine whose change is waiting. Absent if the whole rollout is.
+                      description: The Machine whose change is blocked. Absent if the whole rollout is blocked.
                       nullable: true
                       type: string
                     message:
-                      description: The reason as a sentence.
+                      description: Human-readable explanation.
                       type: string
                     reason:
-                      description: The reason in one word, such as `EtcdQuorumAtRisk`.
+                      description: Machine-readable reason, such as `EtcdQuorumAtRisk`.
                       type: string
                   required:
                   - change
@@ -538,11 +561,11 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               controlPlane:
-                description: The control plane.
+                description: Status of the control plane nodes.
                 nullable: true
                 properties:
                   ready:
-                    description: How many machines are ready.
+                    description: Number of ready Machines.
                     format: int32
                     type: integer
                   readyMachines:
@@ -551,11 +574,11 @@ spec:
                       type: string
                     type: array
                   total:
-                    description: How many machines are wanted.
+                    description: Desired number of Machines.
                     format: int32
                     type: integer
                   updated:
-                    description: How many machines are at the wanted revision.
+                    description: Number of Machines that run the desired revision.
                     format: int32
                     type: integer
                 required:
@@ -564,15 +587,15 @@ spec:
                 - updated
                 type: object
               controlPlaneReady:
-                description: "`ready/total` of the control plane, for people."
+                description: Control plane nodes as `ready/total`, for display.
                 nullable: true
                 type: string
               dataPlane:
-                description: The workers.
+                description: Status of the workers.
                 nullable: true
                 properties:
                   ready:
-                    description: How many machines are ready.
+                    description: Number of ready Machines.
                     format: int32
                     type: integer
                   readyMachines:
@@ -581,11 +604,11 @@ spec:
                       type: string
                     type: array
                   total:
-                    description: How many machines are wanted.
+                    description: Desired number of Machines.
                     format: int32
                     type: integer
                   updated:
-                    description: How many machines are at the wanted revision.
+                    description: Number of Machines that run the desired revision.
                     format: int32
                     type: integer
                 required:
@@ -594,12 +617,12 @@ spec:
                 - updated
                 type: object
               dataPlaneReady:
-                description: "`ready/total` of the workers, for people."
+                description: Workers as `ready/total`, for display.
                 nullable: true
                 type: string
               distribution:
                 description: |-
-                  The Kubernetes distribution that was detected on the control planes: `k3s`, `rke2`, `k0s`,
+                  The Kubernetes distribution detected on the control plane nodes: `k3s`, `rke2`, `k0s`,
                   `kubeadm`, or `unknown` for any other.
                 nullable: true
                 type: string
@@ -615,7 +638,7 @@ spec:
                       type: string
                     type: array
                   leader:
-                    description: Name of the member that leads. Absent without a quorum.
+                    description: Name of the leader. Absent if etcd has no quorum.
                     nullable: true
                     type: string
                   members:
@@ -624,7 +647,9 @@ spec:
                       description: A member of etcd.
                       properties:
                         healthy:
-                          description: Whether the member answers, follows a leader, keeps up and has no alarm.
+                          description: >-
+                            Whether the member responds, has a leader, is not lagging behind and has no
+                            alarm.
                           type: boolean
                         id:
                           description: The member's ID, in hexadecimal.
@@ -633,13 +658,13 @@ spec:
                           description: Whether the member is a learner, which does not vote.
                           type: boolean
                         machine:
-                          description: >-
-                            The Machine that runs the member. Absent if no control plane of the cluster
-                            does.
+                          description: |-
+                            The Machine that runs the member. Absent if the member does not belong to any control plane
+                            node of this cluster.
                           nullable: true
                           type: string
                         message:
-                          description: The cause, if it is not healthy.
+                          description: Explanation of why the member is unhealthy.
                           nullable: true
                           type: string
                         name:
@@ -655,7 +680,9 @@ spec:
                 - members
                 type: object
               kubeconfigSecret:
-                description: Secret with the kubeconfig; set once it exists and works.
+                description: |-
+                  Name of the Secret that contains the kubeconfig. Set once the kubeconfig has been verified
+                  to work.
                 nullable: true
                 type: string
               observedGeneration:
@@ -664,7 +691,7 @@ spec:
                 nullable: true
                 type: integer
               phase:
-                description: Where a cluster is in its life.
+                description: Lifecycle phase of a cluster.
                 enum:
                 - Provisioning
                 - ControlPlaneReady
@@ -674,17 +701,17 @@ spec:
                 nullable: true
                 type: string
               revision:
-                description: What every node runs.
+                description: The revision that every node runs.
                 nullable: true
                 properties:
                   commit:
                     description: Git commit.
                     type: string
                   configurationHash:
-                    description: Hash (`sha256:…`) of everything that is generated for the nodes.
+                    description: Hash (`sha256:…`) of the configuration that NICO generates for the nodes.
                     type: string
                   shortCommit:
-                    description: The first seven digits of the commit, for people.
+                    description: The first seven characters of the commit hash, for display.
                     type: string
                 required:
                 - commit
@@ -692,11 +719,11 @@ spec:
                 - shortCommit
                 type: object
               rollout:
-                description: The rollout that is under way, or the last one.
+                description: The rollout in progress, or the most recent one.
                 nullable: true
                 properties:
                   current:
-                    description: Machines that are being changed now.
+                    description: Machines whose update is in progress.
                     items:
                       type: string
                     type: array
@@ -706,11 +733,11 @@ spec:
                       type: string
                     type: array
                   message:
-                    description: What the rollout does or waits for.
+                    description: Human-readable description of what the rollout is doing or waiting for.
                     nullable: true
                     type: string
                   order:
-                    description: Which role goes first in a rollout.
+                    description: Order in which a rollout updates the roles.
                     enum:
                     - Auto
                     - WorkersFirst
@@ -718,22 +745,22 @@ spec:
                     nullable: true
                     type: string
                   startedAt:
-                    description: When the rollout began.
+                    description: Time at which the rollout started.
                     format: date-time
                     nullable: true
                     type: string
                   targetCommit:
-                    description: Git commit that is rolled out.
+                    description: Git commit that is being rolled out.
                     type: string
                   targetHash:
-                    description: Hash (`sha256:…`) of everything that is generated for the nodes.
+                    description: Hash (`sha256:…`) of the generated configuration that is being rolled out.
                     type: string
                   total:
-                    description: How many nodes there are.
+                    description: Total number of nodes.
                     format: int32
                     type: integer
                   updated:
-                    description: How many nodes run the target.
+                    description: Number of nodes that run the target revision.
                     format: int32
                     type: integer
                 required:
@@ -743,12 +770,12 @@ spec:
                 - updated
                 type: object
               selectedControlPlaneMachines:
-                description: Machines of the control plane, in the order in which they were chosen.
+                description: Machines selected for the control plane, in order of selection.
                 items:
                   type: string
                 type: array
               selectedDataPlaneMachines:
-                description: Workers, in the order in which they were chosen.
+                description: Machines selected as workers, in order of selection.
                 items:
                   type: string
                 type: array
@@ -787,19 +814,19 @@ spec:
       jsonPath: .spec.hostname
       name: Hostname
       type: string
-    - description: Address that is preferred over the DNS name
+    - description: IP address, which takes precedence over the DNS name
       jsonPath: .spec.ipAddress
       name: IP Address
       type: string
-    - description: Whether the machine answered over SSH lately
+    - description: Whether the machine was recently reachable over SSH
       jsonPath: .status.discoverable
       name: Discoverable
       type: boolean
-    - description: Whether a NixosConfiguration is on the machine
+    - description: Whether a NixosConfiguration is applied to the machine
       jsonPath: .status.hasConfiguration
       name: Has Config
       type: boolean
-    - description: The NixosConfiguration that is on the machine
+    - description: Name of the applied NixosConfiguration
       jsonPath: .status.appliedConfiguration
       name: Applied Config
       type: string
@@ -814,57 +841,61 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A computer that is reached over SSH and can carry one NixOS configuration.
+        description: >-
+          Machine is a host that NICO reaches over SSH. At most one NixosConfiguration is
+          applied to it.
         properties:
           spec:
-            description: A computer that NICO reaches over SSH.
+            description: The address and SSH credentials of a host.
             properties:
               hostname:
-                description: DNS name or address of the machine. Used when `ipAddress` is empty.
+                description: DNS name or IP address of the machine. Used if `ipAddress` is empty.
                 maxLength: 253
                 nullable: true
                 pattern: ^[A-Za-z0-9]?[A-Za-z0-9.:_-]*$
                 type: string
               ipAddress:
-                description: IPv4 or IPv6 address of the machine; preferred over `hostname`.
+                description: IPv4 or IPv6 address of the machine. Takes precedence over `hostname`.
                 maxLength: 45
                 nullable: true
                 pattern: ^[0-9A-Fa-f.:]*$
                 type: string
               maintenance:
                 description: |-
-                  A machine in maintenance is probed and reported, but neither selected for a cluster nor
-                  changed.
+                  Puts the machine in maintenance mode. NICO still probes the machine and reports its status,
+                  but does not change it or select it for a cluster.
                 type: boolean
               proxyJump:
                 description: |-
-                  Jump hosts, for a machine that is reached through others only: the first is the one that the
-                  operator reaches, the last the one that reaches the machine, as with `ssh -J`.
+                  Jump hosts through which the operator connects to the machine, as with `ssh -J`. The
+                  operator connects to the first one, and the last one connects to the machine.
                 items:
                   description: |-
-                    A host that passes connections on to machines behind it. Its SSH server has to allow that
-                    (`AllowTcpForwarding`); nothing is run there.
+                    An SSH jump host. Its SSH server must allow TCP forwarding (`AllowTcpForwarding`). NICO runs no
+                    commands on it.
                   properties:
                     hostname:
                       description: |-
-                        DNS name or address of the jump host, IPv6 without brackets, as it is known where the connection
-                        comes from.
+                        DNS name or IP address of the jump host, as seen from the previous hop. Write IPv6 addresses
+                        without brackets.
                       maxLength: 170
                       minLength: 1
                       pattern: ^[A-Za-z0-9:][A-Za-z0-9.:_-]*$
                       type: string
                     sshHostKeys:
                       description: |-
-                        Public host keys of the jump host in OpenSSH form. When set, no other host key is trusted; when
-                        empty, the first key that is seen is pinned for all machines of the namespace.
+                        Public SSH host keys of the jump host in OpenSSH format. If set, only these keys are
+                        trusted. If empty, the key presented on the first connection is pinned for all Machines in
+                        the namespace.
                       items:
                         type: string
                       maxItems: 16
                       type: array
                     sshKeySecretRef:
                       description: |-
-                        Secret with the private key for the jump host, under the key `ssh-privatekey`. Without it and
-                        `sshPasswordSecretRef`, key and password of the machine are tried.
+                        Secret that contains the SSH private key for the jump host, under the key `ssh-privatekey`.
+                        If neither this field nor `sshPasswordSecretRef` is set, the Machine's key and password are
+                        used.
                       nullable: true
                       properties:
                         name:
@@ -874,22 +905,22 @@ spec:
                           type: string
                         namespace:
                           description: |-
-                            Namespace of the Secret. Another namespace than the object's own is refused unless the
-                            operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
+                            Namespace of the Secret. Defaults to the namespace of this object. Any other namespace is
+                            rejected unless the operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
                           nullable: true
                           type: string
                       required:
                       - name
                       type: object
                     sshPasswordSecretRef:
-                      description: >-
-                        Secret with the password for the jump host, which is tried when no key is
+                      description: |-
+                        Secret that contains the SSH password for the jump host. The password is tried if no key is
                         accepted.
                       nullable: true
                       properties:
                         key:
                           default: password
-                          description: Key of the Secret that holds the password.
+                          description: Key in the Secret that contains the password.
                           type: string
                         name:
                           description: Name of the Secret.
@@ -897,7 +928,7 @@ spec:
                           minLength: 1
                           type: string
                         namespace:
-                          description: Namespace of the Secret, with the same rule as for `sshKeySecretRef`.
+                          description: Namespace of the Secret. The same restriction applies as for `sshKeySecretRef`.
                           nullable: true
                           type: string
                       required:
@@ -905,14 +936,14 @@ spec:
                       type: object
                     sshPort:
                       default: 22
-                      description: TCP port of its SSH server.
+                      description: TCP port of the jump host's SSH server.
                       format: int32
                       maximum: 65535.0
                       minimum: 1.0
                       type: integer
                     sshUser:
                       default: root
-                      description: User to log in as, who needs no rights.
+                      description: SSH user on the jump host. The user needs no privileges.
                       maxLength: 32
                       minLength: 1
                       pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
@@ -924,15 +955,15 @@ spec:
                 type: array
               sshHostKeys:
                 description: |-
-                  Public host keys of the machine in OpenSSH form (`ssh-ed25519 AAAA…`). When set, no
-                  other host key is trusted; when empty, the first key that is seen is pinned.
+                  Public SSH host keys of the machine in OpenSSH format (`ssh-ed25519 AAAA…`). If set, only
+                  these keys are trusted. If empty, the key presented on the first connection is pinned.
                 items:
                   type: string
                 maxItems: 16
                 type: array
               sshKeySecretRef:
-                description: >-
-                  Secret with the private key, in OpenSSH or PEM form, under the key
+                description: |-
+                  Secret that contains the SSH private key, in OpenSSH or PEM format, under the key
                   `ssh-privatekey`.
                 nullable: true
                 properties:
@@ -943,20 +974,22 @@ spec:
                     type: string
                   namespace:
                     description: |-
-                      Namespace of the Secret. Another namespace than the object's own is refused unless the
-                      operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
+                      Namespace of the Secret. Defaults to the namespace of this object. Any other namespace is
+                      rejected unless the operator runs with `NIO_ALLOW_CROSS_NAMESPACE_SECRETS=true`.
                     nullable: true
                     type: string
                 required:
                 - name
                 type: object
               sshPasswordSecretRef:
-                description: Secret with the password, which is tried when no key is accepted.
+                description: >-
+                  Secret that contains the SSH password. The password is tried if no key is
+                  accepted.
                 nullable: true
                 properties:
                   key:
                     default: password
-                    description: Key of the Secret that holds the password.
+                    description: Key in the Secret that contains the password.
                     type: string
                   name:
                     description: Name of the Secret.
@@ -964,7 +997,7 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the Secret, with the same rule as for `sshKeySecretRef`.
+                    description: Namespace of the Secret. The same restriction applies as for `sshKeySecretRef`.
                     nullable: true
                     type: string
                 required:
@@ -979,27 +1012,27 @@ spec:
                 type: integer
               sshUser:
                 default: root
-                description: User to log in as. Another user than root needs `sudo` without a password.
+                description: SSH user. A user other than root needs passwordless `sudo`.
                 maxLength: 32
                 minLength: 1
                 pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
                 type: string
             type: object
             x-kubernetes-validations:
-            - message: set hostname or ipAddress, so that the machine can be reached
+            - message: either hostname or ipAddress must be set
               rule: >-
                 (has(self.hostname) && size(self.hostname) > 0) || (has(self.ipAddress) &&
                 size(self.ipAddress) > 0)
           status:
-            description: What is known of a machine.
+            description: The observed state of a Machine.
             nullable: true
             properties:
               appliedCommit:
-                description: Git commit of the configuration that is on the machine.
+                description: Git commit of the applied configuration.
                 nullable: true
                 type: string
               appliedConfiguration:
-                description: Name of the NixosConfiguration that is on the machine.
+                description: Name of the NixosConfiguration that is applied to the machine.
                 nullable: true
                 type: string
               conditions:
@@ -1054,15 +1087,17 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               discoverable:
-                description: Whether a session was opened and a command answered, lately.
+                description: Whether NICO was recently able to open an SSH session and run a command.
                 nullable: true
                 type: boolean
               hardwareFacts:
-                description: Facts about hardware and operating system; what is not known is absent.
+                description: |-
+                  Facts about the hardware and the operating system. Facts that could not be determined are
+                  omitted.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               hasConfiguration:
-                description: Whether a NixosConfiguration is on the machine, or is being put on it.
+                description: Whether a NixosConfiguration is applied, or is being applied, to the machine.
                 nullable: true
                 type: boolean
               lastAppliedTime:
@@ -1076,12 +1111,12 @@ spec:
                 nullable: true
                 type: string
               lastSeenTime:
-                description: Time of the last probe that succeeded.
+                description: Time of the last successful probe.
                 format: date-time
                 nullable: true
                 type: string
               nixFacterResult:
-                description: Report of `nixos-facter`, when the machine has it.
+                description: Report from `nixos-facter`, if it is installed on the machine.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               observedGeneration:
@@ -1148,24 +1183,24 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "Work that runs once on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
         properties:
           spec:
-            description: Work that runs once on a host.
+            description: The operation to run, and its target Machine.
             properties:
               etcdMember:
                 description: |-
-                  For `RemoveEtcdMember`: the hexadecimal ID of the member, as in the cluster's `status.etcd`.
-                  `machineRef` names a control plane that stays.
+                  For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
+                  `status.etcd`. `machineRef` must name a control plane node that remains in the cluster.
                 maxLength: 16
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
               machineRef:
-                description: The machine on which the operation runs, in the same namespace.
+                description: The Machine on which the operation runs, in the same namespace.
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1174,8 +1209,8 @@ spec:
                 type: object
               type:
                 description: |-
-                  The work to do. On a machine of a cluster, `Reboot` and `RestartKubernetes` wait until the
-                  cluster can spare the node.
+                  Type of the operation. If the Machine belongs to a cluster, `Reboot` and `RestartKubernetes`
+                  wait until the node can be disrupted safely.
                 enum:
                 - Reboot
                 - RestartKubernetes
@@ -1198,8 +1233,8 @@ spec:
             properties:
               bootId:
                 description: |-
-                  The host's boot ID when the operation started. It tells a restarted operator whether a
-                  reboot has happened.
+                  The host's boot ID when the operation started. After a restart, the operator uses it to
+                  determine whether the host has already rebooted.
                 nullable: true
                 type: string
               finishedAt:
@@ -1256,7 +1291,7 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
-    - description: The machine that carries the configuration
+    - description: The Machine to which the configuration is applied
       jsonPath: .spec.machineRef.name
       name: Machine
       type: string
@@ -1264,11 +1299,11 @@ spec:
       jsonPath: .spec.flake
       name: Flake
       type: string
-    - description: Whether the machine runs what is wanted
+    - description: Whether the machine runs the desired configuration
       jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
-    - description: Why it is ready or not
+    - description: Reason of the Ready condition
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
@@ -1277,7 +1312,7 @@ spec:
       name: Commit
       priority: 1
       type: string
-    - description: The store path that runs
+    - description: Nix store path of the applied system
       jsonPath: .status.systemPath
       name: System
       priority: 1
@@ -1289,73 +1324,83 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: A NixOS configuration from a Git flake that is kept on one Machine.
+        description: >-
+          NixosConfiguration applies a NixOS configuration from a flake in Git to one
+          Machine, and keeps it up to date.
         properties:
           spec:
-            description: A NixOS configuration from a Git flake, to be put on one machine.
+            description: The desired NixOS configuration of one Machine.
             properties:
               activation:
-                description: How the configuration is activated, confirmed and undone.
+                description: Settings for activating, confirming and rolling back the configuration.
                 nullable: true
                 properties:
                   action:
-                    description: What `switch-to-configuration` is asked to do.
+                    description: |-
+                      Action passed to `switch-to-configuration`. `Switch` activates the system now and makes it
+                      the boot default. `Boot` only makes it the boot default. `Test` only activates it now.
                     enum:
                     - Switch
                     - Boot
                     - Test
                     type: string
                   confirmTimeout:
-                    description: >-
-                      How long the host waits for a confirmation over a new connection before it goes
-                      back.
+                    description: |-
+                      Time that the host waits for NICO to confirm the activation over a new SSH connection before
+                      it rolls back.
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|ms|s|m|h))+$
                     type: string
                   reboot:
-                    description: Whether the machine may be rebooted.
+                    description: |-
+                      Reboot policy. `Never` only reports the need for a reboot in `status.rebootRequired`.
+                      `IfNeeded` reboots after `action: Boot`, after a change to the kernel, initrd or kernel
+                      modules, and if the change cannot be applied to the running system.
                     enum:
                     - Never
                     - IfNeeded
                     type: string
                   rollback:
-                    description: Whether the host goes back to the previous generation when nobody confirms.
+                    description: >-
+                      Whether the host rolls back to the previous generation if the activation is not
+                      confirmed.
                     type: boolean
                 type: object
               additionalFiles:
-                description: Files that are added to the flake or to the host.
+                description: Files to add to the flake's source or to write to the host.
                 items:
-                  description: A file beside the sources of the flake, or on the host.
+                  description: A file that is added to the flake's source or written to the host.
                   properties:
                     deliver:
                       default: Flake
                       description: |-
-                        Where the file is put. `Flake`: beside the sources, so it ends in the world-readable Nix
-                        store. `Host`: on the host only, never in a store.
+                        Delivery method. `Flake` adds the file to the flake's source, which puts it in the
+                        world-readable Nix store. `Host` writes it directly to the host, and never to a Nix store.
                       enum:
                       - Flake
                       - Host
                       type: string
                     inline:
-                      description: The content, for `Inline`.
+                      description: The file's content, if `valueType` is `Inline`.
                       maxLength: 524288
                       nullable: true
                       type: string
                     mode:
-                      description: Octal permissions of a file that is delivered to the host; `0400` when absent.
+                      description: Octal permissions of a file that is delivered to the host. Defaults to `0400`.
                       nullable: true
                       pattern: ^0?[0-7]{3}$
                       type: string
                     owner:
                       description: |-
-                        Owner of a file that is delivered to the host: `user` or `user:group`; `root:root` when
-                        absent. One that the configuration itself creates gets the file after the activation.
+                        Owner of a file that is delivered to the host, as `user` or `user:group`. Defaults to
+                        `root:root`. If the configuration itself creates the owner, ownership is set after the
+                        activation.
                       nullable: true
                       pattern: ^[A-Za-z_][A-Za-z0-9._-]*(:[A-Za-z_][A-Za-z0-9._-]*)?$
                       type: string
                     path:
                       description: |-
-                        Where the file goes: relative, without `..`. Under `configurationSubdir` when it is
-                        delivered with the flake, under `/var/lib/nio/files/` when it is delivered to the host.
+                        Relative path of the file, without `..`. The base directory is `configurationSubdir` for
+                        `deliver: Flake`, and `/var/lib/nio/files/` for `deliver: Host`.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -1363,11 +1408,11 @@ spec:
                       - message: path must be relative and must not contain '..', '.' or empty parts
                         rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..' || part == '' || part == '.')"
                     secretRef:
-                      description: The Secret that holds the content, for `SecretRef`.
+                      description: The Secret that contains the file's content, if `valueType` is `SecretRef`.
                       nullable: true
                       properties:
                         key:
-                          description: Key of the Secret. May be left out when the Secret has exactly one key.
+                          description: Key in the Secret. Optional if the Secret has exactly one key.
                           nullable: true
                           type: string
                         name:
@@ -1379,7 +1424,9 @@ spec:
                       - name
                       type: object
                     valueType:
-                      description: Where the content comes from.
+                      description: |-
+                        Source of the file's content: the `inline` field (`Inline`), a Secret (`SecretRef`), or the
+                        machine's `nixos-facter` report (`NixosFacter`).
                       enum:
                       - Inline
                       - SecretRef
@@ -1390,14 +1437,16 @@ spec:
                   - valueType
                   type: object
                   x-kubernetes-validations:
-                  - message: valueType Inline needs inline
+                  - message: inline is required if valueType is Inline
                     rule: self.valueType != 'Inline' || has(self.inline)
-                  - message: valueType SecretRef needs secretRef
+                  - message: secretRef is required if valueType is SecretRef
                     rule: self.valueType != 'SecretRef' || has(self.secretRef)
                 maxItems: 64
                 type: array
               configurationSubdir:
-                description: "Directory of `flake.nix` in the repository: relative, without `..`."
+                description: >-
+                  Directory in the repository that contains `flake.nix`. Must be a relative path
+                  without `..`.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -1406,12 +1455,12 @@ spec:
                   rule: "!self.startsWith('/') && !self.split('/').exists(part, part == '..')"
               credentialsRef:
                 description: |-
-                  Secret with the credentials of the repository: `token`, or `username` and `password`, or
-                  `ssh-privatekey` and optionally `known_hosts`.
+                  Secret with the credentials for the Git repository. It must contain either `token`, or
+                  `username` and `password`, or `ssh-privatekey` and optionally `known_hosts`.
                 nullable: true
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1420,34 +1469,34 @@ spec:
                 type: object
               flake:
                 description: |-
-                  Flake output: `#name` or `.#name` in `gitRepo`, or a full reference such as
-                  `github:owner/repo/ref#name`, which replaces `gitRepo` and `ref`.
+                  Flake output to apply: `#name` or `.#name` for an output in `gitRepo`, or a full flake
+                  reference such as `github:owner/repo/ref#name`, which overrides `gitRepo` and `ref`.
                 maxLength: 1024
                 minLength: 2
                 pattern: ^[^\s#]*#[A-Za-z0-9_][A-Za-z0-9_.-]*$
                 type: string
               fullInstall:
                 default: false
-                description: Install the machine from scratch once, with `nixos-anywhere`. Wipes the disk.
+                description: Performs a one-time full install with `nixos-anywhere`. This erases the disk.
                 type: boolean
               gitRepo:
                 description: |-
-                  Git repository with the flake: an `https`, `http`, `ssh` or `file` URL, or
-                  `user@host:path`. `file` only when the operator runs with `NIO_ALLOW_FILE_URLS=true`.
+                  URL of the Git repository that contains the flake: `https`, `http`, `ssh`, `file`, or
+                  `user@host:path`. `file` URLs require the operator to run with `NIO_ALLOW_FILE_URLS=true`.
                 maxLength: 2048
                 nullable: true
                 pattern: ^((https?|ssh|file)://[^\s]+|[A-Za-z0-9._-]+@[A-Za-z0-9._-]+:[^\s]+)?$
                 type: string
               hold:
                 description: |-
-                  Evaluate, build and copy, and leave the host as it is: `status.staged` says what would
-                  be activated. It is activated when this becomes false.
+                  Stages the configuration without activating it: the system is evaluated, built and copied to
+                  the host, and reported in `status.staged`. Setting this field to false activates the system.
                 type: boolean
               machineRef:
-                description: The machine, in the same namespace.
+                description: The Machine to configure, in the same namespace.
                 properties:
                   name:
-                    description: Name of the object, in the namespace of the object that refers to it.
+                    description: Name of the referenced object, which must be in the same namespace.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -1456,7 +1505,7 @@ spec:
                 type: object
               onRemoveFlake:
                 description: >-
-                  Flake output that is applied when this object is deleted, in the forms of
+                  Flake output to apply when this object is deleted, in the same format as
                   `flake`.
                 maxLength: 1024
                 nullable: true
@@ -1464,7 +1513,7 @@ spec:
                 type: string
               ref:
                 default: main
-                description: Branch, tag or full commit.
+                description: Git branch, tag or full commit hash.
                 maxLength: 255
                 minLength: 1
                 pattern: ^[^\s~^:?*\[\\-][^\s~^:?*\[\\]*$
@@ -1475,17 +1524,17 @@ spec:
             type: object
             x-kubernetes-validations:
             - message: >-
-                gitRepo is needed unless flake is a full reference such as
+                gitRepo is required unless flake is a full reference such as
                 github:owner/repo#name
               rule: >-
                 (has(self.gitRepo) && size(self.gitRepo) > 0) || !self.flake.startsWith('#') &&
                 !self.flake.startsWith('.#')
           status:
-            description: What is known of a configuration on its machine.
+            description: The observed state of a NixosConfiguration.
             nullable: true
             properties:
               additionalFilesHash:
-                description: Hash (`sha256:…`) of paths and contents of the additional files.
+                description: Hash (`sha256:…`) of the paths and contents of the additional files.
                 nullable: true
                 type: string
               appliedCommit:
@@ -1547,25 +1596,26 @@ spec:
                 x-kubernetes-list-type: map
               configurationHash:
                 description: >-
-                  Hash (`sha256:…`) of all that decides what the machine should run, except the
+                  Hash (`sha256:…`) of all inputs that determine the desired system, except the
                   commit.
                 nullable: true
                 type: string
               failedUnits:
                 description: |-
-                  Units of the machine that failed before the configuration was activated, and still did
-                  when it was. The change was kept, for it did not break them.
+                  systemd units that were failing both before and after the activation. They did not cause a
+                  rollback, because the new configuration did not break them.
                 items:
                   type: string
                 type: array
               fullDiskInstallCompleted:
-                description: True after one successful full install; never causes a second one.
+                description: True once a full install has succeeded. The full install is then never repeated.
                 nullable: true
                 type: boolean
               fullInstallStartedTime:
                 description: |-
-                  When the full install began, which may have wiped the disk since. Another one is not
-                  begun unless the annotation `nio.homystack.com/repeat-full-install` has this very time.
+                  Time at which the full install started. The disk may have been erased since then. NICO
+                  starts another full install only if the annotation `nio.homystack.com/repeat-full-install`
+                  is set to exactly this time.
                 format: date-time
                 nullable: true
                 type: string
@@ -1575,14 +1625,16 @@ spec:
                 nullable: true
                 type: integer
               hostFiles:
-                description: Paths, below `/var/lib/nio/files`, of the files that were delivered to the host.
+                description: >-
+                  Paths of the files that were delivered to the host, relative to
+                  `/var/lib/nio/files`.
                 items:
                   type: string
                 type: array
               kubernetesStopped:
                 description: |-
-                  Whether Kubernetes is kept from running on the machine: its control plane leaves a
-                  cluster, and must not come back before the configuration is off the machine.
+                  Whether NICO has stopped Kubernetes on the machine. A control plane node that is leaving its
+                  cluster must stay stopped until the configuration has been removed.
                 nullable: true
                 type: boolean
               lastAppliedTime:
@@ -1591,7 +1643,7 @@ spec:
                 nullable: true
                 type: string
               lastAttempt:
-                description: The last time that a change of the host was attempted.
+                description: The most recent attempt to apply the configuration.
                 nullable: true
                 properties:
                   commit:
@@ -1599,25 +1651,25 @@ spec:
                     nullable: true
                     type: string
                   failures:
-                    description: Number of failed attempts in a row for the same wanted state.
+                    description: Number of consecutive failed attempts for the same desired state.
                     format: int64
                     nullable: true
                     type: integer
                   finishedAt:
-                    description: When the attempt ended; absent while it is under way.
+                    description: Time at which the attempt finished. Absent while it is in progress.
                     format: date-time
                     nullable: true
                     type: string
                   inputHash:
-                    description: Hash (`sha256:…`) of the wanted state that was attempted.
+                    description: Hash (`sha256:…`) of the desired state that was attempted.
                     nullable: true
                     type: string
                   message:
-                    description: The last lines that the tool said, without secrets.
+                    description: The last lines of the tool's output, with secrets redacted.
                     nullable: true
                     type: string
                   outcome:
-                    description: How an attempt ended.
+                    description: Outcome of an attempt.
                     enum:
                     - Succeeded
                     - Failed
@@ -1626,22 +1678,22 @@ spec:
                     type: string
                   progress:
                     description: |-
-                      How far a long step is, for people: what is built, how much is copied, the phase of an
-                      installation.
+                      Human-readable progress of a long-running step, such as the derivation being built, the
+                      amount copied, or the phase of a full install.
                     nullable: true
                     type: string
                   rollbacks:
-                    description: How many attempts for the same wanted state were rolled back.
+                    description: Number of attempts for the same desired state that were rolled back.
                     format: int64
                     nullable: true
                     type: integer
                   startedAt:
-                    description: When the attempt began.
+                    description: Time at which the attempt started.
                     format: date-time
                     nullable: true
                     type: string
                   step:
-                    description: The steps of an apply, in their order.
+                    description: The steps of applying a configuration, in order.
                     enum:
                     - Source
                     - Files
@@ -1661,23 +1713,25 @@ spec:
                 nullable: true
                 type: integer
               rebootRequired:
-                description: >-
-                  Whether the configuration, or its kernel, initrd or modules, run only after a
-                  reboot.
+                description: |-
+                  Whether a reboot is required for the configuration, or its kernel, initrd or kernel modules,
+                  to take effect.
                 nullable: true
                 type: boolean
               remark:
-                description: What is to be known of an activation that was kept and was not perfect.
+                description: Warning about an activation that had problems but was not rolled back.
                 nullable: true
                 type: string
               runningSystemPath:
                 description: |-
-                  Nix store path of the system that runs until the next reboot. Absent when it is that of
+                  Nix store path of the system that runs until the next reboot. Absent if it equals
                   `systemPath`.
                 nullable: true
                 type: string
               staged:
-                description: What is on the host and waits for its activation, while `spec.hold` is true.
+                description: >-
+                  The system that is staged on the host and awaits activation while `spec.hold`
+                  is true.
                 nullable: true
                 properties:
                   commit:
@@ -1685,8 +1739,8 @@ spec:
                     type: string
                   kubernetesVersion:
                     description: >-
-                      Version of Kubernetes in the closure, such as `1.31.4`; absent when it cannot
-                      be told.
+                      Kubernetes version in the closure, such as `1.31.4`. Absent if it cannot be
+                      determined.
                     nullable: true
                     type: string
                   systemPath:
@@ -1701,7 +1755,7 @@ spec:
                 nullable: true
                 type: string
               targetMachine:
-                description: The machine that carries the configuration.
+                description: Name of the Machine to which the configuration is applied.
                 nullable: true
                 type: string
             type: object
@@ -1725,7 +1779,7 @@ rules:
   - apiGroups: [nio.homystack.com]
     resources: [machines]
     verbs: [get, list, watch, patch]
-  # A patch that makes the object needs both rights.
+  # A patch that creates the object needs both verbs.
   - apiGroups: [nio.homystack.com]
     resources: [nixosconfigurations, machineoperations]
     verbs: [get, list, watch, create, patch, delete]
@@ -1738,7 +1792,7 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/status]
     verbs: [patch]
-  # Owner references that block the deletion of the owner need this.
+  # Required to set owner references with blockOwnerDeletion.
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/finalizers]
     verbs: [update]
@@ -1750,7 +1804,7 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
-  # Tells whether another operator leads in another namespace.
+  # Detects an operator that holds a Lease in another namespace.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [list]
@@ -1823,7 +1877,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 spec:
   replicas: 1
-  # Two Pods must not use one store.
+  # Two Pods must not share a Nix store.
   strategy:
     type: Recreate
   selector:
@@ -1835,7 +1889,7 @@ spec:
         app.kubernetes.io/name: nico-operator
     spec:
       serviceAccountName: nico-operator
-      # The volume `token` takes its place, which builds cannot read.
+      # Replaced by the `token` volume, which Nix builds cannot read.
       automountServiceAccountToken: false
       enableServiceLinks: false
       affinity: {}
@@ -1847,7 +1901,7 @@ spec:
         - name: operator
           image: "ghcr.io/homystack/nico:0.1.0"
           imagePullPolicy: IfNotPresent
-          # An emptyDir is open to all users, and so to builds.
+          # An emptyDir is accessible to all users by default, including Nix build users.
           command: [sh, -ec, "chmod 755 /nix; chmod 700 /var/lib/nico; chmod 1777 /tmp; exec tini -- nico operator"]
           env:
             - name: NICO_IDENTITY
@@ -1871,7 +1925,7 @@ spec:
             requests:
               cpu: 100m
               memory: 2Gi
-          # Root, with what Nix needs to run builds as other users.
+          # Runs as root with the capabilities that Nix needs to build as other users.
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
