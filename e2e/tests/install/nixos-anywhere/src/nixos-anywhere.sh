@@ -1,1 +1,1 @@
-../../../../../crates/machines/tests/controllers/support/nixos-anywhere.sh
+../../../../../crates/operator/machines/tests/controllers/support/nixos-anywhere.sh
