@@ -129,7 +129,7 @@ fn a_lost_quorum_names_the_unreachable_control_planes_and_the_guide() {
     let issue = &case.judge(&case.world(), &[]).issues[0];
     assert_eq!(
         issue.message,
-        "etcd has lost quorum: 1 of 3 voting members are healthy; unreachable control plane \
+        "etcd has lost its quorum: 1 of 3 voting members are healthy; unreachable control plane \
          nodes: cp-2 (TimedOut), cp-3 (TimedOut)"
     );
     assert!(

@@ -16,7 +16,7 @@ pub(super) static DETECTOR: Detector = Detector {
 };
 
 /// The operator's message usually begins with the same words.
-const SUMMARY: &str = "etcd has lost quorum: ";
+const SUMMARY: &str = "etcd has lost its quorum: ";
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     for cluster in &context.world.clusters {
