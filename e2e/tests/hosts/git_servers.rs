@@ -153,7 +153,7 @@ async fn a_flake_has_its_large_files_and_its_private_inputs() -> Result<()> {
     one.configure(json!({"gitRepo": url, "credentialsRef": {"name": "git"}}))
         .await?;
     let message = one.reason("GitFailed").await?;
-    ensure!(message.contains("cannot get content of"), "{message}");
+    ensure!(message.contains("cannot fetch content of"), "{message}");
 
     let objects = ".git/lfs/objects/d3/5c";
     std::fs::create_dir_all(one.repository().join(objects))?;

@@ -196,7 +196,7 @@ mod tests {
                 "cannot be extended",
             ),
             (b"resources: a\n", "cannot be extended"),
-            (b"resources: [a\n", "mistakes"),
+            (b"resources: [a\n", "has errors"),
             (b"# caf\xe9\n", "neither"),
             (b"resources:\r- a\r", "CR alone"),
         ] {

@@ -15,7 +15,7 @@ fn what_the_root_gives_by_patches_is_not_repeated() {
         &output,
         &[
             "web 1.2.0",
-            "internally as web.${HOME_DOMAIN}",
+            "internally at web.${HOME_DOMAIN}",
             "no new error",
         ],
     );
@@ -69,7 +69,7 @@ fn the_examples_give_the_form_but_not_their_mistakes() {
     let output = home.new_app(&format!("shop/web {HTTP} --version ~1.0 --secret TOKEN"));
     has(
         &output,
-        &["web 1.0.0", "ClusterSecretStore vault", "by `envFrom`"],
+        &["web 1.0.0", "ClusterSecretStore vault", "in `envFrom`"],
     );
     let applier = home.read("apps/shop/web/ks.yaml");
     has(
@@ -216,7 +216,7 @@ fn the_first_app_is_an_example_for_the_second() {
     home.refuses(
         &format!("other/web {OCI}"),
         3,
-        "Kustomization flux-system/web exists",
+        "Kustomization flux-system/web already exists",
     );
     if let Some(built) = home.flux(
         "flux-system",

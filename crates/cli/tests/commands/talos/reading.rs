@@ -99,10 +99,10 @@ async fn maintenance_mode_and_other_secrets_are_told_apart() {
     lab.nico("status --node worker-1")
         .await
         .has(3, &["maintenance"])
-        .lacks("different secrets");
+        .lacks("other secrets");
     lab.nico("status")
         .await
-        .has(3, &["foreign", "different secrets", "alarm NOSPACE"]);
+        .has(3, &["foreign", "other secrets", "alarm NOSPACE"]);
     lab.nico("apply --yes")
         .await
         .has(1, &["worker-2 refused it is not in maintenance mode"]);

@@ -173,8 +173,8 @@ fn nothing_is_written_where_the_template_is_put_away() {
 #[test]
 fn a_folder_with_other_things_is_refused() {
     for (file, named) in [
-        ("photos/a.jpg", "has photos,"),
-        ("template/config/a.j2", "has template/config/a.j2,"),
+        ("photos/a.jpg", "contains photos,"),
+        ("template/config/a.j2", "contains template/config/a.j2,"),
     ] {
         assert!(refusal(&Repository::with(&[(file, "")])).contains(named));
     }

@@ -72,7 +72,7 @@ fn each_rule_of_cluster_toml_names_line_and_field() {
         known_hosts = | # | :12: repository.known_hosts: add the output of `ssh-keyscan
         git.example.com:2222/home.git"¶known_hosts | github.com:22/a/b"¶# |
         known_hosts = | webhook_provider = "gitea"¶known_hosts = | :14: repository.webhook_provider: expected one of "github",
-        "example.com" | "example" | :17: domain.name: expected a domain name
+        "example.com" | "example" | :17: domain.name: expected a lowercase domain name
         token = | # | :19: dns.token: the Cloudflare API token
         token = | provider = "none"¶token = | :21: dns.token: the provider is "none"
         token = | provider = "none"¶[ingress]¶mode = "direct"¶# | :22: ingress.mode: this requires dns.provider
@@ -92,7 +92,7 @@ fn each_rule_of_cluster_toml_names_line_and_field() {
         = true | = false | :28: nodes[0].controller: there is no control plane node
         = true | = "true" | :28: nodes[0].controller: expected true or false
         "SERIAL" | 'a"b' | :36: nodes[1].disk: use a single line
-        00:02" | 00:01" | :37: nodes[1].mac_addr: 02:00:00:00:00:01 is nodes[0].mac_addr already
+        00:02" | 00:01" | :37: nodes[1].mac_addr: 02:00:00:00:00:01 is already used as nodes[0].mac_addr
         00:02" | 00-0A" | :37: nodes[1].mac_addr: use lowercase and colons: 02:00:00:00:00:0a
         9_000 | 9001 | :39: nodes[1].mtu: expected a number from 1450 to 9000
         [network] | cilium = 1¶[network] | :1: cilium: expected a table
@@ -117,7 +117,7 @@ fn the_rules_hold_for_the_two_yaml_files_too() {
         --- | Repository_Branch: main | :1: Repository_Branch: unknown field; did you mean repository_branch?
         --- | - list | :2: invalid YAML
         repository_name | # | : repository_name: the field is missing
-        1.5 | 1.4 | :6: cloudflare_gateway_addr: 192.168.1.4 is cluster_dns_gateway_addr already
+        1.5 | 1.4 | :6: cloudflare_gateway_addr: 192.168.1.4 is already used as cluster_dns_gateway_addr
         example.com | Example.COM |
     "#;
     check(&repository, "cluster.yaml", cases);
@@ -272,7 +272,7 @@ fn later_fields_and_forms_count_where_the_validator_has_them() {
         "10.0.8.4" | {} | :9: gateways.dns: set either address or load_balancer_class
         8.5" | 7.5"¶[cilium]¶announce = "none" |
         0.8.5" | 42.0.5"¶[cilium]¶announce = "none" | :10: gateways.external: 10.42.0.5 is in kubernetes.pod_cidr
-        8.5" | 8.5"¶[cilium]¶announce = "bgp" | :12: cilium.announce: this is "bgp" if
+        8.5" | 8.5"¶[cilium]¶announce = "bgp" | :12: cilium.announce: this must be "bgp" if
         token = | provider = "none"¶[ingress]¶mode = "direct"¶# |
         [dns] | [certs]¶cluster_issuer = "internal-ca"¶[dns] | :20: certs.cluster_issuer: the template already has an issuer
         [talos] | [talos]¶firewall = true | :22: talos.admin_cidrs: list the networks

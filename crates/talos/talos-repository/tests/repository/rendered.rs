@@ -73,7 +73,10 @@ fn different_versions_are_a_warning() {
     let folder = rendered();
     let repository = read(folder.replace("out/home-two.yaml", ":v1.12.6", ":v1.12.7")).unwrap();
     assert_eq!(repository.talos, version("1.12.7"));
-    assert_has(&repository.warnings[0], &["Talos from 1.12.6 to 1.12.7"]);
+    assert_has(
+        &repository.warnings[0],
+        &["Talos versions from 1.12.6 to 1.12.7"],
+    );
 }
 
 #[test]

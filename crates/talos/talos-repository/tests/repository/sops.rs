@@ -12,7 +12,7 @@ fn without_a_key_the_error_names_the_recipients_and_the_places() {
             "cannot decrypt talos/talsecret.sops.yaml",
             &recipient("classic.key"),
             "talos/age.key (missing)",
-            "age.key (other keys)",
+            "age.key (no matching key)",
         ],
     );
 }
