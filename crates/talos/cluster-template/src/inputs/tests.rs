@@ -76,7 +76,7 @@ fn each_rule_of_cluster_toml_names_line_and_field() {
         token = | # | :19: dns.token: the Cloudflare API token
         token = | provider = "none"¶token = | :21: dns.token: the provider is "none"
         token = | provider = "none"¶[ingress]¶mode = "direct"¶# | :22: ingress.mode: this requires dns.provider
-        schematic_id = "a | # | :25: nodes[0].schematic_id: the field is missing; add it, or talos.schematic_id
+        schematic_id = "a | # | :25: nodes[0].schematic_id: the field is missing; add it, or set talos.schematic_id
         schematic_id = "a | schematic_id = " | :23: talos.schematic_id: expected a 64-character
         "two" | "one" | :33: nodes[1].name: one is already used as nodes[0].name (cluster.toml:26)
         "two" | "worker" | :33: nodes[1].name: global, controller and worker
