@@ -104,6 +104,7 @@ impl Follower {
     }
 
     /// Lets it see every change at once, also when there are many.
+    #[cfg(feature = "simulation")]
     pub fn at_once(self) -> Self {
         Self {
             is_patient: false,

@@ -1,5 +1,6 @@
 //! Deterministic names and hashes, so that two servers find the same.
 
+#[cfg(feature = "simulation")]
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -18,6 +19,7 @@ pub fn name<'a>(prefix: &str, seeds: impl IntoIterator<Item = &'a str>) -> Strin
 }
 
 /// The hash of a pod template: ten characters. The order of its fields does not matter.
+#[cfg(feature = "simulation")]
 pub fn template_hash(template: &Value) -> String {
     let mut template = template.clone();
     if let Some(labels) = template["metadata"]["labels"].as_object_mut() {

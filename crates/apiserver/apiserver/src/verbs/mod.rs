@@ -41,7 +41,9 @@ use crate::status::Status;
 pub use delete::delete_object;
 pub use delete_options::{DeleteOptions, Propagation};
 pub use scale::replicas;
-pub use write::{is_ready_to_go, modify};
+#[cfg(feature = "simulation")]
+pub use write::is_ready_to_go;
+pub use write::modify;
 
 /// Answers a request for a resource.
 ///
