@@ -5,6 +5,7 @@
 
 mod encoding;
 mod error;
+mod lenient;
 mod manifests;
 mod node;
 mod read;

@@ -14,7 +14,7 @@ use crate::encoding::decode;
 use crate::error::{Error, Origin};
 use crate::node::{Node, Value};
 use crate::read::{Dialect, read_as};
-use crate::scalar;
+use crate::{lenient, scalar};
 
 /// A Kubernetes object from a file. It has no `Debug`, because it may be a Secret.
 pub struct Manifest {
@@ -56,7 +56,7 @@ pub fn read_manifests(bytes: &[u8], file: &str) -> Result<Vec<Manifest>, Error> 
 
 /// Parses a sequence of JSON values, or YAML.
 fn documents(text: &str, file: &str) -> Result<Vec<Node>, Error> {
-    let yaml = || read_as(Dialect::Kubectl, text, file, 1);
+    let yaml = || read_as(Dialect::Kubectl, &lenient::normalize(text), file, 1);
     if !text.trim_start().starts_with('{') {
         return yaml();
     }

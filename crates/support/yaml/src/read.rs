@@ -102,7 +102,7 @@ pub fn without_comments(text: &str) -> String {
     result + &text[done..]
 }
 
-fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
+pub(crate) fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
     let options = granit_parser::options! { max_buffered_comment_events: 10_000 };
     Parser::new_from_str_with_options(text, options)
 }
