@@ -60,7 +60,8 @@ pub struct ConfigurationInput<'a> {
     pub machine: &'a Machine,
     /// The machine's role in the cluster.
     pub role: Role,
-    /// The join target: the node to join from an empty disk, or the machine itself if it is the init node.
+    /// The join target: the control plane node through which the machine joins the cluster after an
+    /// installation. The init node is its own join target.
     pub server: Option<&'a topology::MachineEntry>,
     /// Whether the machine's disk is wiped.
     pub full_install: bool,
@@ -274,8 +275,9 @@ pub fn uses_bootstrap_token(configuration: &NixosConfiguration) -> bool {
 /// - `hold`, which only controls the time of activation
 /// - the join target, which matters only on an empty disk
 /// - referencing a Secret instead of its copy, or the reverse
-/// - `activation`, which belongs to the user. One exception counts as a difference: `desired` allows a
-///   reboot and `existing` does not.
+/// - `activation`, which belongs to the user
+///
+/// As an exception, the revisions differ if `desired` allows a reboot and `existing` does not.
 pub fn is_same_revision(
     existing: &NixosConfigurationSpec,
     desired: &NixosConfigurationSpec,

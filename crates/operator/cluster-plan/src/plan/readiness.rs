@@ -34,8 +34,8 @@ pub struct MachineState {
     /// Whether the configuration specifies the desired revision. Also true while the desired
     /// revision is unknown, because nothing is to be changed then.
     pub updated: bool,
-    /// Whether the machine runs the desired revision although its configuration specifies another
-    /// one, which was staged but never activated.
+    /// Whether the machine still runs the desired revision while a different one is staged but was
+    /// never activated.
     pub runs_desired: bool,
     /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
@@ -147,7 +147,8 @@ pub enum NodeState {
     NotQueried,
     /// The Node is Ready.
     Ready,
-    /// The machine has no Node. The text lists the names that were searched and the unmatched Nodes.
+    /// The machine has no Node. The text lists the names that NICO looked for, and the Nodes that are
+    /// not named after any Machine.
     Missing(String),
     /// The Node is not Ready, for the given reason.
     NotReady(String),

@@ -58,7 +58,7 @@ pub enum Error {
     /// The directory for mirrors cannot be used.
     #[error("cannot use NIO_BASE_CONFIG_PATH: {0}")]
     Mirrors(#[from] MirrorError),
-    /// The directory for attempts cannot be used.
+    /// A working directory, such as the one for build workspaces, cannot be written.
     #[error("cannot use NIO_BASE_CONFIG_PATH: cannot write {path}: {source}")]
     Storage {
         /// The directory.
@@ -306,8 +306,8 @@ fn error_policy(
     Action::requeue(backoff.delay(1, rand::random()))
 }
 
-/// Reports an object that does not match the schema, and otherwise ignores it. The Event reason
-/// `Unreadable` predates the reason that all controllers share and is kept for compatibility.
+/// Reports an object that does not match the schema. The object is not reconciled. All controllers
+/// report this as `InvalidSpec`; this one also publishes the older `Unreadable` Event for compatibility.
 async fn report_unreadable(
     reconciler: &Reconciler,
     object: &Guarded,

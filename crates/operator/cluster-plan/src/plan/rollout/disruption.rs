@@ -44,7 +44,8 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .chain(restart(cluster, machine))
                 .collect()
         }
-        // A rollback restarts the node, and so can endanger the quorum, only if the revision was activated.
+        // If the revision was activated, a rollback restarts the node, which can endanger the quorum.
+        // Otherwise nothing restarts.
         Disruption::RollBack(machine) => match machine.configuration {
             ConfigurationState::Applied => Vec::from_iter(quorum_at_risk(cluster, machine)),
             _ => vec![],
@@ -77,9 +78,9 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     }
     let others = || cluster.others(Role::ControlPlane, machine);
     let is_draining = own.is_some_and(RolloutNode::is_draining);
-    // A node that is being drained has not restarted yet. It must not block the repair of an unhealthy
-    // node, because its own update waits for that repair. If two healthy nodes are being drained, the one
-    // whose drain completes first is updated.
+    // Another node that is being drained has not restarted yet. It does not block `machine` in two cases:
+    // - `machine` is unhealthy. The other node's update waits for its repair, so blocking would deadlock.
+    // - Both nodes are healthy and being drained. The one whose drain completes first is updated.
     let yields = |node: &RolloutNode<'_>| {
         node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
     };
@@ -186,8 +187,8 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     if machine.host.has_just_failed && machine.runs_pods() && machine.observed_node.is_some() {
-        // A node that is down may be restarted under weaker rules. One slow response from the API server of a
-        // working node must not be enough for those rules to apply.
+        // Fewer checks apply to the restart of a node that is down, so one slow response from its API server
+        // must not make a working node count as down.
         let cause = format!(
             "the API server of {} has just started failing and may recover",
             machine.machine
@@ -211,8 +212,8 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
     rejoins.then(|| joining::admission(cluster, view, machine))?
 }
 
-/// Blocks the restart of a control plane node whose etcd member the quorum needs. If no members are
-/// visible, each control plane Node counts as a member that is healthy while the Node is Ready.
+/// Blocks the restart of a control plane node if etcd would lose its quorum. If the member list is
+/// unknown, each control plane Node counts as one member, and a Ready Node counts as a healthy one.
 fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
     let (quorum, counts) = match input.etcd {

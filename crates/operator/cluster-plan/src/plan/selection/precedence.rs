@@ -59,7 +59,7 @@ fn is_free(inventory: &Inventory<'_>, name: &MachineName) -> bool {
 }
 
 /// Whether the cluster that has claimed `machine` will release it: that cluster is younger than this
-/// one, has not started, and has an incomplete control plane.
+/// one, has not configured any machine yet, and has an incomplete control plane.
 pub(super) fn claimant_yields(observed: &Observed, machine: &Machine) -> bool {
     let Some(uid) = claimant_uid(machine) else {
         return false;

@@ -165,7 +165,8 @@ impl World {
         };
         let system = self.hosts[machine].system.as_ref();
         let approval = self.approvals.get(&operation.name_any()).cloned();
-        // A machine without a claim needs no approval, even if it still serves a cluster.
+        // An operation needs no approval if no cluster has claimed the Machine, even if the host still
+        // runs as a node of a cluster.
         let Some((number, decision)) = system.map(|it| it.cluster).zip(approval) else {
             effect(self, Cause::Environment);
             return Ok(());
