@@ -462,7 +462,7 @@ impl Action {
                 Description::of(configuration, |machine, _| {
                     (
                         format!("update the join target of {machine}"),
-                        "the control plane node that it would join after a reinstall has changed"
+                        "after a reinstall, the machine must join through a different control plane node"
                             .to_owned(),
                     )
                 })

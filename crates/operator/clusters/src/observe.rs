@@ -554,7 +554,7 @@ fn kubeconfig_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> Kubec
         Some(secret) => KubeconfigState::Missing(Some(Problem {
             reason: ClusterReason::KubeconfigInvalid,
             message: format!(
-                "cannot publish the kubeconfig: Secret {} already exists and does not belong to this cluster; rename it",
+                "cannot publish the kubeconfig: Secret {} already exists and does not belong to this cluster; delete it, or move its data to another Secret",
                 secret.name_any()
             ),
             needs_change: true,

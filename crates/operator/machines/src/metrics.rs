@@ -73,7 +73,7 @@ impl ReconcileMetrics {
         };
         registry.register(
             "nio_errors",
-            "Errors of any kind: with machines, repositories, builds and the Kubernetes API",
+            "Errors from machines, repositories, builds and the Kubernetes API",
             metrics.errors.clone(),
         );
         registry.register(

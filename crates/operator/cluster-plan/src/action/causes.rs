@@ -59,7 +59,7 @@ impl fmt::Display for Cause {
             Self::Need(Need::Expiring) => "the published client certificate expires soon",
             Self::Changed => "the kubeconfig file on the machine has changed",
             Self::MachineLeft => {
-                "the published kubeconfig is not from a current control plane node"
+                "the published kubeconfig came from a machine that is no longer in the control plane"
             }
         })
     }

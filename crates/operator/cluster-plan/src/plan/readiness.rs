@@ -531,7 +531,7 @@ mod tests {
     }
 
     #[test]
-    fn until_a_kubeconfig_exists_an_applied_configuration_makes_a_machine_ready() {
+    fn an_applied_machine_counts_as_ready_until_a_kubeconfig_exists() {
         assert!(member(Workload::NotQueried).is_ready());
     }
 

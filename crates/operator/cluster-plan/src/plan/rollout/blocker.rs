@@ -182,7 +182,7 @@ impl fmt::Display for Blocker {
             ),
             Self::VersionSkew(name) => write!(
                 out,
-                "{name} must be updated first: its Kubernetes version might be older than the one in the desired commit"
+                "{name} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
             ),
             Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
             Self::Draining(Some(pods)) => write!(out, "{pods}"),
