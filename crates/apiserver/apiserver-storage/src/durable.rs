@@ -63,8 +63,8 @@ pub enum OpenError {
     InUse(PathBuf),
     /// Another version made it.
     #[error(
-        "the data directory {} has format {found}, and this version knows format {FORMAT}; use \
-         the version that made it, or another directory",
+        "the data directory {} has format {found}, but this version supports format \
+         {FORMAT}; use the version that created it, or another directory",
         directory.display()
     )]
     Format {

@@ -60,7 +60,7 @@ pub enum StartError {
         source: std::io::Error,
     },
     /// The storage does not work.
-    #[error("cannot write the first objects: {0}")]
+    #[error("cannot create the initial objects: {0}")]
     Storage(#[from] Status),
 }
 
@@ -319,7 +319,7 @@ impl Builder {
         let url = format!("https://{}", reachable(address));
         tracing::info!(
             %url,
-            "the embedded Kubernetes API server serves"
+            "the embedded Kubernetes API server is listening"
         );
         let administrator = certificates.administrator()?;
         Ok(Server {

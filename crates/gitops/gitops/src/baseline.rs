@@ -40,10 +40,12 @@ pub struct Entry {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It is not a baseline.
-    #[error("this is no baseline: {0}")]
+    #[error("invalid baseline: {0}")]
     Malformed(String),
     /// An entry has no reason.
-    #[error("entry {number}, of {rule} in {file}, has no reason: say in `reason` why it stays")]
+    #[error(
+        "entry {number}, of {rule} in {file}, has no reason: explain in `reason` why the finding is accepted"
+    )]
     NoReason {
         /// Its position in the list, beginning with 1.
         number: usize,

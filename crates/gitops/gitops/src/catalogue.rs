@@ -57,7 +57,7 @@ impl fmt::Display for Severity {
 /// A file that cannot be read as text.
 pub static LOD001: Rule = Rule {
     id: "LOD001",
-    title: "a file can be read: UTF-8, of a sane size, inside the repository",
+    title: "a file is readable: UTF-8, within the size limit, inside the repository",
     severity: Severity::Error,
     consequence: "kustomize cannot read the file either, or reads something else than what was written",
     fix: "save the file as UTF-8",
@@ -77,7 +77,7 @@ pub static LOD002: Rule = Rule {
 /// Invalid YAML, and duplicate keys.
 pub static FLX023: Rule = Rule {
     id: "FLX023",
-    title: "a file is YAML, and says each thing once",
+    title: "a file is valid YAML without duplicate keys",
     severity: Severity::Error,
     consequence: "every build with this file fails, and nothing of it is applied",
     fix: "correct the YAML",
@@ -97,7 +97,7 @@ pub static BLD001: Rule = Rule {
 /// A feature of kustomize that this program does not support.
 pub static BLD002: Rule = Rule {
     id: "BLD002",
-    title: "a kustomization uses features that this program follows",
+    title: "a kustomization uses only features that NICO supports",
     severity: Severity::Info,
     consequence: "what is applied differs from what was checked here",
     fix: "check this part with another tool, and silence the finding",
@@ -107,7 +107,7 @@ pub static BLD002: Rule = Rule {
 /// A `path` that does not exist.
 pub static FLX014: Rule = Rule {
     id: "FLX014",
-    title: "the path of a Kustomization exists and holds something",
+    title: "the path of a Kustomization exists and is not empty",
     severity: Severity::Error,
     consequence: "the Kustomization is never ready: its path is not found",
     fix: "correct `spec.path`",
@@ -117,7 +117,7 @@ pub static FLX014: Rule = Rule {
 /// A missing file that a kustomization references, or an unreferenced file beside one.
 pub static FLX021: Rule = Rule {
     id: "FLX021",
-    title: "what a kustomization names is in the repository, and what lies beside it is named",
+    title: "the files that a kustomization lists exist, and the files beside it are listed",
     severity: Severity::Error,
     consequence: "the build fails, and nothing of it is applied",
     fix: "correct the path, or add the file",
@@ -129,7 +129,7 @@ pub static FLX022: Rule = Rule {
     id: "FLX022",
     title: "a kustomization needs nothing from the network",
     severity: Severity::Warning,
-    consequence: "the build fails while that machine cannot be reached, and runs what it hands out",
+    consequence: "the build fails while that server is unreachable, and applies whatever it serves",
     fix: "keep a copy in the repository, or make it a source of its own",
     page: include_str!("rules/pages/FLX022.md"),
 };

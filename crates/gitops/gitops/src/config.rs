@@ -30,10 +30,10 @@ pub struct Config {
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It has unknown fields or wrong types.
-    #[error("this is no configuration: {0}")]
+    #[error("invalid configuration: {0}")]
     Malformed(String),
     /// A glob pattern is invalid.
-    #[error("{field}: {pattern:?} is no pattern")]
+    #[error("{field}: {pattern:?} is not a valid pattern")]
     Pattern {
         /// The field.
         field: &'static str,
@@ -359,8 +359,11 @@ mod tests {
             ("rulez: {}", "rulez"),
             ("rules: {FLX003: fatal}", "fatal"),
             ("rules: {NOPE*: info}", "rules: no rule is called \"NOPE*\""),
-            ("rules: {'FLX[': info}", "rules: \"FLX[\" is no pattern"),
-            ("ignore: ['a[']", "ignore: \"a[\" is no pattern"),
+            (
+                "rules: {'FLX[': info}",
+                "rules: \"FLX[\" is not a valid pattern",
+            ),
+            ("ignore: ['a[']", "ignore: \"a[\" is not a valid pattern"),
             (
                 "kubernetesVersion: '33'",
                 "kubernetesVersion: \"33\" is not a version",
@@ -387,7 +390,7 @@ mod tests {
             ),
             (
                 "conventions: {path: 'a['}",
-                "conventions.path: \"a[\" is no pattern",
+                "conventions.path: \"a[\" is not a valid pattern",
             ),
         ] {
             let error = Config::parse(text).unwrap_err();

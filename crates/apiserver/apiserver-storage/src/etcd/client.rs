@@ -156,7 +156,7 @@ impl Client {
                 Ok(Err(status)) => status,
                 Err(_) => late(),
             };
-            tracing::debug!(%status, path, member = index, "a member of etcd failed");
+            tracing::debug!(%status, path, member = index, "a request to an etcd member failed");
             self.leave(index);
             failures += 1;
             let again = repeatable || was_not_done(&status);

@@ -39,10 +39,10 @@ const COMPACTION: Duration = Duration::from_secs(300);
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     /// There is no URL.
-    #[error("there is no URL of a member of etcd")]
+    #[error("no etcd endpoint is configured")]
     NoEndpoint,
     /// A URL or a certificate for it is none.
-    #[error("{url:?} is not the URL of a member of etcd: {why}")]
+    #[error("{url:?} is not a valid etcd endpoint: {why}")]
     Endpoint {
         /// What was given.
         url: String,
@@ -50,7 +50,7 @@ pub enum ConnectError {
         why: String,
     },
     /// Nobody answers.
-    #[error("etcd at {endpoints} does not work; check that a majority of its members runs")]
+    #[error("etcd at {endpoints} is unavailable; check that a majority of its members are running")]
     Unavailable {
         /// The URLs.
         endpoints: String,
@@ -137,7 +137,7 @@ impl Shared {
     async fn follow(self: Arc<Self>) {
         loop {
             if let Err(status) = self.watch().await {
-                tracing::debug!(%status, "the watch of etcd ended; it is begun anew");
+                tracing::debug!(%status, "the etcd watch was interrupted; restarting it");
                 self.client.leave_member();
             }
             sleep(RETRY).await;
@@ -161,7 +161,7 @@ impl Shared {
                 let oldest = unsigned(response.compact_revision);
                 tracing::info!(
                     oldest,
-                    "etcd has forgotten changes; watches must begin anew"
+                    "etcd has compacted the required revision; watches must restart"
                 );
                 self.window.reset(oldest);
                 return Ok(());
@@ -188,7 +188,7 @@ impl Shared {
             if let Err(status) = compacted
                 && status.code() != Code::OutOfRange
             {
-                tracing::warn!(%status, "etcd cannot be compacted");
+                tracing::warn!(%status, "cannot compact etcd");
             }
             known = self.window.newest();
         }

@@ -27,7 +27,7 @@ pub enum SigningKeyError {
     Pem(#[source] rustls::pki_types::pem::Error),
     /// It is a key of another kind.
     #[error(
-        "the key is not one of the curve P-256; make one with `openssl genpkey -algorithm EC \
+        "the key is not a P-256 key; create one with `openssl genpkey -algorithm EC \
          -pkeyopt ec_paramgen_curve:P-256`"
     )]
     Curve,

@@ -13,10 +13,10 @@ use super::AUTHENTICATED;
 #[derive(Debug, thiserror::Error)]
 pub enum TokenFileError {
     /// A line is not CSV.
-    #[error("a line is not comma-separated values: {0}")]
+    #[error("invalid CSV: {0}")]
     Csv(#[from] csv::Error),
     /// A line has too little in it.
-    #[error("line {line}: expected token,user,uid and perhaps \"group1,group2\"")]
+    #[error("line {line}: expected token,user,uid and optionally \"group1,group2\"")]
     Columns {
         /// The number of the line, from 1.
         line: u64,

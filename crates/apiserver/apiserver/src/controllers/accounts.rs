@@ -40,7 +40,7 @@ pub async fn run(api: Arc<Api>, authority: Arc<str>) {
         );
         for namespace in std::mem::take(&mut touched) {
             if let Err(error) = furnish(&api, &namespace, &authority).await {
-                tracing::debug!(%error, %namespace, "cannot furnish a namespace");
+                tracing::debug!(%error, %namespace, "cannot create the default objects of a namespace");
                 touched.insert(namespace);
             }
         }

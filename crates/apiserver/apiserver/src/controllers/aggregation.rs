@@ -46,7 +46,7 @@ pub async fn run(api: Arc<Api>) {
                 if let Some(rules) = aggregated_rules(role, &roles)
                     && let Err(error) = write(&api, name, &rules).await
                 {
-                    tracing::debug!(%error, %name, "cannot put together a ClusterRole");
+                    tracing::debug!(%error, %name, "cannot aggregate a ClusterRole");
                     failed = true;
                 }
             }

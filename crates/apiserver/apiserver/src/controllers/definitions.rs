@@ -46,7 +46,7 @@ pub async fn run(api: Arc<Api>) {
         touched.extend(events.iter().flat_map(|event| definitions.note(event)));
         for name in std::mem::take(&mut touched) {
             if let Err(error) = definitions.settle(&api, &name).await {
-                tracing::debug!(%error, %name, "cannot settle a CustomResourceDefinition");
+                tracing::debug!(%error, %name, "cannot reconcile a CustomResourceDefinition");
                 touched.insert(name);
             }
         }

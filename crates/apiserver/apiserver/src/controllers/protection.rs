@@ -35,7 +35,7 @@ pub async fn run(api: Arc<Api>) {
         failed = false;
         for key in &held {
             if let Err(error) = release(&api, key).await {
-                tracing::debug!(%error, %key, "cannot see whether it is in use");
+                tracing::debug!(%error, %key, "cannot check whether the object is in use");
                 failed = true;
             }
         }

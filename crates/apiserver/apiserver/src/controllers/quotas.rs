@@ -40,7 +40,7 @@ pub async fn run(api: Arc<Api>) {
                 continue;
             };
             if let Err(error) = count(&api, &key, quota).await {
-                tracing::debug!(%error, %key, "cannot say how much of a quota is used");
+                tracing::debug!(%error, %key, "cannot update the usage of a quota");
                 touched.insert(key);
             }
         }

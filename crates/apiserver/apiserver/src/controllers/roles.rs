@@ -50,7 +50,7 @@ pub async fn follow(api: Arc<Api>, mut seen: Revision) {
                 seen = changes.revision;
             }
             Err(error) => {
-                tracing::debug!(%error, "cannot follow roles and bindings; they are read anew");
+                tracing::debug!(%error, "cannot watch roles and bindings; listing them again");
                 match load(&api).await {
                     Ok(revision) => seen = revision,
                     Err(_) => tokio::time::sleep(RETRY).await,

@@ -215,11 +215,11 @@ async fn is_healthy(storage: &dyn Storage) -> bool {
     match tokio::time::timeout(HEALTH_TIMEOUT, storage.revision()).await {
         Ok(Ok(_)) => true,
         Ok(Err(error)) => {
-            tracing::warn!(%error, "the storage does not work");
+            tracing::warn!(%error, "the storage health check failed");
             false
         }
         Err(_) => {
-            tracing::warn!(timeout = ?HEALTH_TIMEOUT, "the storage does not answer");
+            tracing::warn!(timeout = ?HEALTH_TIMEOUT, "the storage health check timed out");
             false
         }
     }

@@ -7,10 +7,10 @@ use super::rule::{Fault, Nth, Rule, Verb};
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// It is no YAML or JSON, or no list of rules.
-    #[error("cannot read rules for faults: {0}")]
+    #[error("cannot read the fault rules: {0}")]
     Syntax(String),
     /// A rule has no effect, whatever happens.
-    #[error("rule {number} for faults can never be hit: {why}")]
+    #[error("fault rule {number} can never match: {why}")]
     Useless {
         /// Which of the rules, from 1.
         number: usize,
@@ -57,13 +57,13 @@ impl Rule {
             return Some("nth is counted from 1");
         }
         if stage != Stage::Event && !self.on.events.is_empty() {
-            return Some("it names events, and its fault is not about events");
+            return Some("it lists events, but its fault does not apply to events");
         }
         if stage != Stage::Request && !only(&[Verb::Watch]) {
-            return Some("its fault is about watches, and its verbs leave them out");
+            return Some("its fault applies to watches, but its verbs exclude them");
         }
         if matches!(self.fault, Fault::Stale { .. }) && !only(&[Verb::Get, Verb::List]) {
-            return Some("its fault is about get and list, and its verbs leave them out");
+            return Some("its fault applies to get and list, but its verbs exclude them");
         }
         None
     }
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn a_mistake_is_an_error_that_says_where() {
         for (text, part) in [
-            ("fault: dropEvent", "cannot read rules"),
+            ("fault: dropEvent", "cannot read the fault rules"),
             ("- on: {verb: [get]}\n  fault: dropEvent", "verb"),
             ("- on: {verbs: [fetch]}\n  fault: dropEvent", "fetch"),
             ("- fault: explode", "explode"),
@@ -182,7 +182,7 @@ mod tests {
             ),
             (
                 "- on: {verbs: [get, list]}\n  fault: freezeWatch",
-                "about watches",
+                "applies to watches",
             ),
             (
                 "- on: {verbs: [watch]}\n  fault: {stale: {asOf: {behind: 1}}}",

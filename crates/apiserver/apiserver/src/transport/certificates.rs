@@ -31,7 +31,7 @@ const AUTHORITY: &str = "nico-apiserver-ca";
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// One could not be made.
-    #[error("cannot make the certificate of {subject}")]
+    #[error("cannot create the certificate of {subject}")]
     Make {
         /// Whose certificate.
         subject: String,
@@ -39,7 +39,7 @@ pub enum CertificateError {
         source: rcgen::Error,
     },
     /// The file that keeps them cannot be used.
-    #[error("cannot keep certificates in {}", file.display())]
+    #[error("cannot store certificates in {}", file.display())]
     Keep {
         /// The file.
         file: PathBuf,
@@ -48,7 +48,7 @@ pub enum CertificateError {
     },
     /// The file holds something else.
     #[error(
-        "{} does not hold the certificates of an API server; remove it to get new ones",
+        "{} does not contain the certificates of an API server; remove it to get new ones",
         .0.display()
     )]
     Foreign(PathBuf),

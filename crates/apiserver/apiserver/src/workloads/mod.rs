@@ -75,7 +75,7 @@ pub async fn run(api: Arc<Api>) {
         }
         for task in control.queue.take(Instant::now()) {
             if let Err(error) = perform(&mut control, &task).await {
-                tracing::debug!(%error, ?task, "cannot work on a workload");
+                tracing::debug!(%error, ?task, "cannot reconcile a workload");
                 control.queue.later(task, RETRY);
             }
         }

@@ -179,7 +179,7 @@ impl<'a> Builder<'a> {
     pub(super) fn too_much(&mut self, at: Location, message: String) {
         self.is_incomplete = true;
         let finding = Finding::new(&LOD002, at, message)
-            .consequence("what is beyond it is not looked at")
+            .consequence("objects beyond the limit are not checked")
             .fix("write the repeated part once");
         self.report(finding);
     }
@@ -217,7 +217,7 @@ impl<'a> Builder<'a> {
         if self.open.iter().any(|open| open == folder) {
             self.is_incomplete = true;
             let message = format!("the kustomization in {folder} takes in itself");
-            self.report(Finding::new(&BLD001, root.at, message).fix("remove the circle"));
+            self.report(Finding::new(&BLD001, root.at, message).fix("remove the cycle"));
             return;
         }
         let mut others =
@@ -407,7 +407,7 @@ impl<'a> Builder<'a> {
             if let Some(at) = document.not_in_json() {
                 let message = "this is no number to kustomize, which writes JSON";
                 let finding = Finding::new(&BLD001, at, message);
-                self.report(finding.fix("write it in quotes, where a text is meant"));
+                self.report(finding.fix("quote it if it is meant to be a string"));
                 continue;
             }
             let mut node = document.clone();

@@ -51,8 +51,8 @@ impl Builder<'_> {
             let message = format!("kustomize does not take the key {} for text", field.key);
             let finding = Finding::new(&BLD001, field.key_at, message).about(object);
             self.report(finding.fix(
-                "write it in quotes; an annotation, or what a generator or `labels` makes, needs \
-                 another key",
+                "write it in quotes; in an annotation, a generator or `labels`, \
+                 use another key",
             ));
         }
     }

@@ -21,9 +21,7 @@ pub(super) fn finding(url: &str, at: Location) -> Finding {
         return finding;
     }
     finding
-        .consequence(
-            "what is applied changes whenever somebody changes that branch, without a commit here",
-        )
+        .consequence("what is applied changes whenever that branch changes, without a commit here")
         .fix("name a release or a commit in the URL, or keep a copy in the repository")
 }
 

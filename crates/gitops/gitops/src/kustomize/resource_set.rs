@@ -127,7 +127,7 @@ fn value(expression: &str, input: Option<&Node>, at: Location) -> Result<String,
     let path: Vec<&str> = name.split('.').collect();
     let missing = || {
         Finding::new(&BLD001, at, format!("there is no input `{name}`"))
-            .consequence("the ResourceSet is never ready, and makes nothing")
+            .consequence("the ResourceSet is never ready, and creates nothing")
             .fix("add it to each of the `inputs`, or correct the name")
     };
     let node = input

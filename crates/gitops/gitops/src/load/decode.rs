@@ -50,7 +50,7 @@ pub(super) fn lost_document(at: Location) -> Finding {
         at,
         "the file is encoded in UTF-16, and has several documents",
     )
-    .consequence("kustomize reads the first one, and drops the others without a word")
+    .consequence("kustomize reads the first one, and silently drops the others")
 }
 
 /// Detects UTF-16 and UTF-32 by their byte order mark, or by every other byte being zero.

@@ -451,7 +451,7 @@ impl Reader<'_> {
         let at = last.map_or(Location::start_of(self.file), |last| last.location);
         let message = format!("after {MAX_FINDINGS} mistakes, the rest of the file is not read");
         let finding = Finding::new(&LOD002, at, message);
-        let consequence = "what else is wrong in the file is not known";
+        let consequence = "further errors in the file are not reported";
         self.parsed
             .findings
             .push(finding.consequence(consequence).fix("correct the mistakes"));

@@ -33,7 +33,7 @@ fn annotation(report: &Report<'_>, finding: &Finding) -> String {
     };
     let (line, end_line, title) = (start.line, end.line, property(&title));
     let text = data(&format!(
-        "{}\n{}\nTo put it right: {}",
+        "{}\n{}\nTo fix it: {}",
         finding.message, finding.consequence, finding.fix
     ));
     format!(

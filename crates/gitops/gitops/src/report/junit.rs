@@ -84,7 +84,7 @@ fn fail(suite: &mut Suite, finding: &Finding) -> String {
     suite.failures += 1;
     let (severity, message) = (finding.severity, escape(&finding.message));
     let more = escape(&format!(
-        "{}\nTo put it right: {}",
+        "{}\nTo fix it: {}",
         finding.consequence, finding.fix
     ));
     format!("      <failure type=\"{severity}\" message=\"{message}\">{more}</failure>\n")

@@ -52,7 +52,7 @@ fn descriptor(rule: &Rule) -> Value {
         "id": rule.id,
         "shortDescription": { "text": rule.title },
         "fullDescription": { "text": format!("Otherwise {}.", rule.consequence) },
-        "help": { "text": format!("To put it right: {}.\n\n{}", rule.fix, rule.page) },
+        "help": { "text": format!("To fix it: {}.\n\n{}", rule.fix, rule.page) },
         "defaultConfiguration": { "level": level(rule.severity) },
     })
 }
@@ -88,7 +88,7 @@ fn result(
         "ruleId": finding.rule.id,
         "ruleIndex": rule,
         "level": level(finding.severity),
-        "message": { "text": format!("{message}. What will happen: {consequence}. To put it right: {fix}.") },
+        "message": { "text": format!("{message}. What will happen: {consequence}. To fix it: {fix}.") },
         "locations": [location],
         "partialFingerprints": { "finding/v1": fingerprint(file, finding, seen) },
     })

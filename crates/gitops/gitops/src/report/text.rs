@@ -153,17 +153,14 @@ pub(super) fn summary(report: &Report<'_>) -> String {
     line.push('\n');
     if report.expired > 0 {
         let number = report.expired;
-        writeln!(
-            line,
-            "{number} of them in the baseline, but their last day is over"
-        )
-        .expect("a string takes all");
+        writeln!(line, "{number} of them in the baseline, but expired")
+            .expect("a string takes all");
     }
     if report.unused > 0 {
         let number = report.unused;
         writeln!(
             line,
-            "{number} in the baseline that are no more: remove them there"
+            "{number} in the baseline but no longer found: remove them from it"
         )
         .expect("a string takes all");
     }
@@ -171,7 +168,7 @@ pub(super) fn summary(report: &Report<'_>) -> String {
         let names = report.external.join(", ");
         writeln!(
             line,
-            "not looked at, for it comes from another repository: {names}"
+            "not checked, because the source is another repository: {names}"
         )
         .expect("a string takes all");
     }
@@ -207,7 +204,7 @@ fn without_schema(report: &Report<'_>) -> String {
         ""
     };
     format!(
-        "no schema, so that fields were not looked at: {} of {} ({}{more})\n",
+        "no schema, so fields were not checked: {} of {} ({}{more})\n",
         count(objects, "object"),
         count(kinds.len(), "kind"),
         names.join(", "),

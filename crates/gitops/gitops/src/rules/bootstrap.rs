@@ -16,7 +16,7 @@ pub static BOO001: Rule = Rule {
     id: "BOO001",
     title: "the versions in the helmfile are those of the HelmReleases",
     severity: Severity::Warning,
-    consequence: "the first run of Flux raises or lowers the chart, of the network for instance, while the cluster starts",
+    consequence: "Flux upgrades or downgrades the chart, such as the network plugin, while the cluster starts",
     fix: "write the version of the HelmRelease",
     page: include_str!("pages/BOO001.md"),
 };

@@ -22,7 +22,7 @@ pub(crate) static CFC002: Rule = Rule {
     id: "CFC002",
     title: "a Kustomization has `healthChecks`",
     severity: Severity::Warning,
-    consequence: "Flux does not tell whether what matters in it works",
+    consequence: "Flux does not report whether its critical workloads are healthy",
     fix: "add `healthChecks` for critical services",
     page: "Found where a Kustomization has no `healthChecks`.\n",
 };
@@ -54,7 +54,7 @@ pub(crate) static CFC005: Rule = Rule {
     severity: Severity::Warning,
     consequence: "the source is looked for in the namespace of the object",
     fix: "set `namespace: flux-system`, or that of the source",
-    page: "Found where a `sourceRef` has no `namespace`, and no source of its kind and name stands in the\nobject's own namespace.\n",
+    page: "Found where a `sourceRef` has no `namespace`, and no source of its kind and name exists in the\nobject's own namespace.\n",
 };
 
 /// No resource requests and limits.

@@ -23,7 +23,7 @@ pub static NIC002: Rule = Rule {
     id: "NIC002",
     title: "what an object of NICO names or selects is in the repository",
     severity: Severity::Warning,
-    consequence: "the cluster or configuration waits for a machine that nobody describes",
+    consequence: "the cluster or configuration waits for a Machine that is not defined",
     fix: "correct the name or the labels, or add the Machine",
     page: include_str!("pages/NIC002.md"),
 };

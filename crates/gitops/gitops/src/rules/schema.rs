@@ -50,7 +50,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                     if let Some(date) = problem.unknown_on {
                         return finding
                             .severity(Severity::Warning)
-                            .consequence(format!("unless the operator has got it since {date}, the API server refuses the object"))
+                            .consequence(format!("unless the operator has added it since {date}, the API server refuses the object"))
                             .fix("correct the field, or give the newer schema with --schemas");
                     }
                     match problem.wants_quotes {
@@ -65,7 +65,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 }
 
 /// Flux substitutes variables in the output of kustomize, which has quotes only where YAML needs them.
-const QUOTED_VARIABLE: &str = "write `${quote}${NAME}${quote}`, with `quote: '\"'` in `substitute`: quotes around a variable are gone before it is put in";
+const QUOTED_VARIABLE: &str = "write `${quote}${NAME}${quote}`, with `quote: '\"'` in `substitute`: quotes around a variable are removed before substitution";
 
 fn misspelt_kind(object: &Object) -> Option<Finding> {
     let similar = Schemas::similar_kind(object)?;

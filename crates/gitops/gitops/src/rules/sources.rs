@@ -26,7 +26,7 @@ pub static SRC002: Rule = Rule {
     id: "SRC002",
     title: "the URL of a source fits its type, and an OCI source of a chart picks the chart's layer",
     severity: Severity::Warning,
-    consequence: "the source is never ready, or hands out something that Helm cannot read",
+    consequence: "the source is never ready, or provides an artifact that Helm cannot read",
     fix: "set `type` and `url`, or `layerSelector`, so that they fit",
     page: include_str!("pages/SRC002.md"),
 };
@@ -34,9 +34,9 @@ pub static SRC002: Rule = Rule {
 /// A missing `ref`, or an interval below a minute.
 pub static SRC003: Rule = Rule {
     id: "SRC003",
-    title: "a source says what it takes, and is asked at a sane interval",
+    title: "a source specifies its `ref`, and is not polled too often",
     severity: Severity::Info,
-    consequence: "what is applied changes with a branch or tag that nobody named here, or the registry limits the requests",
+    consequence: "what is applied follows a default branch or tag, or the registry limits the requests",
     fix: "set `ref`, and an `interval` of a minute or more",
     page: include_str!("pages/SRC003.md"),
 };
@@ -87,7 +87,7 @@ fn sources_beside(context: &Context<'_>) -> Vec<Finding> {
         let finding = Finding::new(&SRC001, release.spec_at(), message).about(release);
         (count != 1).then(|| {
             finding
-                .consequence("which source the release is installed from has to be looked for")
+                .consequence("it is not obvious which source the release is installed from")
                 .fix("keep one source beside each HelmRelease")
         })
     });

@@ -19,7 +19,7 @@ pub static SUB001: Rule = Rule {
     id: "SUB001",
     title: "a variable that is used has a value",
     severity: Severity::Error,
-    consequence: "the build of the Kustomization fails; before Flux 2.9, nothing stands in its place",
+    consequence: "the build of the Kustomization fails; before Flux 2.9, the variable becomes an empty string",
     fix: "define the variable, give it a default with `${NAME:=default}`, or write `$${NAME}` where no variable is meant",
     page: include_str!("pages/SUB001.md"),
 };
@@ -27,7 +27,7 @@ pub static SUB001: Rule = Rule {
 /// A variable that is never substituted.
 pub static SUB002: Rule = Rule {
     id: "SUB002",
-    title: "a variable is used where Flux puts variables in",
+    title: "a variable is used only where Flux substitutes variables",
     severity: Severity::Warning,
     consequence: "the text with `${` stays as it is",
     fix: "add `postBuild` to the Kustomization",
@@ -37,9 +37,9 @@ pub static SUB002: Rule = Rule {
 /// A variable of a script or another program that Flux replaces.
 pub static SUB003: Rule = Rule {
     id: "SUB003",
-    title: "`${…}` for a shell or another program is kept from Flux",
+    title: "`${…}` for a shell or an application is escaped from Flux",
     severity: Severity::Warning,
-    consequence: "the build of the Kustomization fails; before Flux 2.9, the program sees nothing in its place",
+    consequence: "the build of the Kustomization fails; before Flux 2.9, the application gets an empty string",
     fix: "write `$${NAME}`, or annotate the object with `kustomize.toolkit.fluxcd.io/substitute: disabled`",
     page: include_str!("pages/SUB003.md"),
 };
@@ -127,7 +127,7 @@ fn without_value(
         Some(true) => finding
             .severity(Severity::Error)
             .consequence("the Kustomization is never ready: its build fails"),
-        Some(false) => finding.consequence("Flux puts nothing in its place"),
+        Some(false) => finding.consequence("Flux substitutes an empty string"),
         None => finding,
     }
 }
@@ -249,7 +249,12 @@ mod tests {
         let clusters = Clusters::of(&repository);
         for (flux, severity, consequence, refused) in [
             (None, Severity::Warning, "before Flux 2.9", 0),
-            (Some(8), Severity::Warning, "Flux puts nothing", 0),
+            (
+                Some(8),
+                Severity::Warning,
+                "Flux substitutes an empty string",
+                0,
+            ),
             (Some(9), Severity::Error, "never ready", 1),
         ] {
             let settings = Settings {

@@ -14,7 +14,7 @@ use crate::yaml::Node;
 /// An incomplete configuration, or nodes that share what must be unique.
 pub static TAL001: Rule = Rule {
     id: "TAL001",
-    title: "`talconfig.yaml` and `talenv.yaml` are complete, and no two nodes share what is one node's",
+    title: "`talconfig.yaml` and `talenv.yaml` are complete, and per-node values are unique",
     severity: Severity::Error,
     consequence: "the configuration cannot be generated, or a node takes the place of another one",
     fix: "correct the value",
@@ -34,19 +34,19 @@ pub static TAL002: Rule = Rule {
 /// An even number of control planes, or an incompatible Kubernetes version.
 pub static TAL003: Rule = Rule {
     id: "TAL003",
-    title: "the number of control planes is odd, and Talos knows the Kubernetes version",
+    title: "the number of control plane nodes is odd, and Talos supports the Kubernetes version",
     severity: Severity::Warning,
     consequence: "the loss of one machine more stops etcd, or the upgrade is refused",
-    fix: "run one control plane more or less, or another version",
+    fix: "add or remove a control plane node, or use another version",
     page: include_str!("pages/TAL003.md"),
 };
 
 /// An installation disk whose name may change after a restart.
 pub static TAL004: Rule = Rule {
     id: "TAL004",
-    title: "the disk for the installation is named by what does not change",
+    title: "the installation disk has a stable identifier",
     severity: Severity::Info,
-    consequence: "after a restart or another disk, the name may mean a disk with data",
+    consequence: "after a reboot or a disk change, the name may refer to a disk with data",
     fix: "use `installDiskSelector` with the serial number of the disk",
     page: include_str!("pages/TAL004.md"),
 };

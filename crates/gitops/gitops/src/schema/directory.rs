@@ -33,7 +33,7 @@ pub enum Error {
         source: io::Error,
     },
     /// A file is not JSON.
-    #[error("{path} is no JSON schema")]
+    #[error("{path} is not a JSON schema")]
     Malformed {
         /// Its path.
         path: PathBuf,

@@ -108,7 +108,7 @@ pub async fn run(api: Arc<Api>, grace: Duration) {
                 continue;
             };
             if let Err(error) = settle(&api, &node, heart.silent).await {
-                tracing::debug!(%error, %node, "cannot say in what state a Node is");
+                tracing::debug!(%error, %node, "cannot reconcile the status of a Node");
                 touched.insert(node);
             }
         }

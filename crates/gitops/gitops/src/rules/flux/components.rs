@@ -15,7 +15,7 @@ pub static FLX020: Rule = Rule {
     id: "FLX020",
     title: "a kustomization gives its namespace to a component that needs one",
     severity: Severity::Error,
-    consequence: "a Namespace of the component's placeholder name is made, and the component's objects land in a wrong namespace",
+    consequence: "a Namespace with the component's placeholder name is created, and the component's objects end up in the wrong namespace",
     fix: "add `namespace:` to the kustomization",
     page: include_str!("../pages/FLX020.md"),
 };

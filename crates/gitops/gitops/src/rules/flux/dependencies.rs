@@ -22,7 +22,7 @@ pub static FLX003: Rule = Rule {
 /// A dependency cycle.
 pub static FLX004: Rule = Rule {
     id: "FLX004",
-    title: "Kustomizations, and HelmReleases, do not wait for each other in a circle",
+    title: "Kustomizations and HelmReleases have no circular dependencies",
     severity: Severity::Error,
     consequence: "none of them is ever applied",
     fix: "remove one of the dependencies",
@@ -32,7 +32,7 @@ pub static FLX004: Rule = Rule {
 /// A dependency that becomes ready before its objects.
 pub static FLX005: Rule = Rule {
     id: "FLX005",
-    title: "a Kustomization that others depend on can tell when its objects are ready",
+    title: "a Kustomization that others depend on checks that its objects are ready",
     severity: Severity::Info,
     consequence: "what depends on it begins as soon as it is applied, before it works",
     fix: "set `wait: true` on the dependency, or give it `healthChecks`",
@@ -109,7 +109,7 @@ fn weak(graph: &Graph, kustomization: &Kustomization) -> Vec<Finding> {
             );
             let mut finding = Finding::new(&FLX005, name_of(entry), message);
             if graph.ahead_of(&kustomization.key()).begun.contains(&key) {
-                finding = finding.fix(format!("remove the dependency: {name} makes this Kustomization, and so is applied before it"));
+                finding = finding.fix(format!("remove the dependency: {name} creates this Kustomization, and so is applied before it"));
             } else if graph.cannot_wait(provider) {
                 finding = finding
                     .fix("give the dependency `healthChecks` for the objects that are needed");
@@ -173,7 +173,7 @@ fn closed(objects: &Objects<'_>, mut circle: Vec<Key>) -> Finding {
     if without.is_empty() {
         return finding;
     }
-    finding.fix("remove the dependency: a Kustomization that waits for its objects waits for those that it makes")
+    finding.fix("remove the dependency: a Kustomization that waits for its objects also waits for the Kustomizations that it creates")
 }
 
 /// A cycle that is reachable from `start` and has no finished object. `next` returns dependencies. Depth-first,

@@ -16,7 +16,7 @@ use crate::yaml::Node;
 /// A Kustomization that is never applied.
 pub static FLX015: Rule = Rule {
     id: "FLX015",
-    title: "a Kustomization below the path of another one is taken in by it",
+    title: "a Kustomization below the path of another one is included by it",
     severity: Severity::Error,
     consequence: "neither the Kustomization nor anything of it is ever applied",
     fix: "list the file under `resources` of the kustomization above it",

@@ -9,7 +9,7 @@ use crate::yaml::Node;
 /// `healthChecks` that `wait` overrides.
 pub static FLX007: Rule = Rule {
     id: "FLX007",
-    title: "`healthChecks` and `wait: true` do not stand together",
+    title: "`healthChecks` and `wait: true` are not used together",
     severity: Severity::Info,
     consequence: "Flux ignores the `healthChecks` and waits for every object",
     fix: "remove `healthChecks`, or set `wait: false`",
@@ -19,7 +19,7 @@ pub static FLX007: Rule = Rule {
 /// `healthCheckExprs` that are never evaluated.
 pub static FLX008: Rule = Rule {
     id: "FLX008",
-    title: "`healthCheckExprs` stand beside `wait: true` or `healthChecks`",
+    title: "`healthCheckExprs` are used with `wait: true` or `healthChecks`",
     severity: Severity::Warning,
     consequence: "the expressions are never evaluated, and the Kustomization is ready at once",
     fix: "set `wait: true`, or name the objects in `healthChecks`",
@@ -39,7 +39,7 @@ pub static FLX026: Rule = Rule {
 /// A health check that makes dependants wait for a refresh of secrets.
 pub static FLX027: Rule = Rule {
     id: "FLX027",
-    title: "who depends on a Kustomization does not wait for its ExternalSecrets",
+    title: "the dependents of a Kustomization do not wait for its ExternalSecrets",
     severity: Severity::Info,
     consequence: "while the store of secrets cannot be reached, everything that depends on this Kustomization stops",
     fix: "set `wait: false`, and name the workloads, or the Secrets they need, in `healthChecks`",

@@ -13,7 +13,7 @@ pub static FLX017: Rule = Rule {
     id: "FLX017",
     title: "a Flux object is in the namespace that its file says",
     severity: Severity::Info,
-    consequence: "who reads the file looks for its sources and dependencies in the wrong namespace",
+    consequence: "readers of the file look for its sources and dependencies in the wrong namespace",
     fix: "write the namespace that the kustomization gives it, or leave the field out",
     page: include_str!("../pages/FLX017.md"),
 };
@@ -21,9 +21,9 @@ pub static FLX017: Rule = Rule {
 /// A missing namespace.
 pub static FLX018: Rule = Rule {
     id: "FLX018",
-    title: "an object has a namespace, and somebody makes that",
+    title: "an object has a namespace, and that namespace is created",
     severity: Severity::Error,
-    consequence: "on a new cluster the objects cannot be applied, for their namespace is not there",
+    consequence: "on a new cluster the objects cannot be applied, because their namespace does not exist",
     fix: "add a Namespace object, or correct the namespace",
     page: include_str!("../pages/FLX018.md"),
 };

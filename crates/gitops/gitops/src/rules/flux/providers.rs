@@ -13,7 +13,7 @@ use crate::yaml::Node;
 /// A custom resource without a dependency on its CustomResourceDefinition.
 pub static FLX006: Rule = Rule {
     id: "FLX006",
-    title: "a Kustomization with custom resources waits for the one that brings their kinds",
+    title: "a Kustomization with custom resources waits for the one that installs their CRDs",
     severity: Severity::Warning,
     consequence: "on a new cluster the apply fails with `no matches for kind` until the other one is done",
     fix: "add the other Kustomization to `dependsOn`",
@@ -115,7 +115,7 @@ fn beside_chart(kustomization: &Kustomization, object: &Object) -> Finding {
     );
     Finding::new(&FLX006, user.spec_field_at("path"), message)
         .about(user)
-        .consequence("on a new cluster nothing of it is ever applied, the HelmRelease of the chart neither")
+        .consequence("on a new cluster nothing of it is ever applied, not even the HelmRelease of the chart")
         .fix("put the objects of such kinds into a Kustomization of their own, which depends on this one")
 }
 
@@ -137,7 +137,7 @@ fn unordered(
     finding.fix(if graph.ahead_of(provider).begun.contains(&own) {
         format!("move the objects of this kind into a Kustomization of their own, which depends on {name}")
     } else if graph.is_ready_after(provider, &own) {
-        format!("move what brings the kind out of {name}, which waits for this Kustomization, into one of its own, and depend on that")
+        format!("move what installs the CRD out of {name}, which waits for this Kustomization, into one of its own, and depend on that")
     } else {
         format!("add `name: {name}` with `namespace: {namespace}` to `dependsOn`")
     })

@@ -101,7 +101,7 @@ fn missing(
         ));
     } else if graph.has_foreign() || graph.severity_of_missing() == Severity::Warning {
         finding = finding.severity(Severity::Warning).consequence(
-            "the object is never ready, unless another repository or a ResourceSet makes the source",
+            "the object is never ready, unless another repository or a ResourceSet creates the source",
         );
     }
     finding

@@ -16,7 +16,7 @@ pub static FLX009: Rule = Rule {
     title: "a Kustomization that waits has a timeout between 30 seconds and its interval",
     severity: Severity::Info,
     consequence: "an object that does not become ready holds back the next commit for nearly the whole interval",
-    fix: "set `timeout`, for most 5m",
+    fix: "set `timeout`, such as 5m",
     page: include_str!("../pages/FLX009.md"),
 };
 
@@ -25,7 +25,7 @@ pub static FLX012: Rule = Rule {
     id: "FLX012",
     title: "the interval of a Kustomization is that of its tier",
     severity: Severity::Warning,
-    consequence: "what changes in the cluster by itself is put right too late, or the API server is asked too often",
+    consequence: "drift is corrected too late, or the API server gets too many requests",
     fix: "set an interval of the tier",
     page: include_str!("../pages/FLX012.md"),
 };
@@ -82,7 +82,7 @@ fn timeout(kustomization: &Kustomization, is_cancelled: bool) -> Option<Finding>
     let (message, consequence) = if too_short {
         (
             format!("the timeout {written} is shorter than 30 seconds"),
-            "the apply is broken off before the API server has taken everything",
+            "the apply is aborted before the API server has accepted everything",
         )
     } else if too_long && kustomization.signals_readiness() {
         (

@@ -25,7 +25,7 @@ pub static HR004: Rule = Rule {
     title: "the version of a chart is written in full",
     severity: Severity::Warning,
     consequence: "a new version of the chart is installed when it is published, without a commit here",
-    fix: "write one version, and let a bot raise it",
+    fix: "pin one version, and let a bot update it",
     page: include_str!("../pages/HR004.md"),
 };
 

@@ -81,6 +81,6 @@ fn too_long(release: &Object, name: &str) -> Option<Finding> {
         .severity(Severity::Warning)
         .fix("set a shorter `releaseName`");
     Some(finding.consequence(
-        "Flux cuts the name and adds a hash, and nobody finds the release by its name",
+        "Flux truncates the name and adds a hash, so the release cannot be found by its name",
     ))
 }

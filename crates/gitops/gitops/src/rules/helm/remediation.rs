@@ -10,7 +10,7 @@ pub static HR001: Rule = Rule {
     id: "HR001",
     title: "a HelmRelease does not retry for ever",
     severity: Severity::Info,
-    consequence: "a release that cannot work is installed and removed without end, and never reported as failed",
+    consequence: "a broken release is installed and removed endlessly, and never reported as failed",
     fix: "set a finite number of retries, such as 3",
     page: include_str!("../pages/HR001.md"),
 };
@@ -20,7 +20,7 @@ pub static HR002: Rule = Rule {
     id: "HR002",
     title: "a HelmRelease says what happens when it fails",
     severity: Severity::Info,
-    consequence: "the first failure, of whatever kind, stops the release until somebody comes",
+    consequence: "the first failure of any kind stops the release until an operator intervenes",
     fix: "set `install.remediation.retries` and `upgrade.remediation.retries`, such as 3",
     page: include_str!("../pages/HR002.md"),
 };

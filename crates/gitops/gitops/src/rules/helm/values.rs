@@ -14,7 +14,7 @@ pub static HR007: Rule = Rule {
     id: "HR007",
     title: "the ConfigMaps and Secrets of `valuesFrom` exist, and have the keys",
     severity: Severity::Warning,
-    consequence: "the HelmRelease is not ready before somebody makes the object",
+    consequence: "the HelmRelease is not ready until the object is created",
     fix: "correct the name, add the object, or mark the entry `optional`",
     page: include_str!("../pages/HR007.md"),
 };
@@ -24,7 +24,7 @@ pub static HR008: Rule = Rule {
     id: "HR008",
     title: "each value is one that the chart has",
     severity: Severity::Warning,
-    consequence: "Helm ignores the value without a word",
+    consequence: "Helm silently ignores the value",
     fix: "correct the name of the value",
     page: include_str!("../pages/HR008.md"),
 };

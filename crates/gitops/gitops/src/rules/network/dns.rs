@@ -12,7 +12,7 @@ pub static NET004: Rule = Rule {
     id: "NET004",
     title: "a hostname outside of the domains of external-dns has a DNSEndpoint",
     severity: Severity::Warning,
-    consequence: "external-dns makes no record for the name, and it does not resolve",
+    consequence: "external-dns creates no record for the name, and it does not resolve",
     fix: "add a DNSEndpoint, or the domain to `domainFilters`",
     page: include_str!("../pages/NET004.md"),
 };

@@ -10,9 +10,9 @@ use crate::yaml::{Field, Node};
 /// A route that no listener accepts.
 pub static NET003: Rule = Rule {
     id: "NET003",
-    title: "a route names a listener of a gateway that exists and takes its hostnames",
+    title: "a route names a listener of a gateway that exists and accepts its hostnames",
     severity: Severity::Error,
-    consequence: "the route is not attached, and its hosts answer nothing",
+    consequence: "the route is not attached, and its hostnames are not served",
     fix: "correct the gateway, the section or the hostname",
     page: include_str!("../pages/NET003.md"),
 };
@@ -173,7 +173,7 @@ fn hostnames(route: &Object, wanted: &[&str]) -> Vec<Finding> {
             _ => format!("the listeners take {}, and not {name:?}", wanted.join(", ")),
         };
         let finding = Finding::new(&NET003, host.at, message).about(route);
-        Some(finding.consequence("nothing answers for this hostname"))
+        Some(finding.consequence("this hostname is not served"))
     });
     wrong.collect()
 }
@@ -224,7 +224,7 @@ fn certificates(context: &Context<'_>, gateway: &Object) -> Vec<Finding> {
         (!is_made(context, "Secret", namespace, called)).then(|| {
             finding()
                 .consequence("the listener serves nothing until the Secret is there")
-                .fix("add a Certificate that makes it")
+                .fix("add a Certificate that creates it")
         })
     });
     missing.collect()

@@ -12,7 +12,7 @@ use crate::yaml::Node;
 /// An Ingress without an existing class.
 pub static NET001: Rule = Rule {
     id: "NET001",
-    title: "an Ingress has a class that something in the repository makes",
+    title: "an Ingress has a class that the repository defines",
     severity: Severity::Warning,
     consequence: "no controller serves the Ingress, or the default one does, whichever that is",
     fix: "set `ingressClassName` to a class that exists",
@@ -133,7 +133,7 @@ fn unexpected(context: &Context<'_>, ingress: &Object) -> Option<Finding> {
     Some(
         Finding::new(&NET002, class.at, message)
             .about(ingress)
-            .consequence("something is published that nobody has named as public")
+            .consequence("a service is exposed that is not declared as public")
             .fix("make it internal, or add it to `conventions.externalIngresses` in .nico.yaml"),
     )
 }

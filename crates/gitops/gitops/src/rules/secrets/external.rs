@@ -13,9 +13,9 @@ use crate::yaml::Node;
 /// An ExternalSecret that will not be refreshed.
 pub static SEC005: Rule = Rule {
     id: "SEC005",
-    title: "an ExternalSecret has a store, a version that is served, and asks not too often",
+    title: "an ExternalSecret has a store and a served version, and does not refresh too often",
     severity: Severity::Warning,
-    consequence: "the Secret is not made, or keeps an old value while nothing looks broken",
+    consequence: "the Secret is not created, or keeps an old value while nothing looks broken",
     fix: "correct the store, the version, or `refreshInterval`",
     page: include_str!("../pages/SEC005.md"),
 };

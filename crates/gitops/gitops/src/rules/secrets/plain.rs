@@ -13,7 +13,7 @@ pub static SEC002: Rule = Rule {
     title: "the values of a Secret are encrypted, or not in Git",
     severity: Severity::Error,
     consequence: "everybody who can read the repository has the secret, and its history keeps it",
-    fix: "encrypt it with SOPS, or let an ExternalSecret bring it; and change the secret",
+    fix: "encrypt it with SOPS or use an ExternalSecret, and rotate the secret",
     page: include_str!("../pages/SEC002.md"),
 };
 

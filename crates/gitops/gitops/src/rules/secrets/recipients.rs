@@ -18,7 +18,7 @@ pub static SEC003: Rule = Rule {
     id: "SEC003",
     title: "an encrypted file follows the rules in `.sops.yaml`",
     severity: Severity::Warning,
-    consequence: "somebody who should can no longer read the file, or somebody who should not still can",
+    consequence: "an intended recipient cannot read the file, or a removed one still can",
     fix: "run `sops updatekeys` on the file",
     page: include_str!("../pages/SEC003.md"),
 };
@@ -126,9 +126,9 @@ fn without_mac(root: &Node) -> Option<Finding> {
         .field("sops")
         .filter(|sops| sops.node.get("mac").is_none())?;
     let finding = Finding::new(&SEC003, sops.key_at, "the encrypted file has no `mac`");
-    let finding = finding
-        .consequence("nobody can tell whether somebody changed the file, and SOPS refuses it");
-    Some(about(finding.fix("encrypt the file anew"), root))
+    let finding =
+        finding.consequence("the integrity of the file cannot be verified, and SOPS refuses it");
+    Some(about(finding.fix("encrypt the file again"), root))
 }
 
 /// Checks an encrypted file against a configuration. `path` is relative to the folder of that.
@@ -147,7 +147,7 @@ fn against(configuration: &Configuration<'_>, path: &str, root: &Node) -> Vec<Fi
     let Some(rule) = rules.find(fits) else {
         let finding = report(field.key_at, format!("no rule of {name} is for {path}"));
         let finding = finding
-            .consequence("the next one who edits it may encrypt it for anybody, or not at all");
+            .consequence("the next edit may encrypt it for the wrong recipients, or not at all");
         let fix = "add a rule whose `path_regex` matches the file, or move the file";
         return vec![finding.fix(fix)];
     };

@@ -14,8 +14,8 @@ pub static WKL004: Rule = Rule {
     id: "WKL004",
     title: "critical workloads have two replicas, and every budget allows a disruption",
     severity: Severity::Warning,
-    consequence: "a node cannot be drained, or the workload is away while it is",
-    fix: "run two replicas or more, and let the budget allow one to be away",
+    consequence: "a node cannot be drained, or the workload is unavailable during the drain",
+    fix: "run two replicas or more, and let the budget allow one to be unavailable",
     page: include_str!("../pages/WKL004.md"),
 };
 

@@ -10,7 +10,7 @@ use super::pods::workloads;
 /// An image with a floating tag.
 pub static WKL003: Rule = Rule {
     id: "WKL003",
-    title: "an image has a tag that stays, or a digest",
+    title: "an image has a fixed tag or a digest",
     severity: Severity::Warning,
     consequence: "another version runs after a restart, on some nodes, without a commit here",
     fix: "write the tag of a release, or a digest",

@@ -34,7 +34,7 @@ pub static WKL005: Rule = Rule {
     id: "WKL005",
     title: "the class of a volume exists",
     severity: Severity::Warning,
-    consequence: "the volume is never made, and the Pods wait for it",
+    consequence: "the volume is never provisioned, and the Pods wait for it",
     fix: "correct `storageClassName`, or mark a StorageClass as the default",
     page: include_str!("../pages/WKL005.md"),
 };
@@ -205,7 +205,7 @@ fn classes(context: &Context<'_>) -> Vec<Finding> {
 fn unless_given(finding: Finding) -> Finding {
     finding
         .severity(Severity::Info)
-        .consequence("unless the cluster comes with such a class, the volume is never made")
+        .consequence("unless the cluster comes with such a class, the volume is never provisioned")
 }
 
 /// The specifications of the claims that an object is or has as templates. A claim with `volumeName` needs no
