@@ -1,10 +1,13 @@
 //! Sends one request, with limits on its duration and on the size of the response.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use http::header::LOCATION;
 use http::{Request, Response};
+use reqwest::Url;
 use reqwest::redirect::Policy;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -16,7 +19,10 @@ use crate::proxy::Proxy;
 /// The body of an unsuccessful response is only read up to about this many bytes.
 const MAX_ERROR_BYTES: u64 = 64 << 10;
 
-/// An HTTP client. It never follows redirects, because only the caller knows which hosts may see its credentials.
+/// The number of redirects that [`Client::download`] follows.
+const MAX_REDIRECTS: usize = 10;
+
+/// An HTTP client.
 pub struct Client {
     environment: BTreeMap<String, String>,
     timeout: Duration,
@@ -37,7 +43,8 @@ impl Client {
 
     /// Sends a request over a new connection and reads at most `limit` bytes of the response body.
     ///
-    /// An unsuccessful status is not an error, but the body of such a response may be incomplete.
+    /// An unsuccessful status is not an error, but the body of such a response may be incomplete. Redirects are not
+    /// followed, because only the caller knows which hosts may see its credentials.
     ///
     /// # Errors
     /// If there is no complete response within the timeout and the limit.
@@ -50,6 +57,33 @@ impl Client {
         let exchange = Box::pin(self.exchange(request, limit, &mut received));
         let result = tokio::time::timeout(timeout, exchange).await;
         result.unwrap_or(Err(Error::TimedOut { timeout, received }))
+    }
+
+    /// Sends a GET request without headers, and follows redirects unless they lead from HTTPS to plain HTTP.
+    ///
+    /// # Errors
+    /// As for [`send`](Self::send), and if the URL or a redirect is invalid.
+    pub async fn download(&self, url: &str, limit: u64) -> Result<Response<Vec<u8>>, Error> {
+        let invalid = |error: &dyn Display| Error::Invalid(format!("invalid URL: {error}"));
+        let mut url = Url::parse(url).map_err(|error| invalid(&error))?;
+        for _ in 0..=MAX_REDIRECTS {
+            let request = Request::get(url.as_str()).body(String::new());
+            let request = request.map_err(|error| invalid(&error))?;
+            let response = self.send(request, limit).await?;
+            let location = response.headers().get(LOCATION);
+            let location = location.filter(|_| response.status().is_redirection());
+            let Some(location) = location.and_then(|it| it.to_str().ok()) else {
+                return Ok(response);
+            };
+            let next = url.join(location).map_err(|error| invalid(&error))?;
+            if url.scheme() == "https" && next.scheme() != "https" {
+                let message = "the server redirects from HTTPS to an unencrypted connection";
+                return Err(Error::Invalid(message.to_owned()));
+            }
+            url = next;
+        }
+        let message = format!("the server redirects more than {MAX_REDIRECTS} times");
+        Err(Error::Invalid(message))
     }
 
     async fn exchange(
@@ -181,6 +215,17 @@ mod tests {
         let response = get(&format!("http://{address}"), "", 4).await.unwrap();
         assert_eq!(response.status(), 302);
         assert_eq!(response.headers()["location"], "/next");
+    }
+
+    #[tokio::test]
+    async fn a_download_follows_a_redirect() {
+        let (target, server) = serve(&[OK]).await;
+        let redirect = format!("HTTP/1.1 302 Found\r\nlocation: //{target}/next\r\n\r\n");
+        let (address, _server) = serve(&[redirect.leak().as_bytes()]).await;
+        let client = Client::new(BTreeMap::new(), Duration::from_secs(60));
+        let response = client.download(&format!("http://{address}"), 4).await;
+        assert_eq!(response.unwrap().body(), b"body");
+        assert!(server.await.unwrap().starts_with("GET /next "));
     }
 
     #[tokio::test]
