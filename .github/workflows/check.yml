@@ -33,3 +33,24 @@ jobs:
         env:
           NICO_E2E_K3S: /opt/k3s/k3s
       - run: scripts/check-features
+
+  # The other job has only a fake nixpkgs, and evaluation cannot tell whether the kernel has a driver.
+  example-flake:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: cachix/install-nix-action@v31
+      - name: Download the inputs of the example flake
+        run: |
+          for input in nixpkgs disko; do
+            url=$(nix eval --raw --file examples/flake/flake.nix "inputs.$input.url")
+            cp -r "$(nix flake prefetch --json "$url" | jq -r .storePath)" "$RUNNER_TEMP/$input"
+            echo "NICO_${input^^}=$RUNNER_TEMP/$input" >>"$GITHUB_ENV"
+          done
+      - name: Evaluate the systems, verify their units, and build the initrd modules and the disko script
+        run: sudo --preserve-env=NICO_NIXPKGS,NICO_DISKO env "PATH=$PATH" scripts/check-example --build

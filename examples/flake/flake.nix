@@ -39,7 +39,7 @@
         else if builtins.pathExists ./hosts/default.nix then
           ./hosts/default.nix
         else
-          throw "hosts/${name}.nix is missing: write there which disks and boot loader ${name} has, and add it to Git. README.md shows how.";
+          throw "hosts/${name}.nix is missing: create it with the disks and the boot loader of ${name}, and add it to Git. See README.md.";
 
       system =
         node: module:
@@ -48,6 +48,9 @@
           specialArgs = { inherit cluster disko node; };
           modules = [
             (hostFile node.name)
+            (import ./modules/evaluation.nix nixpkgs.legacyPackages)
+            ./modules/disk-space.nix
+            ./modules/pod-interfaces.nix
             ./modules/base.nix
             module
           ];

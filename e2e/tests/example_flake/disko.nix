@@ -31,6 +31,10 @@ let
   # disk.nix
   disk = submodule {
     type = of (types.enum [ "disk" ]);
+    name = mkOption {
+      type = types.str;
+      default = "main";
+    };
     device = of types.path;
     content = of (submodule {
       type = of (types.enum [ "gpt" ]);
@@ -50,7 +54,7 @@ in
     map (name: {
       name = partitions.${name}.content.mountpoint;
       value = {
-        device = "/dev/disk/by-partlabel/disk-main-${name}";
+        device = "/dev/disk/by-partlabel/disk-${main.name}-${name}";
         fsType = partitions.${name}.content.format;
         options = partitions.${name}.content.mountOptions;
       };

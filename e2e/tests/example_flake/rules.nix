@@ -8,12 +8,15 @@
   names,
   ipv6,
   cable,
+  hardware,
 }:
 let
   config = output: output.config;
   joins = output: builtins.fromJSON (config output).environment.etc."rancher/k3s/config.yaml".text;
   unit = output: toString (config output).systemd.services.k3s.serviceConfig.ExecStart;
-  inherit (builtins) elem match;
+  drivers = output: (config output).boot.initrd.availableKernelModules;
+  cleanup = output: (config output).systemd.services.nix-gc.preStart or "";
+  inherit (builtins) all any elem match;
   has = part: text: match ".*${part}.*" text != null;
 in
 {
@@ -74,4 +77,62 @@ in
     && (config new.minimal).system.activationScripts ? leaveCluster
     && !(config new.minimal-w-01).services.k3s.enable
     && !((config new.w-01).system.activationScripts ? leaveCluster);
+
+  "the k3s unit contains no zone, which systemd would read as a specifier" =
+    !has "%" (unit cable.cp-01)
+    && !has "%" (unit cable.w-02)
+    && elem "--tls-san=fe80::11" (config cable.cp-01).services.k3s.extraFlags;
+
+  "the initrd has drivers for VMD, eMMC and USB disks" = all (name: elem name (drivers new.w-01)) [
+    "sdhci_acpi"
+    "sdhci_pci"
+    "uas"
+    "usb_storage"
+    "vmd"
+    "vmw_pvscsi"
+  ];
+  "an ARM machine gets no x86 drivers and no BIOS boot loader" =
+    all
+      (
+        output:
+        elem "sdhci_pci" (drivers output)
+        && !any (name: elem name (drivers output)) [
+          "hv_storvsc"
+          "vmd"
+          "vmw_pvscsi"
+        ]
+        && (config output).boot.loader.grub.devices == [ "nodev" ]
+      )
+      [
+        hardware.arm
+        hardware.arm-older
+      ];
+  "only a machine that names its disk gets other partition labels" =
+    (config hardware.arm).fileSystems."/".device == "/dev/disk/by-partlabel/disk-5f0c1a9e-root"
+    && (config hardware.arm-older).fileSystems."/".device == "/dev/disk/by-partlabel/disk-main-root";
+
+  "every boot loader has a limit" =
+    (config new.cp-01).boot.loader.grub.configurationLimit == 5
+    && (config new.cp-02).boot.loader.systemd-boot.configurationLimit == 5
+    && (config new.cp-02).boot.loader.limine.maxGenerations == 5
+    && (config hardware.board).boot.loader.generic-extlinux-compatible.configurationLimit == 5;
+  "garbage collection keeps every generation in the boot menu" =
+    (config new.minimal-cp-02).nix.gc.automatic
+    && has "--delete-generations [+]5\n" (cleanup new.cp-02)
+    && has "--delete-generations [+]10\n" (cleanup new.w-01)
+    && has "--delete-generations [+]20\n" (cleanup hardware.custom)
+    && cleanup hardware.arm-older == "";
+
+  "network services leave the interfaces of Pods alone" =
+    elem "veth*" (config new.w-01).networking.dhcpcd.denyInterfaces
+    && elem "interface-name:flannel*" (config hardware.custom).networking.networkmanager.unmanaged
+    && (config hardware.board).systemd.network.networks."05-pod-interfaces".linkConfig.Unmanaged;
+
+  "machines share the package set of their architecture" =
+    new.w-01.pkgs.isShared
+    && new.cp-01.pkgs.isShared
+    && hardware.arm.pkgs.isShared
+    && hardware.arm.pkgs.stdenv.hostPlatform.system == "aarch64-linux";
+  "a machine can configure nixpkgs and add overlays" =
+    hardware.custom.pkgs.config.allowUnfree && hardware.board.pkgs.fromOverlay;
 }

@@ -29,6 +29,7 @@
     in
     {
       nixosModules.disko = ./disko.nix;
+      legacyPackages.x86_64-linux = import ./nixpkgs { system = "x86_64-linux"; };
       lib.nixosSystem =
         arguments:
         let

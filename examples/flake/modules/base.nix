@@ -34,12 +34,12 @@ in
   assertions = [
     {
       assertion = keys != [ ];
-      message = "authorized_keys has no key: put the public half of the key there with which NICO logs in.";
+      message = "authorized_keys has no key: add the public key of NICO's SSH key to it.";
     }
     {
       # hardware-configuration.nix has the disks but not the boot loader, which is easy to miss.
       assertion = config.boot.loader.grub.enable -> config.boot.loader.grub.mirroredBoots != [ ];
-      message = "${node.name} has no boot loader: copy the lines `boot.loader.…` from its /etc/nixos/configuration.nix to hosts/${node.name}.nix.";
+      message = "${node.name} has no boot loader: copy the `boot.loader` settings from its /etc/nixos/configuration.nix to hosts/${node.name}.nix.";
     }
   ];
 

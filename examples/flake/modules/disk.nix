@@ -2,6 +2,9 @@
 # NixOS mounts it. The machine's file in hosts/ names the disk to erase:
 #
 #   disko.devices.disk.main.device = "/dev/sda";
+#
+# NixOS finds the partitions by their labels, `disk-<disk name>-<partition name>`. A machine that is
+# already installed no longer boots if you change either name.
 { disko, ... }:
 {
   imports = [ disko.nixosModules.disko ];

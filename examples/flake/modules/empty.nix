@@ -5,13 +5,16 @@
   system.activationScripts.leaveCluster = {
     # Until the etc step has run, /etc/rancher still links to the previous system.
     deps = [ "etc" ];
-    text = "${pkgs.runtimeShell} ${./leave-cluster.sh} ${pkgs.k3s}/bin/k3s-killall.sh";
+    text = ''
+      PATH="$PATH:${pkgs.iproute2}/bin:${pkgs.iptables}/bin" \
+        ${pkgs.runtimeShell} ${./leave-cluster.sh} ${pkgs.k3s}/bin/k3s-killall.sh
+    '';
   };
 
   assertions = [
     {
       assertion = !config.services.k3s.enable;
-      message = "A machine that leaves its cluster loses the data of k3s, and so cannot run it: take services.k3s.enable out of hosts/.";
+      message = "The reset configuration deletes k3s' data, so it cannot run k3s: remove services.k3s.enable from hosts/.";
     }
   ];
 }

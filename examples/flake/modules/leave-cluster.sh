@@ -1,26 +1,45 @@
-# Takes all that k3s left off this machine, so that it can found or join a cluster at once.
-# Its argument is the path of k3s-killall.sh, which ends containers, and removes mounts, interfaces
-# and firewall rules.
+# shellcheck shell=sh
+# Removes everything that k3s left on this machine, so that it can join another cluster. The
+# argument is the path of k3s-killall.sh, which stops containers and removes mounts, interfaces and
+# firewall rules.
 #
-# What cannot be removed is said and is no failure: a failed activation would be undone, and the
-# system of before would start k3s on half of its data.
+# Anything that cannot be removed is reported, but the script still succeeds. A failed activation
+# would be rolled back, and the previous system would start k3s with half of its data.
 set -u
 
-# Only when somebody switches to this system, which ended k3s before. It also runs at each boot, and
-# then somebody may have chosen an old entry in the boot menu of a machine that is in a cluster.
+# Run only on a switch to this system, which has already stopped k3s. Activation scripts also run at
+# boot, when someone may have selected an old boot entry on a machine that is in a cluster.
 case ${NIXOS_ACTION-} in
 switch | test) ;;
 *) exit 0 ;;
 esac
 
-# Goes last: as long as something is in it, an interrupted run is taken up again.
+# This directory is emptied last, so that an interrupted run is repeated at the next switch.
 data=/var/lib/rancher
 [ -n "$(ls -A "$data" 2>/dev/null)" ] || exit 0
 
-echo "this machine leaves its cluster: ending its containers"
+# k3s-killall.sh does not know Cilium, and the host can lose its network unless Cilium's interfaces
+# and firewall rules are removed first.
+for link in cilium_host cilium_net cilium_vxlan cilium_geneve cilium_wg0; do
+    if ip link delete "$link" 2>/dev/null; then
+        echo "removed the interface $link"
+    fi
+done
+for tool in iptables ip6tables; do
+    rules=$("$tool-save" 2>/dev/null) || continue
+    # Match Cilium's chains only: the host's own rules may name its interfaces.
+    case $rules in
+    *CILIUM_*)
+        printf '%s\n' "$rules" | grep -v CILIUM_ | "$tool-restore" ||
+            echo "cannot remove Cilium's $tool rules; reboot the machine to remove them" >&2
+        ;;
+    esac
+done
+
+echo "this machine is leaving its cluster: stopping its containers"
 "$1" >/dev/null 2>&1 </dev/null
 
-# Ends what is still mounted below $1: a volume holds files that are not this machine's to delete.
+# Unmounts everything below $1, so that the files in mounted volumes are not deleted.
 unmount_below() {
     while read -r _ _ _ _ target _; do
         target=$(printf '%b' "$target")
@@ -33,15 +52,15 @@ unmount_below() {
     done
 }
 
-for folder in /run/k3s /run/flannel /var/lib/cni /var/lib/kubelet /etc/rancher "$data"; do
-    [ -e "$folder" ] || continue
-    # The folder itself may be a disk of its own, or a link to one. That stays, empty.
-    place=$(readlink -f "$folder")
+for directory in /run/k3s /run/flannel /var/lib/cni /var/lib/kubelet /etc/rancher "$data"; do
+    [ -e "$directory" ] || continue
+    # The directory may be a mount point or a symlink to one. In that case it is only emptied.
+    place=$(readlink -f "$directory")
     if unmount_below "$place" && find "$place" -mindepth 1 -maxdepth 1 -exec rm -rf {} +; then
-        rmdir "$folder" 2>/dev/null
-        echo "removed $folder"
+        rmdir "$directory" 2>/dev/null
+        echo "removed $directory"
     else
-        echo "could not remove all of $folder: the machine is not empty" >&2
+        echo "could not remove all of $directory; delete the rest before the machine joins another cluster" >&2
     fi
 done
 exit 0

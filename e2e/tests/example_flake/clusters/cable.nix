@@ -16,5 +16,10 @@ rec {
       ip = "169.254.7.21";
       hostname = "w-01.lan";
     }
+    {
+      name = "w-02";
+      ip = "fd00::22%eth0";
+      hostname = "w-02.lan";
+    }
   ];
 }

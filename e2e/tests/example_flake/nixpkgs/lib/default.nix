@@ -19,6 +19,8 @@ let
   optionals = condition: list: if condition then list else [ ];
   optional = condition: value: optionals condition [ value ];
   unique = builtins.foldl' (found: value: found ++ optional (!elem value found) value) [ ];
+  max = a: b: if a > b then a else b;
+  mapAttrsToList = f: set: builtins.attrValues (mapAttrs f set);
   hasPrefix = prefix: text: substring 0 (stringLength prefix) text == prefix;
   hasInfix = part: text: replaceStrings [ part ] [ "" ] text != text;
   splitString = separator: text: filter isString (builtins.split "[${separator}]" text);
@@ -37,6 +39,7 @@ let
   };
   mkDefault = mkOverride 1000;
   mkForce = mkOverride 50;
+  mkOptionDefault = mkOverride 1500;
   mkOption = attributes: attributes // { _type = "option"; };
 
   types = import ./types.nix { inherit lib; };
@@ -71,6 +74,8 @@ let
     in
     {
       isDefined = found != [ ];
+      highestPrio = if found == [ ] then 1500 else first.priority;
+      definitions = map (d: d.value) counting;
       value =
         if wrong != [ ] then
           throw "A definition for option `${show path}' is not of type `${type.name}'. It is in ${(head wrong).file}."
@@ -136,6 +141,28 @@ let
     else
       mapAttrs evalOne options;
 
+  # The `options` argument of a module: the declarations, and how each option is defined. Listing
+  # the options does not evaluate any definition.
+  describeOptions =
+    path: options: definitions:
+    mapAttrs (
+      name: option:
+      let
+        here = path ++ [ name ];
+        found = concatMap below definitions;
+        given = concatMap (attributes: optional (attributes ? ${name}) attributes.${name}) found;
+        merged = mergeDefinitions here option.type given;
+      in
+      if (option._type or null) != "option" then
+        describeOptions here option given
+      else
+        option
+        // {
+          isDefined = merged.isDefined || option ? default;
+          inherit (merged) definitions highestPrio;
+        }
+    ) options;
+
   # Two declarations of one option are a mistake of the stand-in.
   mergeOptions =
     a: b:
@@ -162,7 +189,7 @@ let
           file = if builtins.isPath module || isString module then toString module else from;
           content = if file == from then module else import module;
           body =
-            if isFunction content then content (specialArgs // { inherit config lib; }) else content;
+            if isFunction content then content (specialArgs // { inherit config lib options; }) else content;
           structured = body ? config || body ? options;
           rest = removeAttrs body [
             "config"
@@ -182,8 +209,10 @@ let
           ]
           ++ concatMap (load file) (body.imports or [ ]);
       loaded = concatMap (load "the flake") modules;
-      options = builtins.foldl' mergeOptions { } (map (module: module.options) loaded);
-      config = evalOptions [ ] options (map (module: removeAttrs module [ "options" ]) loaded);
+      declared = builtins.foldl' mergeOptions { } (map (module: module.options) loaded);
+      definitions = map (module: removeAttrs module [ "options" ]) loaded;
+      options = describeOptions [ ] declared definitions;
+      config = evalOptions [ ] declared definitions;
     in
     {
       inherit config options;
@@ -196,12 +225,15 @@ let
       evalOptions
       hasInfix
       hasPrefix
+      mapAttrsToList
+      max
       mergeDefinitions
       mkDefault
       mkForce
       mkIf
       mkMerge
       mkOption
+      mkOptionDefault
       mkOverride
       optional
       optionals

@@ -20,7 +20,9 @@ let
     path: definitions:
     let
       first = head definitions;
-      other = builtins.filter (definition: definition.value != first.value) definitions;
+      other = builtins.filter (definition: definition.value != first.value) (
+        builtins.tail definitions
+      );
     in
     if other == [ ] then
       first.value

@@ -7,17 +7,15 @@
   system ? null,
 }:
 let
-  package = name: {
-    outPath = "/nix/store/00000000000000000000000000000000-${name}";
-  };
   evaluated = lib.evalModules {
-    modules = [ ../modules/options.nix ] ++ modules;
+    modules = [
+      ../modules/options.nix
+      { nixpkgs.system = lib.mkIf (system != null) (lib.mkDefault system); }
+    ]
+    ++ modules;
     specialArgs = {
       modulesPath = toString ../modules;
-      pkgs = {
-        k3s = package "k3s";
-        runtimeShell = "${package "bash"}/bin/bash";
-      };
+      inherit (config._module.args) pkgs;
     }
     // specialArgs;
   };
@@ -25,14 +23,16 @@ let
 
   failed = builtins.filter (one: !one.assertion) config.assertions;
   messages = builtins.concatStringsSep "\n" (map (one: "- ${one.message}") failed);
+  # Some options under `nixpkgs` have no default. Computing `pkgs` checks the others.
   toplevel =
     if failed != [ ] then
       throw "Failed assertions:\n${messages}"
     else
-      builtins.deepSeq config { drvPath = "${package "system"}.drv"; };
+      builtins.deepSeq (removeAttrs config [ "nixpkgs" ]) { drvPath = "/nix/store/00000000000000000000000000000000-system.drv"; };
 in
 {
   inherit (evaluated) options;
+  inherit (config._module.args) pkgs;
   config = config // {
     system = config.system // {
       build = { inherit toplevel; };

@@ -1,7 +1,13 @@
 # The options of NixOS that the example uses, and those that hardware-configuration.nix sets, with
 # their types. Each is under the file of nixpkgs that declares it, below nixos/modules. Where the
 # example begins to use another option, look there for its type and add it here.
-{ config, lib, ... }:
+{
+  config,
+  lib,
+  options,
+  pkgs,
+  ...
+}:
 let
   inherit (lib) mkOption types;
   of = type: mkOption { inherit type; };
@@ -23,7 +29,18 @@ in
     });
 
     # misc/nixpkgs.nix
-    nixpkgs.hostPlatform = maybe types.str;
+    nixpkgs.hostPlatform = of types.str;
+    nixpkgs.buildPlatform = maybe types.str;
+    nixpkgs.config = set types.anything;
+    nixpkgs.crossSystem = maybe types.anything;
+    nixpkgs.localSystem = maybe types.anything;
+    nixpkgs.overlays = list types.anything;
+    nixpkgs.pkgs = of types.anything;
+    nixpkgs.system = of types.str;
+    _module.args = set types.anything;
+
+    # misc/documentation.nix
+    documentation.nixos.enable = withDefault types.bool true;
 
     # misc/version.nix
     system.stateVersion = of types.str;
@@ -49,6 +66,24 @@ in
     # config/nix.nix
     nix.settings.experimental-features = list types.str;
     nix.settings.trusted-users = list types.str;
+
+    # config/nix.nix, services/misc/nix-gc.nix
+    nix.enable = withDefault types.bool true;
+    nix.package = withDefault types.package pkgs.nix;
+    nix.gc.automatic = flag;
+    nix.gc.randomizedDelaySec = withDefault types.str "0";
+
+    # services/networking/dhcpcd.nix, services/networking/networkmanager.nix
+    networking.dhcpcd.denyInterfaces = list types.str;
+    networking.networkmanager.enable = flag;
+    networking.networkmanager.unmanaged = list types.str;
+
+    # system/boot/networkd.nix
+    systemd.network.enable = flag;
+    systemd.network.networks = set (submodule {
+      linkConfig = set atom;
+      matchConfig = set atom;
+    });
 
     # config/swap.nix
     swapDevices = list (submodule { device = of types.nonEmptyStr; });
@@ -95,6 +130,7 @@ in
 
     # system/boot/systemd.nix
     systemd.services = set (submodule {
+      preStart = withDefault types.lines "";
       serviceConfig = set types.anything;
     });
 
@@ -109,6 +145,13 @@ in
 
     # system/boot/loader/systemd-boot/systemd-boot.nix
     boot.loader.systemd-boot.enable = flag;
+    boot.loader.systemd-boot.configurationLimit = maybe types.int;
+
+    # system/boot/loader/{generic-extlinux-compatible,limine,refind}
+    boot.loader.generic-extlinux-compatible.enable = flag;
+    boot.loader.generic-extlinux-compatible.configurationLimit = withDefault types.int 20;
+    boot.loader.limine.maxGenerations = maybe types.int;
+    boot.loader.refind.maxGenerations = maybe types.int;
 
     # system/boot/loader/grub/grub.nix
     boot.loader.grub = {
@@ -137,6 +180,12 @@ in
       inherit (config.services) k3s;
     in
     {
+      _module.args.pkgs = import ../.. {
+        inherit (config.nixpkgs) config overlays;
+        system =
+          config.nixpkgs.${if options.nixpkgs.hostPlatform.isDefined then "hostPlatform" else "system"};
+      };
+
       # Every option of the module becomes an argument in the unit: what differs restarts k3s.
       systemd.services = lib.mkIf k3s.enable {
         k3s.serviceConfig.ExecStart = builtins.toJSON k3s;

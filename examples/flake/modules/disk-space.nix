@@ -1,0 +1,41 @@
+# Keeps /boot and /nix from filling up. Every rollout adds a generation of the system.
+{
+  config,
+  lib,
+  options,
+  ...
+}:
+let
+  # The number of generations in the boot menu. Each can have its own kernel and initrd in /boot.
+  bootEntries = 5;
+
+  # The option that limits the entries, for each boot loader that this version of NixOS has.
+  limitOptions = builtins.intersectAttrs options.boot.loader {
+    generic-extlinux-compatible = "configurationLimit";
+    grub = "configurationLimit";
+    limine = "maxGenerations";
+    refind = "maxGenerations";
+    systemd-boot = "configurationLimit";
+  };
+
+  # A machine can set a higher limit, or null for none. Its boot menu must not list deleted
+  # generations. The previous generation is always kept, because a rollback needs it.
+  limits = lib.mapAttrsToList (loader: option: config.boot.loader.${loader}.${option}) limitOptions;
+  generations = builtins.foldl' lib.max 2 limits;
+in
+{
+  boot.loader = builtins.mapAttrs (_: option: { ${option} = lib.mkDefault bootEntries; }) limitOptions;
+
+  # Runs every night. The running system, the booted system and a system that NICO has staged are
+  # garbage collector roots, so they are kept.
+  nix.gc.automatic = lib.mkDefault config.nix.enable;
+  # Keeps the etcd members from all loading their disks at the same time.
+  nix.gc.randomizedDelaySec = lib.mkDefault "2h";
+
+  # Generations are deleted by count, because deleting by age sets no bound on their size.
+  systemd.services.nix-gc = lib.mkIf (config.nix.gc.automatic && !builtins.elem null limits) {
+    preStart = ''
+      ${config.nix.package.out}/bin/nix-env --profile /nix/var/nix/profiles/system --delete-generations +${toString generations}
+    '';
+  };
+}
