@@ -1,5 +1,7 @@
 //! `Machine`: a host that NICO reaches over SSH.
 
+mod facts;
+
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -8,8 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::labels;
 use crate::references::{PasswordReference, SecretReference};
+use crate::{condition, labels};
+pub use facts::{Disk, Facts, NixosFacts, OperatingSystem, retain_identifying};
 
 /// The address and SSH credentials of a host.
 #[derive(CustomResource, KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -82,7 +85,7 @@ pub struct MachineSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 45), regex(pattern = r"^[0-9A-Fa-f.:]*$"))]
     pub ip_address: Option<String>,
-    /// SSH user. A user other than root needs passwordless `sudo`.
+    /// SSH user. A user other than root needs passwordless `sudo` or `doas`.
     #[serde(default = "default_ssh_user")]
     #[schemars(
         length(min = 1, max = 32),
@@ -198,7 +201,7 @@ pub struct MachineStatus {
     /// Fingerprints (`SHA256:…`) of the host keys that are trusted for this machine.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ssh_host_key_fingerprints: Vec<String>,
-    /// Conditions `Reachable`, `HardwareInspected`, `Ready` and `NeedsCleanup`.
+    /// Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and `Duplicate`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -215,6 +218,8 @@ pub mod conditions {
     /// The host still runs a configuration that was force-removed, or has leftovers from a cluster
     /// that it left.
     pub const NEEDS_CLEANUP: &str = "NeedsCleanup";
+    /// Another Machine refers to the same host and takes precedence. Present only while it is true.
+    pub const DUPLICATE: &str = "Duplicate";
 }
 
 impl MachineSpec {
@@ -270,12 +275,32 @@ impl Machine {
             .map(String::as_str)
     }
 
-    /// Returns a hardware fact by its dotted path, such as `os.id`.
+    /// Returns the facts from the last inspection.
+    pub fn facts(&self) -> Facts<'_> {
+        let status = self.status.as_ref();
+        Facts::new(status.and_then(|status| status.hardware_facts.as_ref()))
+    }
+
+    /// Returns a hardware fact by its dotted path, such as `os.id`, for display. Decisions use
+    /// [`Machine::facts`].
     pub fn fact(&self, dotted: &str) -> Option<&Value> {
-        let facts = self.status.as_ref()?.hardware_facts.as_ref()?;
-        let mut names = dotted.split('.');
-        let first = facts.get(names.next()?)?;
-        names.try_fold(first, |value, name| value.get(name))
+        self.facts().get(dotted)
+    }
+
+    /// If another Machine refers to the same host and takes precedence, returns a message that names
+    /// it and says what to do. A duplicate must be neither claimed nor changed.
+    ///
+    /// The answer is meaningful only if [`Machine::is_identified`]. A discoverable Machine always is.
+    pub fn duplicate(&self) -> Option<&str> {
+        condition::find(&self.status.as_ref()?.conditions, conditions::DUPLICATE)
+            .filter(|condition| condition.status == "True")
+            .map(|condition| condition.message.as_str())
+    }
+
+    /// Whether a probe has ever reached the host, and so has compared it with the other Machines.
+    pub fn is_identified(&self) -> bool {
+        let status = self.status.as_ref();
+        self.is_discoverable() || status.is_some_and(|status| status.last_seen_time.is_some())
     }
 }
 
