@@ -10,7 +10,7 @@ use nico_api::labels::PAUSED_AFTER_RESTORE;
 use nico_api::operator::{LEASE, VERSION};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
-use nico_runtime::leader::{Candidate, Timing};
+use nico_runtime::leader::{Candidate, Fence, Timing};
 use nico_runtime::other_leaders;
 use nico_runtime::server::{self, Readiness};
 use nico_runtime::shutdown::{self, SecondSignal};
@@ -20,6 +20,9 @@ use tracing::{info, warn};
 
 use crate::{connection, version};
 pub(crate) use settings::Arguments;
+
+/// The source of the operator's Events.
+const REPORTER: &str = "nico-operator";
 
 /// The metrics of both layers.
 #[derive(Clone)]
@@ -84,9 +87,10 @@ impl Operator {
         stop.run_until_cancelled(tools::check(&client, &settings))
             .await;
         let context = Context {
-            events: Events::new(client.clone(), "nico-operator"),
+            events: Events::new(client.clone(), REPORTER),
             client,
             shutdown: stop,
+            fence: Fence::open(),
             namespace,
         };
         Ok(Self {
@@ -107,20 +111,29 @@ impl Operator {
         let identity = self.arguments.process.identity();
         let candidate = Candidate::new(client.clone(), namespace, LEASE, &identity, timing)
             .unless_annotated(PAUSED_AFTER_RESTORE)
-            .annotating(VERSION, version::BUILD);
+            .annotating(VERSION, version::BUILD)
+            .resuming();
         while let Some(leadership) = candidate.clone().lead(shutdown).await {
+            let fence = leadership.fence();
+            let client = fence.guard(client);
             let term = Context {
+                events: Events::new(client.clone(), REPORTER),
+                client,
                 shutdown: shutdown.child_token(),
-                ..self.context.clone()
+                namespace: namespace.clone(),
+                fence: fence.clone(),
             };
             let _end_of_term = term.shutdown.clone().drop_guard();
             tokio::spawn(other_leaders::watch(term.clone(), LEASE));
-            // Somebody else may lead when the Lease is lost: whatever is in hand must end at once.
-            let controllers = control(term, &self.arguments, self.metrics.clone());
-            let ended = leadership
-                .lost()
-                .run_until_cancelled(Box::pin(controllers))
-                .await;
+            let controllers = Box::pin(control(term, &self.arguments, self.metrics.clone()));
+            let lost = leadership.lost();
+            let ended = tokio::select! {
+                biased;
+                // Another process may be the leader now, so all work must end at once.
+                () = lost.cancelled() => None,
+                result = controllers => Some(result),
+                () = report_pauses(&fence, shutdown) => Some(Ok(())),
+            };
             leadership.release().await;
             match ended {
                 Some(result) => result?,
@@ -131,6 +144,19 @@ impl Operator {
         }
         info!("stopped");
         Ok(())
+    }
+}
+
+/// Logs when the fence closes and opens. Returns on a shutdown while it is closed, because the
+/// controllers cannot finish their work then.
+async fn report_pauses(fence: &Fence, shutdown: &CancellationToken) {
+    loop {
+        fence.closed().await;
+        warn!("cannot renew the Lease {LEASE} in time; changes are paused until it is renewed");
+        if shutdown.run_until_cancelled(fence.opened()).await.is_none() {
+            return;
+        }
+        info!("renewed the Lease {LEASE}; changes continue");
     }
 }
 

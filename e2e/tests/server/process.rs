@@ -39,13 +39,16 @@ async fn an_operator_outlives_a_silent_api_and_is_missed_when_it_has_ended() -> 
         .until("machines", 3, "before  MissingCredentials")
         .await?;
     api.signal("STOP")?;
-    operator.says("lost the Lease").await?;
+    operator.says("changes are paused").await?;
     api.signal("CONT")?;
+    operator.says("changes continue").await?;
     laptop.apply(&machine("latest"))?;
     laptop
         .until("machines", 3, "latest  MissingCredentials")
         .await?;
     ensure!(!laptop.nico("status")?.contains("No operator"));
+    let log = operator.log();
+    ensure!(log.matches("started leading").count() == 1, "{log}");
     api.signal("STOP")?;
     operator.stop().await
 }

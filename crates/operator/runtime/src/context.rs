@@ -4,6 +4,7 @@ use kube::Client;
 use tokio_util::sync::CancellationToken;
 
 use crate::events::Events;
+use crate::leader::Fence;
 
 /// The client, Event publisher and shutdown signal that a controller uses.
 #[derive(Clone)]
@@ -16,4 +17,6 @@ pub struct Context {
     pub shutdown: CancellationToken,
     /// The operator's own namespace, which contains its Lease and the pinned host keys.
     pub namespace: String,
+    /// Closed while this process cannot be sure that it is the leader. No host may be changed then.
+    pub fence: Fence,
 }

@@ -8,6 +8,8 @@
 //! [`Fence`] that stops a former leader from writing, and a pause after a restore
 //! ([`Candidate::unless_annotated`]).
 
+mod fence;
+
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -21,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use crate::causes::chain;
+pub use fence::Fence;
 
 /// The duration of a Lease and its renewal interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +31,7 @@ pub struct Timing {
     /// Another candidate takes over if the Lease is not renewed for this long. Must be whole
     /// seconds.
     pub lease: Duration,
-    /// The leader steps down if it cannot renew the Lease for this long. Must be shorter than
+    /// The leader stops writing if it cannot renew the Lease for this long. Must be shorter than
     /// `lease`.
     pub renew_deadline: Duration,
     /// Interval between attempts to acquire or renew the Lease.
@@ -55,6 +58,7 @@ pub struct Candidate {
     timing: Timing,
     pause_annotation: Option<&'static str>,
     annotation: Option<(String, String)>,
+    resumes: bool,
 }
 
 /// The resource version of another holder's Lease, and the local time at which it was first seen.
@@ -65,43 +69,11 @@ struct ObservedLease {
 
 /// The result of an attempt to renew the Lease.
 enum Renewal {
-    Done,
+    /// The Lease as it was written.
+    Done(Box<Lease>),
     /// Another process wrote the Lease concurrently. The next attempt shows who holds it.
     Conflict,
     Lost,
-}
-
-/// Determines whether a leader can still write safely.
-///
-/// A process that was suspended does not know that its Lease has expired in the meantime. A leader
-/// that checks the fence before each write, and finishes the write by the deadline, never writes
-/// concurrently with its successor.
-#[derive(Clone, Debug)]
-pub struct Fence(Option<LeaseState>);
-
-#[derive(Clone, Debug)]
-struct LeaseState {
-    /// The time at which the last successful renewal was requested, or `None` if the Lease is lost.
-    renewed: watch::Receiver<Option<Instant>>,
-    timing: Timing,
-}
-
-impl Fence {
-    /// Returns a fence that always allows writes, for a process without leader election.
-    pub const fn open() -> Self {
-        Self(None)
-    }
-
-    /// Returns the deadline for a write that starts now: `None` if writing is not allowed, and
-    /// `Some(None)` if there is no deadline.
-    pub fn write_deadline(&self) -> Option<Option<Instant>> {
-        let Some(state) = &self.0 else {
-            return Some(None);
-        };
-        let renewed = (*state.renewed.borrow())?;
-        (renewed.elapsed() < state.timing.renew_deadline)
-            .then_some(Some(renewed + state.timing.lease))
-    }
 }
 
 /// An acquired Lease. It is renewed in the background until it is lost or [`Leadership::release`]
@@ -131,6 +103,7 @@ impl Candidate {
             timing,
             pause_annotation: None,
             annotation: None,
+            resumes: false,
         }
     }
 
@@ -148,6 +121,19 @@ impl Candidate {
     pub fn annotating(self, name: &str, value: &str) -> Self {
         Self {
             annotation: Some((name.to_owned(), value.to_owned())),
+            ..self
+        }
+    }
+
+    /// Makes the leader keep renewing after the renew deadline, instead of stepping down. Its
+    /// [`Fence`] is closed until a renewal succeeds. The Lease is lost only if another process has
+    /// taken it, so a slow API server or an overloaded host costs no work in progress.
+    ///
+    /// The caller must check the fence before every write.
+    #[must_use]
+    pub fn resuming(self) -> Self {
+        Self {
+            resumes: true,
             ..self
         }
     }
@@ -213,12 +199,10 @@ impl Candidate {
                 },
                 spec: Some(self.spec_as_holder(None)),
             };
-            return accepted(self.leases.create(&PostParams::default(), &lease).await);
+            let created = self.leases.create(&PostParams::default(), &lease).await;
+            return Ok(accepted(created)?.is_some());
         };
-        if self
-            .pause_annotation
-            .is_some_and(|pause_annotation| lease.annotations().contains_key(pause_annotation))
-        {
+        if self.is_paused(&lease) {
             return Ok(false);
         }
         let spec = lease.spec.clone().unwrap_or_default();
@@ -239,7 +223,13 @@ impl Candidate {
                 return Ok(false);
             }
         }
-        self.write(lease, self.spec_as_holder(Some(spec))).await
+        let written = self.write(lease, self.spec_as_holder(Some(spec))).await?;
+        Ok(written.is_some())
+    }
+
+    fn is_paused(&self, lease: &Lease) -> bool {
+        self.pause_annotation
+            .is_some_and(|annotation| lease.annotations().contains_key(annotation))
     }
 
     async fn renew(
@@ -248,13 +238,23 @@ impl Candidate {
         renewals: watch::Sender<Option<Instant>>,
         lost: CancellationToken,
     ) {
+        let Timing {
+            lease,
+            renew_deadline,
+            retry,
+        } = self.timing;
+        let (mut requested_at, mut written) = (renewed, None);
         loop {
-            tokio::time::sleep(self.timing.retry).await;
-            let requested_at = Instant::now();
-            let remaining = self.timing.renew_deadline.saturating_sub(renewed.elapsed());
-            match tokio::time::timeout(remaining.min(self.timing.lease), self.try_renew()).await {
-                Ok(Ok(Renewal::Done)) => {
-                    renewed = requested_at;
+            // A slow request does not delay the next one further.
+            tokio::time::sleep_until(requested_at + retry).await;
+            requested_at = Instant::now();
+            let timeout = match self.resumes {
+                true => lease,
+                false => renew_deadline.saturating_sub(renewed.elapsed()).min(lease),
+            };
+            match tokio::time::timeout(timeout, self.try_renew(written.take())).await {
+                Ok(Ok(Renewal::Done(lease))) => {
+                    (renewed, written) = (requested_at, Some(*lease));
                     renewals.send_replace(Some(requested_at));
                 }
                 Ok(Ok(Renewal::Lost)) => {
@@ -273,7 +273,7 @@ impl Candidate {
                 }
                 Ok(Ok(Renewal::Conflict)) | Err(_) => {}
             }
-            if renewed.elapsed() >= self.timing.renew_deadline {
+            if !self.resumes && renewed.elapsed() >= renew_deadline {
                 warn!(lease = self.name, "the lease could not be renewed in time");
                 break;
             }
@@ -282,20 +282,23 @@ impl Candidate {
         lost.cancel();
     }
 
-    async fn try_renew(&self) -> Result<Renewal, kube::Error> {
+    /// Renews the Lease. With the result of the previous renewal, this usually takes one request.
+    async fn try_renew(&self, previous: Option<Lease>) -> Result<Renewal, kube::Error> {
+        if let Some(lease) = previous {
+            let spec = self.spec_as_holder(lease.spec.clone());
+            if let Ok(Some(written)) = self.write(lease, spec).await {
+                return Ok(Renewal::Done(Box::new(written)));
+            }
+        }
         let Some(lease) = self.leases.get_opt(&self.name).await? else {
             return Ok(Renewal::Lost);
         };
         let spec = lease.spec.clone().unwrap_or_default();
-        if spec.holder_identity.as_deref() != Some(&self.identity) {
+        if spec.holder_identity.as_deref() != Some(&self.identity) || self.is_paused(&lease) {
             return Ok(Renewal::Lost);
         }
         let written = self.write(lease, self.spec_as_holder(Some(spec))).await?;
-        Ok(if written {
-            Renewal::Done
-        } else {
-            Renewal::Conflict
-        })
+        Ok(written.map_or(Renewal::Conflict, |lease| Renewal::Done(Box::new(lease))))
     }
 
     async fn release(&self) -> Result<(), kube::Error> {
@@ -314,7 +317,7 @@ impl Candidate {
 
     /// Updates the Lease with the resource version that was read, so that only one of two
     /// concurrent writers succeeds.
-    async fn write(&self, mut lease: Lease, spec: LeaseSpec) -> Result<bool, kube::Error> {
+    async fn write(&self, mut lease: Lease, spec: LeaseSpec) -> Result<Option<Lease>, kube::Error> {
         lease.spec = Some(spec);
         lease.annotations_mut().extend(self.annotation.clone());
         accepted(
@@ -353,10 +356,7 @@ impl Leadership {
 
     /// Returns the fence to check before each write.
     pub fn fence(&self) -> Fence {
-        Fence(Some(LeaseState {
-            renewed: self.renewed.subscribe(),
-            timing: self.candidate.timing,
-        }))
+        Fence::new(self.renewed.subscribe(), self.candidate.timing)
     }
 
     /// Steps down and releases the Lease, so that another process does not have to wait for it to
@@ -384,11 +384,11 @@ impl Drop for Leadership {
     }
 }
 
-/// Returns `true` if a write succeeded and `false` if it failed with a conflict. Other errors are passed on.
-fn accepted(written: Result<Lease, kube::Error>) -> Result<bool, kube::Error> {
+/// Returns the written Lease, or `None` if the write failed with a conflict. Other errors are passed on.
+fn accepted(written: Result<Lease, kube::Error>) -> Result<Option<Lease>, kube::Error> {
     match written {
-        Ok(_) => Ok(true),
-        Err(kube::Error::Api(status)) if status.code == 409 => Ok(false),
+        Ok(lease) => Ok(Some(lease)),
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(None),
         Err(error) => Err(error),
     }
 }

@@ -40,6 +40,7 @@ pub async fn watch(context: Context, name: &str) {
         events,
         namespace,
         shutdown,
+        ..
     } = context;
     let all: Api<Lease> = Api::all(client);
     let same_name = ListParams::default().fields(&format!("metadata.name={name}"));

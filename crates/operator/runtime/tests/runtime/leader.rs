@@ -3,11 +3,19 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
-use kube::Client;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::api::{Patch, PatchParams, PostParams};
+use kube::{Api, Client};
 use nico_runtime::leader::{Candidate, Leadership, Timing};
 use nico_testbed::ControlPlane;
+use serde_json::json;
+use tokio::sync::RwLock;
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -123,4 +131,76 @@ async fn a_fence_is_open_while_the_lease_is_held_and_closed_after() {
         nico_runtime::leader::Fence::open().write_deadline(),
         Some(None)
     );
+}
+
+/// Returns a client whose requests wait while the returned lock is held for writing.
+fn stallable(client: &Client) -> (Client, Arc<RwLock<()>>) {
+    let lock = Arc::new(RwLock::new(()));
+    let (inner, stall) = (client.clone(), Arc::clone(&lock));
+    let service = tower::service_fn(move |request| {
+        let (inner, stall) = (inner.clone(), Arc::clone(&stall));
+        async move {
+            drop(stall.read().await);
+            inner.send(request).await
+        }
+    });
+    (Client::new(service, "default"), lock)
+}
+
+/// Starts to create a ConfigMap.
+fn write(client: Client, name: &str) -> JoinHandle<ConfigMap> {
+    let mut object = ConfigMap::default();
+    object.metadata.name = Some(name.to_owned());
+    let api = Api::namespaced(client, "default");
+    tokio::spawn(async move { api.create(&PostParams::default(), &object).await.unwrap() })
+}
+
+#[tokio::test]
+async fn a_stalled_leader_resumes_its_work_unless_another_has_taken_over() {
+    let server = ControlPlane::start().await.unwrap();
+    let client = server.client().await.unwrap();
+    let (slow, stall) = stallable(&client);
+    let leadership = lead(candidate(&slow, "slow").resuming()).await;
+    let (fence, lost) = (leadership.fence(), leadership.lost());
+
+    let stalled = stall.write().await;
+    let child = timeout(DEADLINE, fence.while_open(pending::<()>())).await;
+    assert_eq!(child, Ok(None), "work that cannot pause is dropped");
+    // Only the renewals are stalled, so nothing but the fence delays this write.
+    let mut paused = write(fence.guard(&client), "paused");
+    assert!(timeout(TIMING.lease, &mut paused).await.is_err());
+    drop(stalled);
+    timeout(DEADLINE, paused).await.unwrap().unwrap();
+    assert!(!lost.is_cancelled());
+
+    let stalled = stall.write().await;
+    let _successor = lead(candidate(&client, "successor").resuming()).await;
+    assert_eq!(fence.write_deadline(), None);
+    let late = write(fence.guard(&client), "late");
+    drop(stalled);
+    timeout(DEADLINE, lost.cancelled()).await.unwrap();
+    // The name is still free.
+    write(client, "late").await.unwrap();
+    assert!(!late.is_finished());
+}
+
+#[tokio::test]
+async fn a_leader_steps_down_when_its_lease_is_paused() {
+    let server = ControlPlane::start().await.unwrap();
+    let client = server.client().await.unwrap();
+    let leadership = lead(
+        candidate(&client, "one")
+            .unless_annotated("paused")
+            .resuming(),
+    )
+    .await;
+    let patch = Patch::Merge(json!({"metadata": {"annotations": {"paused": "yes"}}}));
+    let leases: Api<Lease> = Api::namespaced(client, "default");
+    leases
+        .patch("operator", &PatchParams::default(), &patch)
+        .await
+        .unwrap();
+    timeout(DEADLINE, leadership.lost().cancelled())
+        .await
+        .unwrap();
 }
