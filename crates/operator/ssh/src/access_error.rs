@@ -127,6 +127,20 @@ pub enum AccessError {
         /// Fingerprints of the keys that are pinned.
         pinned: String,
     },
+    /// The Machine duplicates another one, so the host must not be changed through it.
+    #[error("cannot change Machine {machine}: {message}")]
+    Duplicate {
+        /// The Machine.
+        machine: String,
+        /// The message of its condition `Duplicate`.
+        message: String,
+    },
+    /// No probe has compared the host with those of the other Machines yet.
+    #[error("cannot change Machine {machine} before a probe has identified its host")]
+    NotIdentified {
+        /// The Machine.
+        machine: String,
+    },
     /// The Kubernetes API did not do what was asked.
     #[error("cannot {action} Secret {secret}")]
     Api {
@@ -143,7 +157,10 @@ pub enum AccessError {
 impl Categorized for AccessError {
     fn category(&self) -> Category {
         match self {
-            Self::SecretNotFound { .. } | Self::KeyNotFound { .. } => Category::Waiting,
+            Self::SecretNotFound { .. }
+            | Self::KeyNotFound { .. }
+            | Self::Duplicate { .. }
+            | Self::NotIdentified { .. } => Category::Waiting,
             Self::PinnedOtherwise { .. } => Category::Conflict,
             Self::Api { source, .. } => source.category(),
             Self::NoAddress { .. }

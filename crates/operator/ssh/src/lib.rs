@@ -28,6 +28,7 @@ pub use access_error::AccessError;
 pub use agent::{Agent, AgentError};
 pub use bridge::{Bridge, BridgeError};
 pub use connect::session::attach::{Input, Terminal};
+pub use connect::session::root::{FIND_ROOT_PROGRAM, NOT_ROOT};
 pub use connect::session::{MAX_OUTPUT_BYTES, Output, Proof, RunError, Session};
 pub use connect::{ConnectError, JumpHostError, Line, Phase, connect, dial};
 pub use credentials::{Credentials, KeyError, generate_key};

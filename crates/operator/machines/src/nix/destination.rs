@@ -20,7 +20,6 @@ pub(super) const JUMP_ALIAS: &str = "nio-jump";
 /// A host that child processes can reach with `ssh`.
 pub struct Destination {
     pub(super) configuration: PathBuf,
-    pub(super) user: String,
     pub(super) display_name: String,
     _transport: Transport,
 }
@@ -81,7 +80,6 @@ impl Destination {
         write(&configuration, &text.to_string()).await?;
         Ok(Self {
             configuration,
-            user: target.user.clone(),
             display_name: format!("{}@{}", target.user, target.address),
             _transport: transport,
         })

@@ -14,9 +14,9 @@ use crate::metrics::configurations::BuildType;
 
 const REALISE: &str = include_str!("realise.sh");
 
-/// The GC root that protects the built system until it becomes the system profile. Each host has
+/// The GC root that protects a built or copied system until it becomes the system profile. Each host has
 /// only one such root, so a new build replaces the root of an obsolete build.
-const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
+pub(super) const ROOT: &str = "/nix/var/nix/gcroots/nio-built";
 
 /// Log lines are truncated after about this many bytes.
 const LINE_BYTES: usize = 64 * 1024;
@@ -34,7 +34,7 @@ impl Nix {
         redactor: &Redactor,
         progress_sender: &ProgressSender,
     ) -> Result<StorePath, NixError> {
-        self.copy_derivation(derivation, destination, redactor)
+        self.copy_derivation(derivation, destination, session, redactor)
             .await?;
         let started = Instant::now();
         let command = format!("sh -s -- {} {ROOT}", quote(derivation.as_str()));

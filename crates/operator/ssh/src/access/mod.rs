@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use kube::{Client, ResourceExt};
 use nico_api::{Machine, labels};
+use nico_runtime::leader::Fence;
 use russh::keys::PublicKey;
 
 pub use pins::KNOWN_HOSTS_SECRET;
@@ -29,6 +30,8 @@ use secrets::{Login, Secrets};
 pub struct Access {
     secrets: Secrets,
     pins: Arc<Pins>,
+    /// Set if the sessions are used to change hosts.
+    changes: Option<Fence>,
 }
 
 /// What became of a host key that was to be pinned.
@@ -51,6 +54,17 @@ impl Access {
         Self {
             pins: Arc::new(Pins::new(client.clone(), operator_namespace)),
             secrets: Secrets::new(client, allow_cross_namespace),
+            changes: None,
+        }
+    }
+
+    /// Returns an `Access` for changing hosts. It refuses a Machine that duplicates another one or
+    /// that no probe has identified, and each command of its sessions waits until `fence` is open.
+    #[must_use]
+    pub fn for_changes(&self, fence: &Fence) -> Self {
+        Self {
+            changes: Some(fence.clone()),
+            ..self.clone()
         }
     }
 
@@ -74,6 +88,14 @@ impl Access {
             host_keys: self.host_keys(machine, Freshness::Recent).await?,
             jump: self.jump(machine).await?,
         })
+    }
+
+    /// Returns the host keys that are trusted for a machine. Reads no credentials.
+    ///
+    /// # Errors
+    /// [`AccessError`] if the keys are invalid or cannot be read.
+    pub async fn trusted_host_keys(&self, machine: &Machine) -> Result<HostKeys, AccessError> {
+        self.host_keys(machine, Freshness::Now).await
     }
 
     /// Opens a session: [`Access::target`], then the connection, then [`Access::pin`].
@@ -103,6 +125,7 @@ impl Access {
             },
             other => other?,
         };
+        let session = self.admit(machine, session)?;
         self.pin(machine, session.host_key()).await?;
         self.pin_jump_hosts(machine, &session.jump_host_keys())
             .await?;
@@ -122,7 +145,7 @@ impl Access {
         deadlines: &Deadlines,
     ) -> Result<Session, ConnectError> {
         let target = self.target(machine).await?;
-        match connect(&target, deadlines).await {
+        let session = match connect(&target, deadlines).await {
             Err(ConnectError::HostKeyChanged { seen, .. })
                 if machine.spec.ssh_host_keys.is_empty() && target.credentials.has_key() =>
             {
@@ -134,6 +157,25 @@ impl Access {
                 connect(&target, deadlines).await
             }
             other => other,
+        };
+        Ok(self.admit(machine, session?)?)
+    }
+
+    /// Enforces the rules of [`Access::for_changes`]. They are checked after the login, so that an
+    /// unreachable host is reported with the cause.
+    fn admit(&self, machine: &Machine, session: Session) -> Result<Session, AccessError> {
+        let Some(fence) = &self.changes else {
+            return Ok(session);
+        };
+        match machine.duplicate() {
+            Some(message) => Err(AccessError::Duplicate {
+                machine: identity(machine),
+                message: message.to_owned(),
+            }),
+            None if machine.is_identified() => Ok(session.fenced(fence.clone())),
+            None => Err(AccessError::NotIdentified {
+                machine: identity(machine),
+            }),
         }
     }
 

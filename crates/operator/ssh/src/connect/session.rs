@@ -1,20 +1,22 @@
 //! A session: commands with stdin, exit status, bounded output and a deadline.
 
 pub(crate) mod attach;
+pub(crate) mod root;
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use nico_runtime::category::{Categorized, Category};
+use nico_runtime::leader::Fence;
 use russh::client::{Handle, Msg};
 use russh::keys::PublicKey;
 use russh::{Channel, ChannelMsg, Disconnect};
 use thiserror::Error;
+use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
 use crate::connect::{Observer, Verifier, seconds};
-use crate::quote::quote;
 
 /// The most that a command may write to stdout, and to stderr. More is an error, so that a
 /// host that writes without end cannot fill the operator's memory.
@@ -31,6 +33,9 @@ pub struct Session {
     handle: Handle<Verifier>,
     host_key: PublicKey,
     root: bool,
+    root_program: OnceCell<&'static str>,
+    /// Each command waits until this fence is open.
+    fence: Fence,
     proof: Proof,
     observer: Arc<Observer>,
     /// The session to the jump host, over which this one runs.
@@ -94,6 +99,12 @@ pub enum RunError {
         #[source]
         source: russh::Error,
     },
+    /// Neither `sudo` nor `doas` makes the user root without a password.
+    #[error("{} with sudo or doas: {reasons}", root::NOT_ROOT)]
+    NotRoot {
+        /// The error output of both programs.
+        reasons: String,
+    },
     /// A signal ended the command.
     #[error("the command `{command}` was killed by signal {signal}")]
     Signalled {
@@ -113,9 +124,10 @@ pub enum RunError {
 impl Categorized for RunError {
     fn category(&self) -> Category {
         match self {
-            Self::TimedOut { .. } | Self::ConnectionLost { .. } | Self::Signalled { .. } => {
-                Category::Transient
-            }
+            Self::TimedOut { .. }
+            | Self::ConnectionLost { .. }
+            | Self::Signalled { .. }
+            | Self::NotRoot { .. } => Category::Transient,
             Self::Refused { .. } | Self::TooMuchOutput { .. } => Category::InvalidInput,
         }
     }
@@ -133,10 +145,17 @@ impl Session {
             handle,
             host_key,
             root,
+            root_program: OnceCell::new(),
+            fence: Fence::open(),
             proof,
             observer,
             jump: None,
         }
+    }
+
+    /// Makes each command wait until `fence` is open.
+    pub(crate) fn fenced(self, fence: Fence) -> Self {
+        Self { fence, ..self }
     }
 
     /// The same, which runs over a session to a jump host and ends with that.
@@ -168,7 +187,7 @@ impl Session {
     }
 
     /// Runs a command in the user's login shell, feeds it `stdin`, and waits for its end.
-    /// Several may run at once in one session. Build commands with [`quote`].
+    /// Several may run at once in one session. Build commands with [`quote`](crate::quote()).
     ///
     /// # Errors
     /// [`RunError`]; a command that ends with a status other than 0 is `Ok`.
@@ -181,17 +200,18 @@ impl Session {
         self.run_with(command, stdin, deadline, None).await
     }
 
-    /// Like [`Session::run`], as root: through `sudo -n` when the user is another one.
+    /// Like [`Session::run`], as root: through `sudo` or `doas` when the user is another one.
     ///
     /// # Errors
-    /// As [`Session::run`]; without the right to use `sudo`, an [`Output`] with its status.
+    /// As [`Session::root_program`].
     pub async fn run_as_root(
         &self,
         command: &str,
         stdin: &[u8],
         deadline: Duration,
     ) -> Result<Output, RunError> {
-        self.run(&self.as_root(command), stdin, deadline).await
+        self.run(&self.as_root(command).await?, stdin, deadline)
+            .await
     }
 
     /// Like [`Session::run_as_root`]; `hear` gets the standard error as it comes, of any size, and the
@@ -206,15 +226,13 @@ impl Session {
         deadline: Duration,
         mut hear: impl FnMut(&[u8]) + Send,
     ) -> Result<Output, RunError> {
-        self.run_with(&self.as_root(command), stdin, deadline, Some(&mut hear))
-            .await
-    }
-
-    fn as_root(&self, command: &str) -> String {
-        match self.root {
-            true => command.to_owned(),
-            false => format!("sudo -n -- sh -c {}", quote(command)),
-        }
+        self.run_with(
+            &self.as_root(command).await?,
+            stdin,
+            deadline,
+            Some(&mut hear),
+        )
+        .await
     }
 
     async fn run_with(
@@ -224,6 +242,7 @@ impl Session {
         deadline: Duration,
         hear: Hear<'_>,
     ) -> Result<Output, RunError> {
+        self.fence.opened().await;
         let shown = shorten(command);
         match timeout(deadline, self.exchange(command, &shown, stdin, hear)).await {
             Ok(result) => result,

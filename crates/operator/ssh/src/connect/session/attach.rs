@@ -43,6 +43,7 @@ impl Session {
         mut stderr: impl io::Write,
     ) -> Result<u32, RunError> {
         let shown = shorten(command);
+        let command = self.as_root(command).await?;
         let start = async {
             let channel = self.handle.channel_open_session().await?;
             if let Some(Terminal { name, size }) = terminal {
@@ -50,7 +51,7 @@ impl Session {
                     .request_pty(true, name, size.0.into(), size.1.into(), 0, 0, &[])
                     .await?;
             }
-            channel.exec(true, self.as_root(command)).await?;
+            channel.exec(true, command).await?;
             Ok(channel.split())
         };
         let (mut incoming, outgoing) = start.await.map_err(|error| self.lost(&shown, error))?;
