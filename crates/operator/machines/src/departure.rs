@@ -137,9 +137,18 @@ async fn run(
         of_all(Distribution::data_directories)
     );
     let response = session.run_as_root(&command, script.as_bytes(), timeout);
-    let output = response
-        .await
-        .map_err(|source| DepartureError::Session { task, source })?;
+    checked(task, response.await)
+}
+
+/// Returns the output of a command that succeeded, or else the error for `task`.
+///
+/// # Errors
+/// [`DepartureError`].
+pub(crate) fn checked(
+    task: &'static str,
+    response: Result<Output, RunError>,
+) -> Result<Output, DepartureError> {
+    let output = response.map_err(|source| DepartureError::Session { task, source })?;
     if output.success() {
         return Ok(output);
     }

@@ -8,10 +8,9 @@
 
 use std::time::Duration;
 
-use nico_api::Machine;
 use nico_process::{Redactor, tail};
 use nico_runtime::category::{Categorized, Category};
-use nico_ssh::{Access, ConnectError, Deadlines, Output, RunError, Session, quote};
+use nico_ssh::{ConnectError, Output, RunError, Session, quote};
 
 use super::files::HostFile;
 
@@ -121,21 +120,6 @@ pub(super) async fn finalize(
 pub(super) async fn remove_stale(session: &Session) -> Result<(), DeliveryError> {
     let (task, redactor) = ("remove files of an earlier attempt", Redactor::default());
     run(session, task, &["tidy"], Vec::new(), &redactor).await
-}
-
-/// Removes all host files from a machine.
-///
-/// # Errors
-/// Returns [`DeliveryError`], in which case some files may remain.
-pub(super) async fn remove(access: &Access, machine: &Machine) -> Result<(), DeliveryError> {
-    let session = access.connect(machine, &Deadlines::default()).await;
-    let session = session.map_err(|source| DeliveryError::Connect {
-        task: "remove the files under /var/lib/nio/files",
-        source,
-    })?;
-    finalize(&session, &[], &Redactor::default()).await?;
-    session.close().await;
-    Ok(())
 }
 
 /// Appends a file's mode, owner and path to the script's input.

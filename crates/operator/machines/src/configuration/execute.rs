@@ -1,6 +1,7 @@
 //! Executes the actions of a plan in order, until one fails.
 
 mod departing;
+mod ownership;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::api::Api;
@@ -16,13 +17,14 @@ use nico_runtime::{finalizers, status};
 
 use super::apply::{ApplyError, apply};
 use super::controller::Reconciler;
-use super::delivery::{self, DeliveryError};
 use super::desired::{Blocker, Purpose};
 use super::host_errors;
 use super::plan::{Action, Apply};
 use super::progress::Progress;
 use crate::claim;
 use crate::departure;
+use departing::LeaveError;
+pub(super) use ownership::verify_owner;
 
 /// An error that aborts a plan.
 #[derive(Debug, thiserror::Error)]
@@ -38,12 +40,9 @@ pub(super) enum ExecuteError {
     /// The attempt failed or was interrupted.
     #[error(transparent)]
     Apply(#[from] ApplyError),
-    /// The host files could not be removed.
+    /// A step of a removal failed on the host.
     #[error(transparent)]
-    RemoveFiles(DeliveryError),
-    /// The machine cannot leave its cluster yet.
-    #[error(transparent)]
-    Leave(#[from] departing::LeaveError),
+    Leave(#[from] LeaveError),
 }
 
 impl Categorized for ExecuteError {
@@ -52,17 +51,64 @@ impl Categorized for ExecuteError {
             Self::Api { source, .. } | Self::Apply(ApplyError::Api(source)) => source.category(),
             Self::Apply(ApplyError::Failed(failure)) => failure.category,
             Self::Apply(ApplyError::Interrupted(_)) => Category::Conflict,
-            Self::RemoveFiles(error) => error.category(),
+            Self::Apply(ApplyError::AwaitingSpace) => Category::Waiting,
             Self::Leave(error) => error.category(),
         }
     }
 }
 
-/// Executes the actions in order and stops at the first failure.
+/// Executes the actions in order and stops at the first failure. If a removal finds that the host runs
+/// another configuration, it is completed without changing the host.
 ///
 /// # Errors
 /// [`ExecuteError`].
 pub(super) async fn execute(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    actions: Vec<Action>,
+) -> Result<(), ExecuteError> {
+    let machine = actions.iter().find_map(machine_to_clean_up).cloned();
+    match (
+        execute_all(reconciler, configuration, actions).await,
+        machine,
+    ) {
+        (Err(ExecuteError::Leave(LeaveError::Foreign(owner))), Some(machine)) => {
+            let left_behind = format!(
+                "NixosConfiguration {} was removed without changing the host, because the host runs \
+                 {owner}; delete Machine {} if the host has been renamed or moved",
+                configuration.name_any(),
+                machine.name_any()
+            );
+            departing::allow(reconciler, configuration, &machine).await;
+            let reason = MachineReason::RemovalForced;
+            release(
+                reconciler,
+                configuration,
+                &machine,
+                reason,
+                Some(left_behind),
+            )
+            .await?;
+            set_finalizer(&reconciler.context.client, configuration, false).await
+        }
+        (result, _) => result,
+    }
+}
+
+/// Returns the Machine of an action that removes the configuration from a host.
+fn machine_to_clean_up(action: &Action) -> Option<&Machine> {
+    match action {
+        Action::RemoveFiles { machine, .. }
+        | Action::StopKubernetes { machine, .. }
+        | Action::Leave { machine, .. } => Some(machine),
+        Action::Apply(attempt) if attempt.desired.request.purpose == Purpose::Remove => {
+            Some(&attempt.machine)
+        }
+        _ => None,
+    }
+}
+
+async fn execute_all(
     reconciler: &Reconciler,
     configuration: &NixosConfiguration,
     actions: Vec<Action>,
@@ -80,7 +126,7 @@ pub(super) async fn execute(
             }
             Action::Apply(attempt) => change_host(reconciler, configuration, &attempt).await?,
             Action::RemoveFiles { machine, progress } => {
-                remove_files(reconciler, configuration, &machine, *progress).await?;
+                departing::remove_files(reconciler, configuration, &machine, *progress).await?;
             }
             Action::StopKubernetes { machine, progress } => {
                 departing::stop(reconciler, configuration, &machine, *progress).await?;
@@ -195,6 +241,7 @@ async fn report(
         && let Some(ready) = condition::find(&status.conditions, READY)
         && ready.status != "True"
         && let Some(reason) = ConfigurationReason::parse(&ready.reason)
+        && reason != ConfigurationReason::Pending
     {
         let event = Event {
             kind: EventKind::Warning,
@@ -209,20 +256,6 @@ async fn report(
             .await;
     }
     Ok(())
-}
-
-/// Removes the configuration's host files, and reports a failure in the status.
-async fn remove_files(
-    reconciler: &Reconciler,
-    configuration: &NixosConfiguration,
-    machine: &Machine,
-    progress: Progress,
-) -> Result<(), ExecuteError> {
-    let Err(error) = delivery::remove(&reconciler.access, machine).await else {
-        return Ok(());
-    };
-    report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
-    Err(ExecuteError::RemoveFiles(error))
 }
 
 /// Reports in the status that the removal is blocked by the machine.
@@ -252,13 +285,21 @@ async fn change_host(
 ) -> Result<(), ExecuteError> {
     let namespace = configuration.namespace().unwrap_or_default();
     let machine = attempt.machine.name_any();
-    if attempt.failures > 0 {
-        reconciler.metrics.retried(&namespace);
+    let request = &attempt.desired.request;
+    if request.purpose == Purpose::Remove {
+        // The attempt reports other errors itself, and checks again before it activates.
+        match departing::connect(reconciler, configuration, &attempt.machine).await {
+            Ok(session) => session.close().await,
+            Err(error @ LeaveError::Foreign(_)) => return Err(error.into()),
+            Err(_) => {}
+        }
     }
     let result = apply(reconciler, configuration, attempt).await;
+    if attempt.failures > 0 && !matches!(result, Err(ApplyError::AwaitingSpace)) {
+        reconciler.metrics.retried(&namespace);
+    }
     let event = match &result {
         Ok(()) => {
-            let request = &attempt.desired.request;
             let commit = attempt.desired.commit.short();
             let (reason, note) = match request.purpose {
                 Purpose::Install if request.hold => (
@@ -295,7 +336,7 @@ async fn change_host(
                 note: failure.message.clone(),
             })
         }
-        Err(ApplyError::Interrupted(_) | ApplyError::Api(_)) => None,
+        Err(ApplyError::Interrupted(_) | ApplyError::Api(_) | ApplyError::AwaitingSpace) => None,
     };
     if let Some(event) = event {
         reconciler
@@ -304,7 +345,11 @@ async fn change_host(
             .publish(configuration, event)
             .await;
     }
-    Ok(result?)
+    result?;
+    if !request.hold {
+        ownership::record(reconciler, configuration, attempt).await;
+    }
+    Ok(())
 }
 
 /// Adds or removes the finalizer. The metadata is read again because earlier actions may have

@@ -92,6 +92,7 @@ done
 fact system.serial "$(content /sys/class/dmi/id/product_serial)"
 fact system.uuid "$(content /sys/class/dmi/id/product_uuid)"
 fact system.machineId "$(content /etc/machine-id)"
+fact system.bootId "$(content /proc/sys/kernel/random/boot_id)"
 fact system.vendor "$(content /sys/class/dmi/id/sys_vendor)"
 fact system.product "$(content /sys/class/dmi/id/product_name)"
 zone=$(resolved /etc/localtime)

@@ -3,6 +3,7 @@
 //! The output is untrusted: unknown lines are ignored, numbers are validated and strings are
 //! truncated. The parser fails only if the script's final `end` line is missing.
 
+pub(crate) mod identity;
 mod lists;
 #[cfg(test)]
 mod roots;
@@ -66,6 +67,7 @@ const FACTS: &[(&str, Kind)] = &[
     ("system.serial", Kind::Text),
     ("system.uuid", Kind::Text),
     ("system.machineId", Kind::Text),
+    ("system.bootId", Kind::Text),
     ("system.vendor", Kind::Text),
     ("system.product", Kind::Text),
     ("system.timezone", Kind::Text),

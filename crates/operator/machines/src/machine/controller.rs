@@ -1,5 +1,5 @@
 //! Sets up the Machine controller. A probe is triggered by a new or changed Machine, by a change to
-//! one of its Secrets, or by its schedule.
+//! one of its Secrets, by a change to another Machine with the same host, or by its schedule.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::watcher::{self, Event as WatchEvent, watcher};
 use kube::runtime::{WatchStreamExt, applier};
 use kube::{Api, Resource, ResourceExt};
+use nico_api::machine::retain_identifying;
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, labels};
 use nico_runtime::backoff::Backoff;
@@ -25,9 +26,13 @@ use nico_runtime::unreadable::Unreadable;
 use nico_ssh::{Access, KNOWN_HOSTS_SECRET};
 use thiserror::Error;
 
+use super::comparison::Comparison;
+use super::duplicates::Host;
 use super::execute::{ExecuteError, execute};
-use super::observe::{ProbeError, Prober, Slot};
+use super::host_index::HostIndex;
+use super::observe::{Prober, Slot};
 use super::plan::{self, Intervals};
+use super::probe_error::ProbeError;
 use super::probe_tasks::{ProbeTasks, State};
 use super::schedule::{self, Due, Schedule};
 use super::settings::Settings;
@@ -64,6 +69,8 @@ impl Categorized for Error {
 enum ReconcileError {
     #[error("cannot probe the machine")]
     Observe(#[from] ProbeError),
+    #[error("cannot compare the host with those of other Machines")]
+    Compare(#[source] kube::Error),
     #[error("cannot record the result of the probe")]
     Execute(#[from] ExecuteError),
     #[error("cannot report that the Machine is invalid")]
@@ -75,7 +82,7 @@ impl Categorized for ReconcileError {
         match self {
             Self::Observe(error) => error.category(),
             Self::Execute(error) => error.category(),
-            Self::Report(error) => error.category(),
+            Self::Compare(error) | Self::Report(error) => error.category(),
         }
     }
 }
@@ -86,6 +93,8 @@ struct Controller {
     prober: Prober,
     intervals: Intervals,
     schedule: Schedule,
+    store: Store<Guarded>,
+    hosts: HostIndex,
     probe_tasks: Arc<ProbeTasks<ReconcileError>>,
     metrics: Metrics,
     unreadable: Unreadable,
@@ -112,6 +121,8 @@ pub(crate) async fn run(
             scan: settings.hardware_scan_interval,
         },
         schedule: Schedule::default(),
+        store: store.clone(),
+        hosts: HostIndex::default(),
         probe_tasks: Arc::new(probe_tasks),
         unreadable: Unreadable::new(labels::MACHINE_CONTROLLER),
         context: context.clone(),
@@ -122,12 +133,11 @@ pub(crate) async fn run(
         .default_backoff()
         .modify(strip_large_fields)
         .reflect(writer)
-        .inspect_ok({
-            let (controller, store) = (Arc::clone(&controller), store.clone());
-            move |event| controller.forget_deleted(event, &store)
+        .map_ok({
+            let controller = Arc::clone(&controller);
+            move |event| stream::iter(controller.affected_by(&event)).map(Ok::<_, watcher::Error>)
         })
-        .touched_objects()
-        .map_ok(|machine| ReconcileRequest::from(ObjectRef::from_obj(&machine)));
+        .try_flatten();
     let secrets = secret_changes(&context, Arc::clone(&controller), store.clone());
     let others = stream::select(completions.map(ReconcileRequest::from), secrets);
     let triggers =
@@ -237,7 +247,17 @@ impl Controller {
         slot: Slot,
     ) -> Result<(), ReconcileError> {
         let options = plan::options(machine, changed, Timestamp::now(), self.intervals);
-        let observed = self.prober.observe(machine, options, slot).await?;
+        let mut observed = self.prober.observe(machine, options, slot).await?;
+        if let Ok(contact) = &mut observed.contact {
+            let comparison = Comparison {
+                client: &self.context.client,
+                store: &self.store,
+                index: &self.hosts,
+                prober: &self.prober,
+            };
+            let duplicate = Box::pin(comparison.duplicate(machine, contact)).await;
+            contact.duplicate = duplicate.map_err(ReconcileError::Compare)?;
+        }
         if let Err(failure) = &observed.contact {
             let namespace = machine.namespace().unwrap_or_default();
             let reconcile = &self.metrics.reconcile;
@@ -274,19 +294,41 @@ impl Controller {
         Ok(Action::await_change())
     }
 
+    /// Returns the Machine of a watch event, and the Machines that may become or stop being its
+    /// duplicates. The probes of the latter are made due immediately.
+    fn affected_by(&self, event: &WatchEvent<Guarded>) -> Vec<ReconcileRequest<Guarded>> {
+        let (guarded, others) = match event {
+            WatchEvent::Init | WatchEvent::InitDone => return Vec::new(),
+            WatchEvent::Apply(guarded) | WatchEvent::InitApply(guarded) => {
+                let host = guarded.0.as_ref().ok().map(Host::of);
+                (guarded, host.map(|host| self.hosts.update(host)))
+            }
+            WatchEvent::Delete(guarded) => {
+                self.forget(guarded);
+                (guarded, guarded.uid().map(|uid| self.hosts.remove(&uid)))
+            }
+        };
+        let others = others.into_iter().flatten().filter_map(|other| {
+            let reference = ObjectRef::new(&other.name).within(&other.namespace);
+            let cached = self.store.get(&reference)?;
+            self.schedule.expire(cached.0.as_ref().ok()?);
+            Some(reference)
+        });
+        let all = others.chain([ObjectRef::from_obj(guarded)]);
+        all.map(ReconcileRequest::from).collect()
+    }
+
     /// Drops the cached state of a deleted Machine. If it was the last Machine in its namespace,
     /// also drops the metrics of that namespace.
-    fn forget_deleted(&self, event: &WatchEvent<Guarded>, store: &Store<Guarded>) {
-        let WatchEvent::Delete(guarded) = event else {
-            return;
-        };
+    fn forget(&self, guarded: &Guarded) {
         self.unreadable.forget(&guarded.uid().unwrap_or_default());
         self.probe_tasks.forget(guarded);
         if let Ok(machine) = &guarded.0 {
             self.schedule.forget(machine);
         }
         let namespace = guarded.namespace();
-        if !store
+        if !self
+            .store
             .state()
             .iter()
             .any(|other| other.namespace() == namespace)
@@ -362,7 +404,7 @@ fn refers_to(machine: &Machine, namespace: &str, secret: &str) -> bool {
 }
 
 /// Strips large fields that the controller does not need, to keep the cache small. Of the facts,
-/// only the `nixos` entry is kept. The `nixos-facter` report is replaced by an empty object, which
+/// only those that identify the host and its system are kept. The `nixos-facter` report is replaced by an empty object, which
 /// shows that a report exists.
 fn strip_large_fields(guarded: &mut Guarded) {
     guarded.meta_mut().managed_fields = None;
@@ -375,7 +417,7 @@ fn strip_large_fields(guarded: &mut Guarded) {
         return;
     };
     if let Some(facts) = &mut status.hardware_facts {
-        *facts = facts.remove_entry("nixos").into_iter().collect();
+        retain_identifying(facts);
     }
     if let Some(report) = &mut status.nix_facter_result {
         *report = serde_json::Map::new();

@@ -5,22 +5,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kube::ResourceExt;
+use nico_api::Machine;
 use nico_api::reason::MachineReason;
-use nico_api::{Machine, labels};
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::causes::chain;
 use nico_ssh::{
-    Access, AccessError, ConnectError, Deadlines, HostKeys, Line, PublicKey, RunError, Session,
-    Target, dial, fingerprint,
+    Access, ConnectError, Deadlines, HostKeys, Line, PublicKey, Session, Target, connect, dial,
+    fingerprint,
 };
 use serde_json::{Map, Value};
-use thiserror::Error;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
+use super::duplicates::{Duplicate, Ids};
+use super::probe_error::{ProbeError, describe, reason};
 use super::settings::Settings;
 use crate::departure;
-use crate::facts;
+use crate::facts::{self, identity::Identity};
 use crate::metrics::machines::MachineMetrics;
 
 /// A probe that has not connected after this time releases its concurrency slot and keeps waiting
@@ -32,12 +32,10 @@ const SLOT_LIMIT_CONNECTING: Duration = Duration::from_millis(500);
 /// because the operator is busy.
 const SLOT_LIMIT_IN_SESSION: Duration = Duration::from_secs(10);
 
-/// Prints the store path of the running system on NixOS, and nothing elsewhere.
-const CURRENT_SYSTEM: &[u8] = b"[ ! -L /run/current-system ] || readlink -f /run/current-system\n";
-
 /// Runs a script from stdin, as root if possible, because only root can read serial numbers.
-const SCRIPT_AS_ROOT: &str =
-    "sh -c 'if sudo -n true 2>/dev/null; then exec sudo -n sh -s; else exec sh -s; fi'";
+const SCRIPT_AS_ROOT: &str = "sh -c 'for program in sudo doas; do \
+    if $program -n -- sh -c : </dev/null 2>/dev/null; then exec $program -n -- sh -s; fi; \
+    done; exec sh -s'";
 
 /// Prints the `nixos-facter` report if that tool is installed.
 const FACTER: &[u8] = b"PATH=\"$PATH:/run/current-system/sw/bin\"
@@ -64,6 +62,9 @@ pub(super) struct Contact {
     pub(super) jump_host_keys: Vec<PublicKey>,
     /// Fingerprints of the trusted host keys.
     pub(super) trusted: Vec<String>,
+    pub(super) identity: Identity,
+    /// Set by the comparison with the other Machines, which follows the session.
+    pub(super) duplicate: Option<Duplicate>,
     /// The facts, if they were gathered.
     pub(super) scan: Option<Scan>,
     /// What a former cluster left behind on the machine. `None` if the check was skipped or failed.
@@ -183,6 +184,22 @@ impl Prober {
         Ok(Observed { contact })
     }
 
+    /// Reads the current IDs of a Machine's host. Returns `None` if it is unreachable.
+    pub(super) async fn ids(&self, machine: &Machine) -> Option<Ids> {
+        let target = self.access.target(machine).await.ok()?;
+        let session = Box::pin(connect(&target, &self.deadlines)).await.ok()?;
+        let output = Identity::query(&session, self.deadlines.total).await.ok()?;
+        let host_keys = vec![fingerprint(session.host_key())];
+        session.close().await;
+        let identity = Identity::parse(&output.stdout);
+        Some(Ids {
+            boot_id: Some(identity.boot_id?),
+            machine_id: identity.machine_id,
+            system_uuid: None,
+            host_keys,
+        })
+    }
+
     async fn contact(
         &self,
         machine: &Machine,
@@ -246,7 +263,7 @@ impl Prober {
     ) -> Result<Contact, ProbeError> {
         let session = line.log_in(target).await?;
         let timeout = self.deadlines.total;
-        let current = session.run("sh -s", CURRENT_SYSTEM, timeout).await?;
+        let current = Identity::query(&session, timeout).await?;
         if !current.success() {
             let stderr = String::from_utf8_lossy(&current.stderr).trim().to_owned();
             return Err(ProbeError::Shell {
@@ -254,8 +271,8 @@ impl Prober {
                 stderr,
             });
         }
-        let current = String::from_utf8_lossy(&current.stdout);
-        let scan = if options.facts || system_changed(machine, current.trim()) {
+        let identity = Identity::parse(&current.stdout);
+        let scan = if options.facts || are_facts_outdated(machine, &identity) {
             Some(scan(&session, options.facter, timeout).await?)
         } else {
             None
@@ -276,20 +293,22 @@ impl Prober {
             host_key,
             jump_host_keys,
             trusted,
+            identity,
+            duplicate: None,
             scan,
             leftovers,
         })
     }
 }
 
-/// Returns whether the running system differs from the one recorded in the facts. Always false for
-/// a host that has never run NixOS.
-fn system_changed(machine: &Machine, current: &str) -> bool {
-    let known = machine
-        .fact("nixos.currentSystem")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    known != current
+/// Returns whether the host has rebooted, switched its system or renewed its machine ID since the
+/// facts were gathered.
+fn are_facts_outdated(machine: &Machine, identity: &Identity) -> bool {
+    let facts = machine.facts();
+    let differs = |now: &Option<String>, known| now.is_some() && now.as_deref() != known;
+    facts.nixos().current_system != identity.current_system.as_deref()
+        || differs(&identity.boot_id, facts.boot_id())
+        || differs(&identity.machine_id, facts.machine_id())
 }
 
 async fn scan(session: &Session, facter: bool, timeout: Duration) -> Result<Scan, ProbeError> {
@@ -329,109 +348,5 @@ async fn run_facter(session: &Session, timeout: Duration) -> Option<Map<String, 
             tracing::debug!(%error, "cannot run nixos-facter");
             None
         }
-    }
-}
-
-/// An error that aborts a probe.
-#[derive(Debug, Error)]
-pub enum ProbeError {
-    /// The SSH session could not be opened.
-    #[error(transparent)]
-    Connect(#[from] ConnectError),
-    /// A command did not complete.
-    #[error(transparent)]
-    Run(#[from] RunError),
-    /// The user's shell failed to run a trivial script.
-    #[error(
-        "the shell on the machine exited with code {status}: {stderr}; check that the SSH \
-         user's shell works"
-    )]
-    Shell {
-        /// The exit code.
-        status: u32,
-        /// The standard error output.
-        stderr: String,
-    },
-}
-
-impl Categorized for ProbeError {
-    fn category(&self) -> Category {
-        match self {
-            Self::Connect(error) => error.category(),
-            Self::Run(error) => error.category(),
-            Self::Shell { .. } => Category::InvalidInput,
-        }
-    }
-}
-
-/// Returns the condition reason for a failed probe, or `None` if the Kubernetes API caused the
-/// failure.
-fn reason(error: &ProbeError) -> Option<MachineReason> {
-    Some(match error {
-        ProbeError::Connect(error) => return connect_reason(error),
-        ProbeError::Run(RunError::ConnectionLost { .. }) => MachineReason::ConnectionFailed,
-        ProbeError::Run(RunError::TimedOut { .. }) => MachineReason::TimedOut,
-        ProbeError::Run(_) | ProbeError::Shell { .. } => MachineReason::CommandFailed,
-    })
-}
-
-fn connect_reason(error: &ConnectError) -> Option<MachineReason> {
-    Some(match error {
-        ConnectError::Access(error) => return access_reason(error),
-        // Use the cause's reason. The message already names the jump host.
-        ConnectError::JumpHost(error) => match error.cause() {
-            Some(cause) => return connect_reason(cause),
-            None => MachineReason::Unreachable,
-        },
-        ConnectError::DnsFailure { .. } => MachineReason::DnsFailure,
-        ConnectError::ConnectionRefused { .. } => MachineReason::ConnectionRefused,
-        ConnectError::Unreachable { .. } => MachineReason::Unreachable,
-        ConnectError::TimedOut { .. } => MachineReason::TimedOut,
-        ConnectError::ConnectionFailed { .. } => MachineReason::ConnectionFailed,
-        ConnectError::HostKeyChanged { .. } => MachineReason::HostKeyChanged,
-        ConnectError::MissingCredentials { .. } => MachineReason::MissingCredentials,
-        ConnectError::AuthenticationFailed { .. } => MachineReason::AuthenticationFailed,
-    })
-}
-
-fn access_reason(error: &AccessError) -> Option<MachineReason> {
-    match error {
-        AccessError::NoAddress { .. } | AccessError::InvalidHostKey { .. } => {
-            Some(MachineReason::InvalidSpec)
-        }
-        AccessError::NoCredentials { .. }
-        | AccessError::SecretNotFound { .. }
-        | AccessError::KeyNotFound { .. } => Some(MachineReason::MissingCredentials),
-        AccessError::CrossNamespace { .. } => Some(MachineReason::CrossNamespaceSecret),
-        AccessError::NotText { .. } | AccessError::InvalidKey { .. } => {
-            Some(MachineReason::InvalidCredentials)
-        }
-        AccessError::DamagedPin { .. } => Some(MachineReason::HostKeyChanged),
-        AccessError::PinnedOtherwise { .. } | AccessError::Api { .. } => None,
-    }
-}
-
-/// Returns the condition message for a failed probe, including how to fix a changed host key.
-fn describe(machine: &Machine, error: &ProbeError) -> String {
-    let mut message = chain(error);
-    if let ProbeError::Connect(ConnectError::HostKeyChanged { seen, .. }) = error {
-        message.push_str("; ");
-        message.push_str(&host_key_hint(machine, seen));
-    }
-    message
-}
-
-/// Explains how to accept a changed host key.
-fn host_key_hint(machine: &Machine, seen: &PublicKey) -> String {
-    if machine.spec.ssh_host_keys.is_empty() {
-        format!(
-            "if the machine was reinstalled, verify the fingerprint with `ssh-keygen -lf \
-             /etc/ssh/ssh_host_ed25519_key.pub` on its console, then set the annotation {}: \
-             \"{}\"",
-            labels::RESET_HOST_KEY,
-            fingerprint(seen)
-        )
-    } else {
-        "if the new key is correct, add it to spec.sshHostKeys".to_owned()
     }
 }

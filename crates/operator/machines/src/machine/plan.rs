@@ -6,18 +6,21 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
 use nico_api::condition::{self, ConditionStatus};
-use nico_api::machine::conditions::{HARDWARE_INSPECTED, NEEDS_CLEANUP, REACHABLE, READY};
+use nico_api::machine::conditions::{
+    DUPLICATE, HARDWARE_INSPECTED, NEEDS_CLEANUP, REACHABLE, READY,
+};
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, MachineStatus};
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::PublicKey;
 use serde_json::{Map, Value};
 
+use super::duplicates::Duplicate;
 use super::observe::{Failure, Observed, ProbeOptions, Scan};
 use crate::claim;
 
 /// The conditions that this controller writes; others belong to other controllers.
-const OWNED_CONDITIONS: [&str; 3] = [REACHABLE, HARDWARE_INSPECTED, READY];
+const OWNED_CONDITIONS: [&str; 4] = [REACHABLE, HARDWARE_INSPECTED, DUPLICATE, READY];
 
 /// The number of probe intervals after the last successful probe during which a machine stays
 /// discoverable despite failed probes (the grace period).
@@ -122,6 +125,7 @@ pub(super) fn plan(
                 actions.push(Action::ApplyFacts(facts.clone(), now));
             }
             draft.succeeded(contact.scan.as_ref());
+            draft.set_duplicate(contact.duplicate.as_ref());
             seen_time = Some(now);
         }
         Err(failure) => draft.failed(failure, seen, intervals),
@@ -132,13 +136,14 @@ pub(super) fn plan(
     let written = before.last_seen_time.as_ref().map(|time| time.0);
     let stale = written.is_none_or(|written| age(written, now) >= intervals.scan);
     if after != before || (observed.contact.is_ok() && stale) {
-        let event = transition(&before.conditions, &after.conditions);
+        let events = [REACHABLE, DUPLICATE]
+            .map(|kind| transition(kind, &before.conditions, &after.conditions));
         let after = MachineStatus {
             last_seen_time: seen_time.map(Time),
             ..after
         };
         actions.push(Action::ApplyStatus(Box::new(after)));
-        actions.extend(event.map(Action::Publish));
+        actions.extend(events.into_iter().flatten().map(Action::Publish));
     }
     let contact = observed.contact.as_ref().ok();
     let facter = contact.and_then(|contact| contact.scan.as_ref()?.facter.clone());
@@ -201,6 +206,18 @@ impl Draft<'_> {
         }
     }
 
+    fn set_duplicate(&mut self, duplicate: Option<&Duplicate>) {
+        match duplicate {
+            Some(duplicate) => self.set(
+                DUPLICATE,
+                ConditionStatus::True,
+                MachineReason::DuplicateHost,
+                &duplicate.message(),
+            ),
+            None => condition::remove(&mut self.status.conditions, DUPLICATE),
+        }
+    }
+
     fn failed(&mut self, failure: &Failure, seen: Option<Timestamp>, intervals: Intervals) {
         let grace = intervals.discovery * GRACE_INTERVALS;
         let in_grace_period = seen.is_some_and(|seen| age(seen, self.now) < grace);
@@ -237,6 +254,13 @@ impl Draft<'_> {
                 .map(|reachable| reachable.message.clone())
                 .unwrap_or_default();
             (ConditionStatus::False, MachineReason::NotReachable, message)
+        } else if let Some(duplicate) = condition::find(&self.status.conditions, DUPLICATE) {
+            let message = duplicate.message.clone();
+            (
+                ConditionStatus::False,
+                MachineReason::DuplicateHost,
+                message,
+            )
         } else if claim::has_leftovers(self.machine) {
             let cleanup = condition::find(elsewhere, NEEDS_CLEANUP);
             let message = cleanup.map(|it| it.message.clone()).unwrap_or_default();
@@ -316,15 +340,15 @@ fn is_transient(reason: MachineReason) -> bool {
     )
 }
 
-/// Returns an Event if the status or reason of the `Reachable` condition changed.
-fn transition(before: &[Condition], after: &[Condition]) -> Option<Event> {
-    let now = condition::find(after, REACHABLE)?;
-    let earlier = condition::find(before, REACHABLE);
+/// Returns an Event if the status or reason of a condition changed.
+fn transition(kind: &str, before: &[Condition], after: &[Condition]) -> Option<Event> {
+    let now = condition::find(after, kind)?;
+    let earlier = condition::find(before, kind);
     if earlier.is_some_and(|earlier| earlier.status == now.status && earlier.reason == now.reason) {
         return None;
     }
     let reason = MachineReason::parse(&now.reason)?;
-    let kind = if now.status == "True" {
+    let kind = if reason == MachineReason::Connected {
         EventKind::Normal
     } else {
         EventKind::Warning

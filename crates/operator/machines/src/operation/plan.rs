@@ -131,6 +131,10 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         let cause = format!("Machine {name} does not exist in this namespace");
         return report(unreachable(operation, &cause, now));
     };
+    if let Some(duplicate) = machine.duplicate() {
+        let message = format!("Cannot change Machine {}: {duplicate}", machine.name_any());
+        return report(finished(operation, OperationPhase::Failed, &message, now));
+    }
     if operation.phase() == OperationPhase::Running {
         return Plan::InspectHost(machine);
     }

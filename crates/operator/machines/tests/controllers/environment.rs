@@ -17,6 +17,7 @@ use nico_api::{Machine, MachineSpec, condition, crds};
 use nico_machines::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
+use nico_runtime::leader::Fence;
 use nico_ssh::test_server::{Behaviour, PrivateKey, TestServer, pem};
 use nico_testbed::ControlPlane;
 use prometheus_client::encoding::text::encode;
@@ -27,7 +28,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 const NAMESPACE: &str = "default";
-const OPERATOR_NAMESPACE: &str = "kube-system";
+pub(crate) const OPERATOR_NAMESPACE: &str = "kube-system";
 
 /// Timeout for every wait, long enough for a busy machine. Passing tests never reach it.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -90,6 +91,7 @@ impl Environment {
     pub(crate) fn start_operator(&mut self) {
         let shutdown = CancellationToken::new();
         let context = Context {
+            fence: Fence::open(),
             events: Events::new(self.client.clone(), "nico-operator"),
             client: self.client.clone(),
             shutdown: shutdown.clone(),

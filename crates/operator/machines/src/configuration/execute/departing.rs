@@ -1,18 +1,21 @@
-//! Actions for a machine that leaves its cluster: stop Kubernetes first, and check for leftovers
-//! last.
+//! The steps of a removal that change the host directly: stop Kubernetes first, then remove the host
+//! files, and check for leftovers last.
 
 use kube::ResourceExt;
 use nico_api::{Machine, NixosConfiguration};
+use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::events::{Event, EventKind};
-use nico_ssh::{ConnectError, Deadlines};
+use nico_ssh::{ConnectError, Deadlines, Session};
 
 use super::super::controller::Reconciler;
+use super::super::delivery::{self, DeliveryError};
 use super::super::progress::Progress;
+use super::ownership::other_owner;
 use super::{ExecuteError, report, report_blocked};
 use crate::departure::{self, DepartureError};
 
-/// An error that prevents a machine from leaving its cluster.
+/// An error that prevents the removal of a configuration from its host.
 #[derive(Debug, thiserror::Error)]
 pub(in super::super) enum LeaveError {
     /// The machine is unreachable.
@@ -21,6 +24,12 @@ pub(in super::super) enum LeaveError {
     /// A command failed on the machine.
     #[error(transparent)]
     Departure(#[from] DepartureError),
+    /// The host files could not be removed.
+    #[error(transparent)]
+    Files(#[from] DeliveryError),
+    /// The host runs the configuration that the text describes.
+    #[error("the host runs {0}")]
+    Foreign(String),
 }
 
 impl Categorized for LeaveError {
@@ -28,8 +37,63 @@ impl Categorized for LeaveError {
         match self {
             Self::Connect(error) => error.category(),
             Self::Departure(error) => error.category(),
+            Self::Files(error) => error.category(),
+            Self::Foreign(_) => Category::Conflict,
         }
     }
+}
+
+/// Opens a session to a host, provided that it does not run another configuration.
+pub(super) async fn connect(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    machine: &Machine,
+) -> Result<Session, LeaveError> {
+    let deadlines = Deadlines::default();
+    let session = reconciler.access.connect(machine, &deadlines).await?;
+    match other_owner(reconciler, configuration, machine, &session).await? {
+        Some(owner) => Err(LeaveError::Foreign(owner)),
+        None => Ok(session),
+    }
+}
+
+/// Reports in the status why the removal is blocked, if it is.
+async fn reported<T>(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    progress: &Progress,
+    result: Result<T, LeaveError>,
+) -> Result<T, ExecuteError> {
+    if let Err(error) = &result
+        && !matches!(error, LeaveError::Foreign(_))
+    {
+        let message = error.to_string();
+        report_blocked(reconciler, configuration, progress.clone(), &message).await?;
+    }
+    Ok(result?)
+}
+
+/// Removes the configuration's host files. Reports a failure in the status.
+pub(super) async fn remove_files(
+    reconciler: &Reconciler,
+    configuration: &NixosConfiguration,
+    machine: &Machine,
+    progress: Progress,
+) -> Result<(), ExecuteError> {
+    let removed = async {
+        let session = connect(reconciler, configuration, machine).await;
+        let session = session.map_err(|error| match error {
+            LeaveError::Connect(source) => LeaveError::Files(DeliveryError::Connect {
+                task: "remove the files under /var/lib/nio/files",
+                source,
+            }),
+            other => other,
+        })?;
+        delivery::finalize(&session, &[], &Redactor::default()).await?;
+        session.close().await;
+        Ok(())
+    };
+    reported(reconciler, configuration, &progress, removed.await).await
 }
 
 /// Stops Kubernetes on the machine and prevents it from starting. Reports a failure in the status.
@@ -40,18 +104,12 @@ pub(super) async fn stop(
     mut progress: Progress,
 ) -> Result<(), ExecuteError> {
     let stopped = async {
-        let session = reconciler
-            .access
-            .connect(machine, &Deadlines::default())
-            .await?;
+        let session = connect(reconciler, configuration, machine).await?;
         departure::stop_kubernetes(&session).await?;
         session.close().await;
         Ok::<(), LeaveError>(())
     };
-    if let Err(error) = stopped.await {
-        report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
-        return Err(error.into());
-    }
+    reported(reconciler, configuration, &progress, stopped.await).await?;
     if progress.status().kubernetes_stopped == Some(true) {
         return Ok(());
     }
@@ -83,25 +141,16 @@ pub(super) async fn leave(
     progress: Progress,
 ) -> Result<Vec<String>, ExecuteError> {
     let inspected = async {
-        let session = reconciler
-            .access
-            .connect(machine, &Deadlines::default())
-            .await?;
+        let session = connect(reconciler, configuration, machine).await?;
         departure::allow_kubernetes(&session).await?;
         let leftovers = departure::leftovers(&session).await?;
         session.close().await;
         Ok::<_, LeaveError>(leftovers)
     };
-    match inspected.await {
-        Ok(leftovers) => Ok(leftovers),
-        Err(error) => {
-            report_blocked(reconciler, configuration, progress, &error.to_string()).await?;
-            Err(error.into())
-        }
-    }
+    reported(reconciler, configuration, &progress, inspected.await).await
 }
 
-/// Allows Kubernetes to start again on a machine that is released by force. Errors are ignored,
+/// Allows Kubernetes to start again on a machine that is released without a reset. Errors are ignored,
 /// because the machine's next reboot also allows Kubernetes to start.
 pub(super) async fn allow(
     reconciler: &Reconciler,

@@ -49,6 +49,18 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
         };
         Plan::of(vec![release, Action::RemoveFinalizer])
     };
+    if let Some(duplicate) = machine.duplicate() {
+        let name = configuration.name_any();
+        let release = Action::Release {
+            machine: machine.clone(),
+            left_behind: touched.then(|| {
+                format!(
+                    "NixosConfiguration {name} was removed without changing the host: {duplicate}"
+                )
+            }),
+        };
+        return Plan::of(vec![release, Action::RemoveFinalizer]);
+    }
     if is_forced(configuration) {
         let name = configuration.name_any();
         return finish(touched.then(|| {

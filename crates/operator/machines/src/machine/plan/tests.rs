@@ -10,6 +10,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::*;
+use crate::facts::identity::Identity;
 use crate::machine::observe::Contact;
 
 const INTERVALS: Intervals = Intervals {
@@ -44,6 +45,8 @@ fn successful_probe(facts: Option<Result<&str, &str>>) -> Observed {
             host_key: key(1).public_key().clone(),
             jump_host_keys: vec![],
             trusted: vec!["SHA256:one".to_owned()],
+            identity: Identity::default(),
+            duplicate: None,
             scan,
             leftovers: None,
         }),
