@@ -1,0 +1,137 @@
+# Returns what a NixOS configuration declares about booting. An option that is missing or fails to evaluate counts as
+# unknown, so that this function never fails for a system that evaluates.
+config:
+let
+  inherit (builtins) any attrValues concatMap filter isString;
+  orElse =
+    fallback: value:
+    let
+      result = builtins.tryEval (builtins.deepSeq value value);
+    in
+    if result.success then result.value else fallback;
+  text = value: if value == null then "" else builtins.unsafeDiscardStringContext (toString value);
+  names =
+    value:
+    map text (if builtins.isAttrs value then filter (name: value.${name}) (builtins.attrNames value) else value);
+
+  boot = config.boot or { };
+  initrd = boot.initrd or { };
+  loader = boot.loader or { };
+  kernel = boot.kernelPackages.kernel or { };
+  usesSystemd = initrd.systemd.enable or false;
+  luks = initrd.luks.devices or { };
+  first = paths: builtins.head (filter isString paths ++ [ "/boot" ]);
+  limitOf =
+    it:
+    let
+      limit = it.configurationLimit or null;
+    in
+    if limit != null && limit > 0 then limit else null;
+
+  # Commands in the initrd can open or mount anything, so a word in them turns a refusal into a warning.
+  commands =
+    if usesSystemd then
+      concatMap (service: [
+        (service.script or "")
+        (service.preStart or "")
+        (service.serviceConfig.ExecStart or "")
+      ]) (attrValues (initrd.systemd.services or { }))
+      ++ map (mount: "mount ${mount.where or ""}") (initrd.systemd.mounts or [ ])
+    else
+      map (name: initrd.${name} or "") [
+        "preDeviceCommands"
+        "preLVMCommands"
+        "postDeviceCommands"
+        "postResumeCommands"
+        "postMountCommands"
+      ];
+  mentions =
+    words:
+    orElse true (
+      any (command: builtins.replaceStrings words (map (_: "") words) command != command) (map text commands)
+    );
+in
+builtins.mapAttrs (_: orElse null) {
+  hasInitrd = config ? fileSystems && (initrd.enable or true) && !(boot.isContainer or false);
+  fileSystems = map (name:
+    let
+      it = config.fileSystems.${name};
+    in
+    {
+      mountPoint = text (it.mountPoint or name);
+      device =
+        if isString (it.device or null) then
+          text it.device
+        else if isString (it.label or null) then
+          "LABEL=${text it.label}"
+        else
+          "";
+      fsType = orElse "auto" (text (it.fsType or "auto"));
+      options = map text (it.options or [ ]);
+      neededForBoot = it.neededForBoot or false;
+    }
+  ) (filter (name: config.fileSystems.${name}.enable or true) (builtins.attrNames (config.fileSystems or { })));
+  modules = names (initrd.availableKernelModules or [ ]) ++ names (initrd.kernelModules or [ ]);
+  luks = builtins.mapAttrs (_: it: text (it.device or null)) luks;
+  lvm = !usesSystemd || (initrd.services.lvm.enable or true);
+  raid = boot.swraid.enable or null;
+  hostId = config.networking.hostId or null;
+  forcesImport = boot.zfs.forceImportRoot or null;
+
+  opensDevices =
+    (initrd.luks.forceLuksSupportInInitrd or false)
+    || (initrd.systemd.root or null) == "gpt-auto"
+    || (luks == { } && (initrd.systemd.contents or { }) ? "/etc/crypttab")
+    || mentions [ "cryptsetup" "mdadm" "vgchange" "lvchange" "losetup" ];
+  createsDevices =
+    (initrd.systemd.repart.enable or false) || mentions [ "mkfs" "disko" "parted" "sgdisk" "sfdisk" ];
+  mountsStore = mentions [ "/sysroot/nix" "/mnt-root/nix" "targetRoot/nix" ];
+
+  kernelVersion = kernel.version or null;
+  hasStandardKernel =
+    (kernel.pname or "") == "linux"
+    && (kernel.structuredExtraConfig or null) == { }
+    && (boot.kernelPatches or [ ]) == [ ];
+  kernelParameters = if boot ? kernelParams then map text boot.kernelParams else null;
+
+  systemdBoot = loader.systemd-boot.enable or false;
+  grub =
+    if loader.grub.enable or false then
+      {
+        efi = loader.grub.efiSupport or false;
+        devices = concatMap (it: map text it.devices) (loader.grub.mirroredBoots or [ ]);
+        isMirrored = builtins.length (loader.grub.mirroredBoots or [ ]) > 1;
+      }
+    else
+      null;
+  esp = loader.efi.efiSysMountPoint or null;
+  kernels =
+    if loader.systemd-boot.enable or false then
+      {
+        loader = "SystemdBoot";
+        mountPoint = first [ (loader.systemd-boot.xbootldrMountPoint or null) (loader.efi.efiSysMountPoint or null) ];
+        limit = limitOf loader.systemd-boot;
+      }
+    else if loader.grub.enable or false then
+      {
+        loader = "Grub";
+        mountPoint = first (map (it: it.path) (loader.grub.mirroredBoots or [ ]));
+        limit = limitOf loader.grub;
+      }
+    else
+      null;
+
+  addresses =
+    concatMap (it: map (it: text it.address) ((it.ipv4.addresses or [ ]) ++ (it.ipv6.addresses or [ ]))) (
+      attrValues (config.networking.interfaces or { })
+    )
+    ++ concatMap (
+      it:
+      map text (
+        (it.address or [ ])
+        ++ [ (it.networkConfig.Address or "") ]
+        ++ map (it: it.Address or it.addressConfig.Address or "") (it.addresses or [ ])
+      )
+    ) (attrValues (config.systemd.network.networks or { }));
+  dbus = config.services.dbus.implementation or null;
+}
