@@ -1,144 +1,142 @@
-//! Generates a machine's files in `hosts/` from its hardware facts and the output of `survey.sh`. No I/O.
+//! Generates a machine's files in `hosts/` from the output of [`survey`].
+//!
+//! A value that cannot be derived, or where a wrong guess could destroy data, becomes a TO DO that fails the evaluation.
+
+mod from_scratch;
+mod hardware;
+mod installed;
+mod kernel;
+mod network;
+mod options;
+mod originals;
+#[cfg(test)]
+mod tests;
 
 use kube::ResourceExt;
 use nico_api::Machine;
-use nico_cluster_plan::plan::topology::quote;
-use nico_terminal::text::{printable, size};
+use nico_api::machine::OperatingSystem;
+use nico_boot::Facts;
+use nico_boot::settings::string;
+use nico_terminal::text::printable;
 use serde_json::Value;
+
+pub(super) use originals::keep_originals;
 
 /// The files of a machine.
 pub(super) struct Host {
     /// `hosts/<name>.nix`.
     pub(super) module: String,
-    /// `hosts/hardware/<name>.nix`, for a host that keeps its NixOS installation.
+    /// `hosts/hardware/<name>.nix`.
     pub(super) hardware: Option<String>,
-    /// Describes what will happen to the host, or what the user still has to configure.
+    /// Describes what will happen to the host, and on further lines what the user still has to configure.
     pub(super) note: String,
+    /// The path and text of the Nix files in the host's `/etc/nixos`, if there is a TO DO. They may contain secrets.
+    pub(super) originals: Vec<(String, String)>,
 }
 
-/// Generates the files of a machine. Where a wrong guess could destroy data, such as which disk to wipe, the generated
-/// NixOS module throws an evaluation error until the user fills in the value.
+/// Returns the script whose output [`describe`] reads.
+pub(super) fn survey() -> String {
+    format!("{}\n{}", include_str!("survey.sh"), nico_boot::SCRIPT)
+}
+
+/// Generates the files of a machine.
 pub(super) fn describe(machine: &Machine, survey: &str) -> Host {
-    let fact = |name| {
-        machine
-            .fact(name)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
+    let (name, facts) = (machine.name_any(), Facts::parse(survey));
+    let mut originals = originals::read(survey);
+    let mut draft = match machine.facts().operating_system() {
+        Some(OperatingSystem::Nixos) => installed::draft(&name, survey, &facts, &originals),
+        _ => from_scratch::draft(machine, survey, &facts),
     };
-    let (mut lines, hardware, note) = match (fact("os.id"), fact("os.variantId")) {
-        ("nixos", "installer") => from_scratch(machine, survey, ""),
-        ("nixos", _) => installed(&machine.name_any(), survey),
-        _ => from_scratch(
-            machine,
-            survey,
-            "; it runs another Linux distribution, so this requires installMode: Always",
-        ),
-    };
-    lines.push(format!(
-        "nixpkgs.hostPlatform = {};",
-        quote(&format!("{}-linux", fact("architecture")))
-    ));
-    let model = ["system.vendor", "system.product", "cpu.model"]
-        .map(fact)
-        .join(" ");
-    let arguments = if lines.iter().any(|line| line.contains("lib.")) {
-        "{ lib, ... }:\n"
+    let platform = format!(
+        "{}-linux",
+        machine.facts().architecture().unwrap_or_default()
+    );
+    draft.section(
+        "",
+        [format!("nixpkgs.hostPlatform = {};", string(&platform))],
+    );
+    let mut notes = vec![printable(&draft.note)];
+    if draft.to_do.is_empty() {
+        originals.clear();
     } else {
-        ""
-    };
-    let body: String = lines
-        .iter()
-        .map(|line| format!("  {}\n", printable(line)))
-        .collect();
-    Host {
-        module: format!(
-            "# {}: {}\n{arguments}{{\n{body}}}\n",
-            machine.name_any(),
-            printable(model.trim())
-        ),
-        hardware,
-        note: printable(&note),
-    }
-}
-
-/// The lines of a module, the hardware configuration, and a note.
-type Parts = (Vec<String>, Option<String>, String);
-
-fn installed(name: &str, survey: &str) -> Parts {
-    let hardware: String = rows(survey, "hardware")
-        .map(|line| format!("{line}\n"))
-        .collect();
-    if hardware.trim().is_empty() {
-        let missing = format!("copy its hardware-configuration.nix to hosts/{name}.nix");
-        return (
-            vec![format!("imports = throw {};", quote(&missing))],
-            None,
-            format!("TO DO: {missing}"),
+        let to_do = std::mem::take(&mut draft.to_do);
+        let entries = to_do.iter().map(|it| {
+            let message = string(&format!("TO DO in hosts/{name}.nix: {it}"));
+            format!("  {{ assertion = false; message = {message}; }}")
+        });
+        draft.section(
+            "The system does not evaluate until you have completed and removed each of these.",
+            [
+                vec!["assertions = [".to_owned()],
+                entries.collect(),
+                vec!["];".to_owned()],
+            ]
+            .concat(),
         );
-    }
-    let mut lines = vec![format!("imports = [ ./hardware/{name}.nix ];")];
-    lines.extend(rows(survey, "setting").map(|line| line.trim().to_owned()));
-    let mut note =
-        "keeps its disks; the flake will replace its users, services and network settings"
-            .to_owned();
-    if !lines
-        .iter()
-        .any(|line| line.starts_with("boot.loader.") && !line.starts_with("boot.loader.efi"))
-    {
-        match rows(survey, "loader").next() {
-            Some(_) => lines.push("boot.loader.systemd-boot.enable = true;".to_owned()),
-            None => note = format!("TO DO: configure its boot loader in hosts/{name}.nix"),
+        notes.extend(
+            to_do
+                .iter()
+                .map(|it| printable(&format!("  TO DO in hosts/{name}.nix: {it}"))),
+        );
+        if !originals.is_empty() {
+            let copy = format!("{}/{name}", originals::DIRECTORY);
+            notes.push(format!(
+                "  A copy of its /etc/nixos is in {copy}, where Git and Nix ignore it."
+            ));
         }
     }
-    (lines, Some(hardware), note)
+    let model = ["system.vendor", "system.product", "cpu.model"]
+        .map(|it| machine.fact(it).and_then(Value::as_str).unwrap_or_default())
+        .join(" ");
+    Host {
+        module: module(&format!("{name}: {}", model.trim()), &draft.lines),
+        hardware: draft.hardware,
+        note: notes.join("\n"),
+        originals,
+    }
 }
 
-fn from_scratch(machine: &Machine, survey: &str, condition: &str) -> Parts {
-    const OPTION: &str = "disko.devices.disk.main.device";
-    let known = machine.fact("storage.disks").and_then(Value::as_array);
-    let disks: Vec<(&str, String)> = rows(survey, "disk")
-        .filter_map(|row| {
-            let (name, device) = row.split_once(' ')?;
-            let disk = known?.iter().find(|disk| disk["name"] == name)?;
-            let bytes = disk["sizeBytes"].as_u64().filter(|bytes| *bytes > 0)?;
-            Some((
-                device,
-                format!(
-                    "{}, {}",
-                    disk["model"].as_str().unwrap_or(name),
-                    size(bytes)
-                ),
-            ))
-        })
-        .collect();
-    let mut lines = vec!["imports = [ ../modules/from-scratch.nix ];".to_owned()];
-    let note = if let [(device, description)] = &disks[..] {
-        lines.push(format!("# This disk is WIPED: {description}"));
-        lines.push(format!("{OPTION} = {};", quote(device)));
-        format!("will be installed from scratch, which WIPES {device} ({description}){condition}")
-    } else {
-        let missing = format!(
-            "choose the disk to wipe in hosts/{}.nix",
-            machine.name_any()
-        );
-        lines.extend(
-            disks
-                .iter()
-                .map(|(device, description)| format!("# {}: {description}", quote(device))),
-        );
-        lines.push(format!("{OPTION} = throw {};", quote(&missing)));
-        format!("TO DO: {missing}{condition}")
-    };
-    if machine
-        .fact("architecture")
-        .is_some_and(|it| it != "x86_64")
-    {
-        lines.push(
-            r#"boot.loader.grub.devices = lib.mkForce [ "nodev" ]; # Only a PC has a BIOS."#
-                .to_owned(),
-        );
+/// A host file that is being written.
+#[derive(Default)]
+struct Draft {
+    lines: Vec<String>,
+    hardware: Option<String>,
+    note: String,
+    to_do: Vec<String>,
+}
+
+impl Draft {
+    /// Adds a paragraph of settings below a comment, unless it is empty.
+    fn section(&mut self, comment: &str, lines: impl IntoIterator<Item = String>) {
+        let mut lines = lines.into_iter().peekable();
+        if lines.peek().is_some() {
+            self.lines
+                .extend((!self.lines.is_empty()).then(String::new));
+            self.lines
+                .extend((!comment.is_empty()).then(|| format!("# {comment}")));
+            self.lines.extend(lines);
+        }
     }
-    (lines, None, note)
+}
+
+/// Formats a NixOS module with the arguments that its lines use.
+fn module(heading: &str, lines: &[String]) -> String {
+    let used = [" lib.", "(modulesPath ", " pkgs."]
+        .into_iter()
+        .filter(|it| lines.iter().any(|line| line.contains(it)));
+    let arguments: String = used
+        .map(|it| format!("{}, ", it.trim_matches(['(', '.', ' '])))
+        .collect();
+    let mut text = format!("# {}\n", printable(heading));
+    if !arguments.is_empty() {
+        text += &format!("{{ {arguments}... }}:\n");
+    }
+    text += "{\n";
+    for line in lines {
+        text += format!("  {}", printable(line)).trim_end();
+        text.push('\n');
+    }
+    text + "}\n"
 }
 
 fn rows<'a>(survey: &'a str, word: &'a str) -> impl Iterator<Item = &'a str> {
@@ -147,62 +145,13 @@ fn rows<'a>(survey: &'a str, word: &'a str) -> impl Iterator<Item = &'a str> {
         .filter_map(move |line| line.strip_prefix(word)?.strip_prefix(' '))
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    fn host(variant: &str, survey: &str) -> Host {
-        let disk =
-            |name| json!({"name": name, "sizeBytes": 512_000_000_000_u64, "model": "SSD\n}"});
-        let machine = json!({"metadata": {"name": "a"}, "spec": {}, "status": {"hardwareFacts": {
-            "os": {"id": "nixos", "variantId": variant}, "architecture": "x86_64",
-            "storage": {"disks": [disk("sda"), disk("sdb")]},
-        }}});
-        describe(&serde_json::from_value(machine).unwrap(), survey)
-    }
-
-    #[test]
-    fn a_disk_is_chosen_only_if_it_is_the_only_one() {
-        let one = host(
-            "installer",
-            "disk loop0 /dev/loop0\ndisk sdb /dev/disk/by-id/${x}",
-        );
-        assert!(
-            one.module.contains(r#"device = "/dev/disk/by-id/\${x}";"#),
-            "{}",
-            one.module
-        );
-        assert_eq!(one.module.matches("\n}").count(), 1);
-        assert!(one.note.contains("WIPES"));
-        for survey in ["", "disk sda /dev/sda\ndisk sdb /dev/sdb"] {
-            assert!(host("installer", survey).module.contains("device = throw"));
+/// Removes repeated items, keeping the first of each.
+fn unique<T: PartialEq>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut kept = Vec::new();
+    for item in items {
+        if !kept.contains(&item) {
+            kept.push(item);
         }
     }
-
-    #[test]
-    fn an_installed_machine_keeps_its_disks_and_its_boot_loader() {
-        for (survey, expected, is_complete) in [
-            (
-                "hardware { }\nsetting  boot.loader.grub.device = \"/dev/sda\";",
-                "grub.device",
-                true,
-            ),
-            (
-                "hardware { }\nloader systemd-boot",
-                "systemd-boot.enable",
-                true,
-            ),
-            ("hardware { }", "./hardware/a.nix", false),
-            ("disk sda /dev/sda", "imports = throw", false),
-        ] {
-            let Host { module, note, .. } = host("", survey);
-            assert!(
-                module.contains(expected) && !module.contains("disko"),
-                "{module}"
-            );
-            assert_eq!(!note.contains("TO DO"), is_complete, "{note}");
-        }
-    }
+    kept
 }

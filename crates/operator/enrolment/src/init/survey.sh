@@ -17,9 +17,14 @@ for disk in /sys/block/*; do
   echo "disk $name $device"
 done
 
-{ cat /etc/nixos/hardware-configuration.nix || nixos-generate-config --show-hardware-config; } 2>/dev/null |
-  sed 's/^/hardware /'
-echo
-grep -sE '^\s*(boot\.loader\.|boot\.initrd\.luks\.|system\.stateVersion)[^#]*;\s*(#.*)?$' /etc/nixos/configuration.nix |
-  sed 's/^/setting /'
-[ ! -e /boot/loader/loader.conf ] || echo "loader systemd-boot"
+scan=$(nixos-generate-config --show-hardware-config --no-filesystems </dev/null 2>/dev/null) &&
+  printf '%s\n' "$scan" | sed 's/^/scan /'
+grep -qsw hypervisor /proc/cpuinfo || sed -n '/^vendor_id/ { s/.*: /processor /p; q; }' /proc/cpuinfo
+
+# The host's own configuration. It stays in memory unless the user has to take something from it.
+find -L /etc/nixos -type f -name '*.nix' -size -256 ! -path '*/.*' ! -path '*/result/*' 2>/dev/null | sort | head -n 200 |
+  while IFS= read -r file; do
+    printf 'file %s\n' "${file#/etc/nixos/}"
+    sed 's/^/text /' "$file"
+    echo
+  done
