@@ -58,6 +58,18 @@ pub(crate) struct Arguments {
         default_value = "operator"
     )]
     build_on: BuildOn,
+    /// Maximum number of machines to install concurrently.
+    #[arg(long, env = "NIO_INSTALL_CONCURRENCY", value_name = "NUMBER", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..))]
+    install_concurrency: u16,
+    /// Which unused paths to delete from the Nix store: those that the operator added, all (for a store that nothing
+    /// else uses), or none. Deployed and staged systems are always kept.
+    #[arg(
+        long,
+        env = "NIO_COLLECT_GARBAGE",
+        value_name = "PATHS",
+        default_value = "own"
+    )]
+    collect_garbage: CollectGarbage,
     /// Maximum number of machines to probe concurrently.
     #[arg(long, env = "NIO_PROBE_CONCURRENCY", value_name = "NUMBER", default_value_t = 64, value_parser = clap::value_parser!(u16).range(1..))]
     probe_concurrency: u16,
@@ -92,6 +104,8 @@ impl Arguments {
                 keep_unused_mirrors: self.keep_unused_mirrors,
                 evaluation_memory: self.eval_memory,
                 build_on: self.build_on.into(),
+                installations: usize::from(self.install_concurrency),
+                garbage_collection: self.collect_garbage.into(),
                 ..Default::default()
             },
             allow_cross_namespace_secrets: self.allow_cross_namespace_secrets,
@@ -128,6 +142,23 @@ impl From<BuildOn> for nico_machines::configuration::BuildOn {
         match place {
             BuildOn::Operator => Self::Operator,
             BuildOn::Target => Self::Target,
+        }
+    }
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum CollectGarbage {
+    Own,
+    All,
+    None,
+}
+
+impl From<CollectGarbage> for nico_machines::configuration::GarbageCollection {
+    fn from(paths: CollectGarbage) -> Self {
+        match paths {
+            CollectGarbage::Own => Self::Own,
+            CollectGarbage::All => Self::All,
+            CollectGarbage::None => Self::Disabled,
         }
     }
 }

@@ -44,7 +44,7 @@ async fn collect_architectures(client: &Client, found: &mut BTreeSet<String>) {
     while let Ok(page) = machines.list(&next).await {
         found.extend(
             page.iter()
-                .filter_map(|it| Some(it.fact("architecture")?.as_str()?.to_owned())),
+                .filter_map(|it| it.facts().architecture().map(str::to_owned)),
         );
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => next = next.continue_token(&token),

@@ -63,7 +63,7 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
     let locks = HostLocks::default();
     let operations = operation::run(
         context.clone(),
-        access.clone(),
+        access.for_changes(&context.fence),
         locks.clone(),
         metrics.reconcile.clone(),
     );
@@ -77,7 +77,7 @@ pub async fn run(context: Context, settings: Settings, metrics: Metrics) -> Resu
     };
     let configurations = configuration::run(
         context.clone(),
-        access.clone(),
+        access.for_changes(&context.fence),
         locks,
         settings.configurations,
         metrics.configurations.clone(),

@@ -1,6 +1,8 @@
 //! Sets up the NixosConfiguration controller. A reconcile is triggered by a change to a
 //! configuration, Machine or Secret, by the reconcile interval, or by a retry.
 
+mod cleanup;
+
 use std::collections::HashMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -43,8 +45,8 @@ use crate::nix::Nix;
 /// The value of the `kind` label in metrics.
 const KIND: &str = "NixosConfiguration";
 
-/// Maximum interval between cleanups of unused Git mirrors.
-const MAX_CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
+/// Maximum interval between checks of a full disk.
+const SPACE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Delay before reconciling again after a write conflict.
 const CONFLICT_BACKOFF: Backoff = Backoff {
@@ -172,7 +174,7 @@ pub(crate) async fn run(
         store: store.clone(),
         context: context.clone(),
     });
-    let _cleaning = AbortOnDropHandle::new(tokio::spawn(clean_mirrors(Arc::clone(&reconciler))));
+    let _cleanup = AbortOnDropHandle::new(tokio::spawn(cleanup::run(Arc::clone(&reconciler))));
     let changes = MachineChanges::default();
     let by_machine = store.clone();
     let by_secret = store.clone();
@@ -209,25 +211,6 @@ pub(crate) async fn run(
 fn storage(path: &Path) -> impl FnOnce(std::io::Error) -> Error {
     let path = path.display().to_string();
     |source| Error::Storage { path, source }
-}
-
-/// Periodically removes unused Git mirrors and compacts the others.
-async fn clean_mirrors(reconciler: Arc<Reconciler>) {
-    let kept = reconciler.settings.keep_unused_mirrors;
-    let mut ticks =
-        tokio::time::interval((kept / 8).clamp(Duration::from_millis(100), MAX_CLEANUP_INTERVAL));
-    loop {
-        ticks.tick().await;
-        let mirrors = Arc::clone(&reconciler);
-        let removed =
-            tokio::task::spawn_blocking(move || mirrors.observer.mirrors.remove_unused()).await;
-        if let Ok(Err(error)) = removed {
-            tracing::warn!(%error, "cannot remove an unused Git mirror");
-        }
-        if let Err(error) = reconciler.observer.mirrors.compact().await {
-            tracing::warn!(%error, "cannot compact a Git mirror");
-        }
-    }
 }
 
 async fn reconcile(
@@ -275,6 +258,9 @@ async fn reconcile(
             Ok(Action::requeue(Duration::ZERO))
         }
         Err(ExecuteError::Apply(ApplyError::Interrupted(_))) => Ok(Action::requeue(Duration::ZERO)),
+        Err(ExecuteError::Apply(ApplyError::AwaitingSpace)) => {
+            Ok(Action::requeue(policy.interval.min(SPACE_INTERVAL)))
+        }
         Err(error) => Err(error.into()),
     }
 }
@@ -382,21 +368,27 @@ struct MachineView {
     is_discoverable: bool,
     holder: Option<String>,
     has_report: bool,
+    is_probed: bool,
+    duplicate: Option<String>,
     /// The current and booted systems, which are needed to detect drift.
-    nixos: Option<serde_json::Value>,
+    systems: [Option<String>; 2],
+    nixos_generation: Option<i64>,
 }
 
 impl MachineChanges {
     /// Returns whether a field that is relevant to configurations has changed.
     fn update(&self, machine: &Machine) -> bool {
-        let status = machine.status.as_ref();
+        let (status, nixos) = (machine.status.as_ref(), machine.facts().nixos());
         let view = MachineView {
             generation: machine.metadata.generation,
             is_deleted: machine.metadata.deletion_timestamp.is_some(),
             is_discoverable: machine.is_discoverable(),
             holder: status.and_then(|status| status.applied_configuration.clone()),
             has_report: status.is_some_and(|status| status.nix_facter_result.is_some()),
-            nixos: machine.fact("nixos").cloned(),
+            is_probed: status.is_some_and(|status| status.observed_generation.is_some()),
+            duplicate: machine.duplicate().map(str::to_owned),
+            systems: [nixos.current_system, nixos.booted_system].map(|it| it.map(str::to_owned)),
+            nixos_generation: nixos.generation,
         };
         let uid = machine.uid().unwrap_or_default();
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);

@@ -34,6 +34,10 @@ pub struct Settings {
     pub builds: usize,
     /// Maximum number of concurrent closure copies.
     pub copies: usize,
+    /// Maximum number of concurrent full installations (`NIO_INSTALL_CONCURRENCY`).
+    pub installations: usize,
+    /// The paths that are deleted from the operator's Nix store (`NIO_COLLECT_GARBAGE`).
+    pub garbage_collection: nix::GarbageCollection,
     /// The binary that performs full installations. A bare name is looked up in `PATH`.
     pub installer: PathBuf,
     /// Whether hosts download store paths from their own substituters when possible.
@@ -65,6 +69,8 @@ impl Default for Settings {
             build_on: BuildOn::default(),
             builds: 2,
             copies: 8,
+            installations: 4,
+            garbage_collection: nix::GarbageCollection::default(),
             installer: PathBuf::from("nixos-anywhere"),
             substitute_on_destination: true,
         }
@@ -90,9 +96,12 @@ impl Settings {
     pub(super) fn nix(&self) -> nix::Settings {
         nix::Settings {
             home: self.home(),
+            work: self.base_path.clone(),
             evaluations: self.evaluations,
             builds: self.builds,
             copies: self.copies,
+            installations: self.installations,
+            garbage_collection: self.garbage_collection,
             evaluate_memory: self.evaluation_memory,
             evaluate_timeout: MAX_EVALUATION_TIMEOUT.min(self.apply_timeout),
             build_timeout: self.apply_timeout,

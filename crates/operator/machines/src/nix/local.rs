@@ -1,19 +1,21 @@
 //! Runs Nix on the operator's machine: sets up its commands and builds derivations.
 
+use std::ffi::OsString;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use nico_api::names::StorePath;
+use nico_evaluation::{Environment, Evaluator, Limits, Writing};
 use nico_process::{ProgramError, Redactor};
 use tokio::process::Command;
 use tokio::sync::{Semaphore, watch};
 
 use super::build_log::BuildLog;
 use super::error::NixError;
-use super::evaluate::Evaluations;
 use super::kubernetes;
+use super::store::{GarbageCollection, Store};
 use crate::metrics::configurations::{BuildType, ConfigurationMetrics};
 
 /// Publishes the progress message of a long-running step.
@@ -24,12 +26,18 @@ pub type ProgressSender = watch::Sender<Option<String>>;
 pub struct Settings {
     /// Home directory of the Nix commands, which contains their caches.
     pub home: PathBuf,
+    /// The operator's work directory, which contains cached evaluations and garbage collector roots.
+    pub work: PathBuf,
     /// Maximum number of concurrent evaluations.
     pub evaluations: usize,
     /// Maximum number of concurrent builds. Each uses the number of cores set in `nix.conf`.
     pub builds: usize,
     /// Maximum number of concurrent closure copies.
     pub copies: usize,
+    /// Maximum number of concurrent full installations.
+    pub installations: usize,
+    /// The paths that are deleted from the store.
+    pub garbage_collection: GarbageCollection,
     /// Memory limit of one evaluation, in bytes.
     pub evaluate_memory: u64,
     /// Timeout for an evaluation, excluding its time in the queue.
@@ -52,8 +60,9 @@ pub struct Nix {
     pub(super) settings: Arc<Settings>,
     pub(super) metrics: ConfigurationMetrics,
     pub(super) copies: Arc<Semaphore>,
-    pub(super) evaluations: Arc<Evaluations>,
-    pub(super) evaluating: Arc<Semaphore>,
+    pub(super) installations: Arc<Semaphore>,
+    pub(super) evaluator: Arc<Evaluator>,
+    pub(super) store: Arc<Store>,
     builds: Arc<Semaphore>,
 }
 
@@ -61,10 +70,21 @@ impl Nix {
     /// Creates a runner with the given settings.
     pub fn new(settings: Settings, metrics: ConfigurationMetrics) -> Self {
         let permits = |number: usize| Arc::new(Semaphore::new(number.max(1)));
+        let store = Arc::new(Store::new(&settings, metrics.clone()));
+        let evaluator = Evaluator::new(nico_evaluation::Settings {
+            cores: settings.evaluations,
+            limits: Some(Limits {
+                memory: settings.evaluate_memory,
+                timeout: settings.evaluate_timeout,
+            }),
+            cache: Some(settings.work.join("evaluations")),
+            environment: Arc::clone(&store) as _,
+        });
         Self {
             copies: permits(settings.copies),
-            evaluations: Arc::default(),
-            evaluating: permits(settings.evaluations),
+            installations: permits(settings.installations),
+            evaluator: Arc::new(evaluator),
+            store,
             builds: permits(settings.builds),
             settings: Arc::new(settings),
             metrics,
@@ -88,6 +108,7 @@ impl Nix {
     ) -> Result<StorePath, NixError> {
         let _permit = acquire(&self.builds).await;
         let started = Instant::now();
+        let _writing = Writing::begin(&*self.store, vec![derivation.to_string()]);
         let mut command = self.command("nix-store");
         command
             .args(["--realise", derivation.as_str(), "--indirect", "--add-root"])
@@ -108,7 +129,7 @@ impl Nix {
             if let ProgramError::Failed { tail, .. } = &mut source {
                 *tail = log.error();
             }
-            self.evaluations.forget(derivation);
+            self.evaluator.forget(derivation.as_str());
             NixError::Build {
                 derivation: derivation.to_string(),
                 source,
@@ -120,7 +141,24 @@ impl Nix {
                 path: root.display().to_string(),
                 source,
             })?;
-        store_path("build", built.to_string_lossy().as_bytes())
+        let built = store_path("build", built.to_string_lossy().as_bytes())?;
+        self.store.built(&built);
+        Ok(built)
+    }
+
+    /// Builds a disko script like [`build`](Self::build).
+    ///
+    /// # Errors
+    /// [`NixError::DiskLayout`].
+    pub async fn build_disk_layout(
+        &self,
+        derivation: &StorePath,
+        root: &Path,
+        redactor: &Redactor,
+        progress_sender: &ProgressSender,
+    ) -> Result<StorePath, NixError> {
+        let built = self.build(derivation, root, redactor, progress_sender);
+        (built.await).map_err(|error| NixError::DiskLayout(Box::new(error)))
     }
 
     /// Returns the Kubernetes version in a system's closure. Returns `None` if the system has no
@@ -145,20 +183,32 @@ impl Nix {
     }
 
     pub(super) fn command(&self, name: &str) -> Command {
-        let mut command = nico_process::command(name, &self.settings.home);
-        pass_environment(&mut command);
-        command
+        self.store.command(name)
     }
 }
 
 /// Passes on the variables that configure Nix (store, daemon, substituters) and the CA bundle for
-/// the `git` that Nix runs.
+/// the `git` that Nix runs. The user's `nix.conf` applies too, with a lower precedence than the one
+/// in the command's home directory.
 pub(super) fn pass_environment(command: &mut Command) {
+    let variable = |name| std::env::var_os(name).filter(|it| !it.is_empty());
+    let directories = configuration_directories(variable, std::env::home_dir());
+    command.env("XDG_CONFIG_DIRS", directories);
     for (name, value) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("NIX_") || name == "GIT_SSL_CAINFO" {
             command.env(name, value);
         }
     }
+}
+
+/// Returns the directories in which the user's own Nix looks for `nix/nix.conf`.
+fn configuration_directories(
+    variable: impl Fn(&'static str) -> Option<OsString>,
+    home: Option<PathBuf>,
+) -> OsString {
+    let own = variable("XDG_CONFIG_HOME").or_else(|| Some(home?.join(".config").into()));
+    let shared = variable("XDG_CONFIG_DIRS").unwrap_or_else(|| "/etc/xdg".into());
+    Vec::from_iter(own.into_iter().chain([shared])).join(":".as_ref())
 }
 
 /// Waits for a permit. The semaphores are never closed, so the result is always `Some`.
@@ -184,6 +234,22 @@ pub(super) fn unexpected(task: &'static str, stdout: &[u8], expected: &'static s
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_users_configuration_is_searched_where_nix_searches_it() {
+        let home = || Some(PathBuf::from("/home/a"));
+        let unset = |_| None;
+        assert_eq!(
+            configuration_directories(unset, home()),
+            "/home/a/.config:/etc/xdg"
+        );
+        assert_eq!(configuration_directories(unset, None), "/etc/xdg");
+        let set = |name: &str| Some(format!("/{name}").into());
+        assert_eq!(
+            configuration_directories(set, home()),
+            "/XDG_CONFIG_HOME:/XDG_CONFIG_DIRS"
+        );
+    }
 
     #[test]
     fn only_a_store_path_is_accepted_as_output() {

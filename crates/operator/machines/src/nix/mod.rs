@@ -4,6 +4,7 @@
 //! does not depend on Kubernetes objects.
 //!
 //! - [`Nix`]: evaluates, builds, copies and installs from the operator's machine
+//! - `store`: collects the garbage in the operator's store, and recognizes a full disk
 //! - [`host`]: inspects a host and activates a system on it
 
 pub mod anywhere;
@@ -19,6 +20,7 @@ mod local;
 mod remote;
 mod setup;
 mod sources;
+mod store;
 mod transfer;
 mod version;
 
@@ -27,7 +29,9 @@ pub(crate) mod tests;
 
 pub use destination::Destination;
 pub use error::NixError;
+pub use evaluate::Evaluated;
 pub use local::{Nix, ProgressSender, Settings};
 pub use setup::check_tools;
 pub use sources::{Provenance, Tree, set_time};
+pub use store::{GarbageCollection, InUse};
 pub use version::check_version;

@@ -11,6 +11,13 @@ use super::version;
 /// Timeout for each check command.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The arguments with which every version of Nix prints its settings.
+pub(super) const SHOW_CONFIG: [&str; 3] = [
+    "--extra-experimental-features",
+    "nix-command",
+    "show-config",
+];
+
 const BUILD_USERS: &str = "create them (on Debian: apt install nix-setup-systemd), or add `build-users-group =` to \
  /etc/nix/nix.conf";
 
@@ -44,12 +51,9 @@ pub async fn check_tools(home: &Path, architectures: &BTreeSet<String>) -> Vec<S
     };
     if let Ok(version) = run_tool(home, "nix", &["--version"]).await {
         tools.version = version;
-        let config = [
-            "--extra-experimental-features",
-            "nix-command",
-            "show-config",
-        ];
-        tools.config = run_tool(home, "nix", &config).await.unwrap_or_default();
+        tools.config = run_tool(home, "nix", &SHOW_CONFIG)
+            .await
+            .unwrap_or_default();
         let group = tools.setting("build-users-group");
         if tools.is_root && !group.is_empty() && !is_missing(&"getent") {
             let entry = run_tool(home, "getent", &["group", group]).await;
@@ -84,13 +88,17 @@ async fn run_tool(home: &Path, name: &str, arguments: &[&str]) -> Result<String,
     }
 }
 
+/// Returns the value of a setting in the output of `nix show-config`.
+pub(super) fn setting<'a>(config: &'a str, name: &str) -> &'a str {
+    let value = config
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(" ="));
+    value.unwrap_or_default().trim()
+}
+
 impl Tools {
     fn setting(&self, name: &str) -> &str {
-        let value = self
-            .config
-            .lines()
-            .find_map(|line| line.strip_prefix(name)?.strip_prefix(" ="));
-        value.unwrap_or_default().trim()
+        setting(&self.config, name)
     }
 
     fn findings(&self, architectures: &BTreeSet<String>) -> Vec<String> {

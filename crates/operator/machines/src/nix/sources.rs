@@ -12,6 +12,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use nico_api::names::{CommitId, GitUrl};
+use nico_evaluation::nix_string;
 use nico_git::Credentials;
 use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, utimensat};
 
@@ -128,15 +129,6 @@ fn storage(path: &Path) -> impl FnOnce(io::Error) -> NixError + '_ {
     }
 }
 
-/// Quotes `text` as a Nix string literal.
-pub(super) fn nix_string(text: &str) -> String {
-    let escaped = text
-        .replace('\\', r"\\")
-        .replace('"', "\\\"")
-        .replace("${", r"\${");
-    format!("\"{escaped}\"")
-}
-
 fn percent_encode(path: &Path) -> String {
     let bytes = AsRef::<OsStr>::as_ref(path).as_bytes();
     bytes
@@ -158,11 +150,6 @@ mod tests {
     fn special_characters_in_a_path_are_percent_encoded() {
         let path = percent_encode(Path::new("/var/lib/nico 1/a&b#c?d=%2e"));
         assert_eq!(path, "/var/lib/nico%201/a%26b%23c%3Fd%3D%252e");
-    }
-
-    #[test]
-    fn special_characters_in_a_nix_string_are_escaped() {
-        assert_eq!(nix_string(r#"a"b\c${d}"#), r#""a\"b\\c\${d}""#);
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! Tests with the real `nix`, using flakes that do not need nixpkgs.
 
+mod caching;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use nico_api::names::FlakeAttribute;
+use nico_api::reason::ConfigurationReason;
 use nico_git::Credentials;
 use nico_process::Redactor;
 use nico_runtime::category::{Categorized, Category};
@@ -24,14 +27,17 @@ pub(crate) fn nix_is_missing() -> bool {
     !(has_nix && may_build)
 }
 
-struct Fixture {
-    directory: TempDir,
-    nix: Nix,
+pub(super) struct Fixture {
+    pub(super) directory: TempDir,
+    pub(super) nix: Nix,
     registry: Registry,
 }
 
-fn fixture(flake: &str) -> Fixture {
-    let directory = TempDir::new().unwrap();
+pub(super) fn fixture(flake: &str) -> Fixture {
+    fixture_in(TempDir::new().unwrap(), flake)
+}
+
+pub(super) fn fixture_in(directory: TempDir, flake: &str) -> Fixture {
     let mut registry = Registry::default();
     let nix = nix_in(directory.path(), &mut registry);
     let tree = directory.path().join("a tree");
@@ -62,10 +68,13 @@ pub(crate) fn nix_in(directory: &Path, registry: &mut Registry) -> Nix {
     .unwrap();
     let settings = Settings {
         home: directory.to_owned(),
+        work: directory.to_owned(),
         evaluations: 1,
+        installations: 1,
+        garbage_collection: GarbageCollection::Own,
         builds: 1,
         copies: 1,
-        evaluate_memory: 400 << 20,
+        evaluate_memory: 4 << 30,
         evaluate_timeout: Duration::from_secs(120),
         build_timeout: Duration::from_secs(120),
         copy_timeout: Duration::from_secs(120),
@@ -77,6 +86,22 @@ pub(crate) fn nix_in(directory: &Path, registry: &mut Registry) -> Nix {
 }
 
 impl Fixture {
+    /// Replaces the [`Nix`] as a restart of the operator does.
+    pub(super) fn restart(&mut self, change: impl FnOnce(&mut Settings)) {
+        let mut settings = Settings::clone(&self.nix.settings);
+        change(&mut settings);
+        self.registry = Registry::default();
+        self.nix = Nix::new(settings, ConfigurationMetrics::register(&mut self.registry));
+    }
+
+    /// Runs `nix-store` on the fixture's store, as a user would.
+    pub(super) async fn nix_store(&self, arguments: &[&str]) -> String {
+        let mut command = self.nix.command("nix-store");
+        let output = command.args(arguments).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap().trim().to_owned()
+    }
+
     fn tree(&self) -> PathBuf {
         self.directory.path().join("a tree")
     }
@@ -97,7 +122,10 @@ impl Fixture {
             .sum()
     }
 
-    async fn evaluate(&self, attribute: &str) -> Result<nico_api::names::StorePath, NixError> {
+    pub(super) async fn evaluate(
+        &self,
+        attribute: &str,
+    ) -> Result<nico_api::names::StorePath, NixError> {
         self.evaluate_with(attribute, &[]).await
     }
 
@@ -107,6 +135,15 @@ impl Fixture {
         attribute: &str,
         others: &[&str],
     ) -> Result<nico_api::names::StorePath, NixError> {
+        Ok(self.request(attribute, false, others).await?.derivation)
+    }
+
+    async fn request(
+        &self,
+        attribute: &str,
+        disk_layout: bool,
+        others: &[&str],
+    ) -> Result<Evaluated, NixError> {
         let attribute: FlakeAttribute = attribute.parse().unwrap();
         let tree = Tree {
             root: &self.tree(),
@@ -123,7 +160,9 @@ impl Fixture {
         let mut secret = Redactor::default();
         secret.add("hunter22");
         let others = others.iter().map(|name| name.parse().unwrap()).collect();
-        self.nix.evaluate(&tree, &attribute, &others, &secret).await
+        self.nix
+            .evaluate(&tree, &attribute, disk_layout, &others, &secret)
+            .await
     }
 
     /// Waits for an evaluation process and kills it like the OOM killer.
@@ -131,7 +170,8 @@ impl Fixture {
         let ours = self.directory.path().to_string_lossy().into_owned();
         let evaluates = |process: &PathBuf| {
             let command = std::fs::read(process.join("cmdline")).unwrap_or_default();
-            String::from_utf8_lossy(&command).contains(&ours)
+            let command = String::from_utf8_lossy(&command);
+            command.contains(&ours) && command.contains("--apply")
         };
         let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
         while tokio::time::Instant::now() < deadline {
@@ -209,6 +249,50 @@ async fn a_missing_output_is_invalid_input() {
     let fixture = fixture(&flake("echo > $out"));
     let error = fixture.evaluate("absent").await.unwrap_err();
     assert_eq!(error.category(), Category::InvalidInput);
+    let expected = "does not provide attribute 'nixosConfigurations.absent'";
+    assert!(error.to_string().contains(expected), "{error}");
+}
+
+#[tokio::test]
+async fn a_disk_layout_is_evaluated_with_its_system_and_only_on_request() {
+    if nix_is_missing() {
+        return;
+    }
+    let fixture = fixture(
+        r#"{ outputs = { self }:
+          let
+            named = name: derivation { inherit name; system = "x86_64-linux"; builder = "/bin/sh"; };
+            system = build: { config.system.build = { toplevel = named "system"; } // build; };
+          in { nixosConfigurations = {
+            good = system { diskoScript = named "disko"; };
+            none = system { };
+            broken = system { diskoScript = throw "no disks"; };
+            invalid = system { toplevel = throw "no system"; };
+          }; };
+        }"#,
+    );
+    let good = fixture.request("good", true, &[]).await.unwrap();
+    assert!(good.disk_layout.unwrap().as_str().ends_with("-disko.drv"));
+    assert_eq!(fixture.evaluations(), 1);
+    for (output, reason, words) in [
+        (
+            "none",
+            ConfigurationReason::DiskLayoutInvalid,
+            "disko.devices",
+        ),
+        ("broken", ConfigurationReason::DiskLayoutInvalid, "no disks"),
+        (
+            "invalid",
+            ConfigurationReason::EvaluationFailed,
+            "no system",
+        ),
+    ] {
+        let error = fixture.request(output, true, &[]).await.unwrap_err();
+        assert_eq!(error.reason(), reason, "{error}");
+        assert_eq!(error.category(), Category::InvalidInput);
+        assert!(error.to_string().contains(words), "{error}");
+    }
+    fixture.evaluate("broken").await.unwrap();
 }
 
 #[tokio::test]
@@ -300,7 +384,8 @@ async fn exceeding_the_memory_limit_has_its_own_error() {
     }
     let hungry = "{ outputs = { self }: { nixosConfigurations.web.config.system.build.toplevel.drvPath = \
         builtins.concatStringsSep \"\" (builtins.genList (x: \"${toString x} of many\") 30000000); }; }";
-    let fixture = fixture(hungry);
+    let mut fixture = fixture(hungry);
+    fixture.restart(|it| it.evaluate_memory = 400 << 20);
     let error = fixture.evaluate("web").await.unwrap_err();
     assert!(
         matches!(error, NixError::EvaluationMemory { .. }),
@@ -319,7 +404,8 @@ async fn a_killed_evaluation_is_transient_and_mentions_the_memory_limit() {
     let endless = "{ outputs = { self }: { nixosConfigurations.web.config.system.build.toplevel.drvPath = \
         let many = builtins.genList (x: x) 100000; sum = builtins.foldl' (a: b: a + b) 0; \
         in toString (sum (map (_: sum many) many)); }; }";
-    let fixture = fixture(endless);
+    let mut fixture = fixture(endless);
+    fixture.restart(|it| it.evaluate_memory = 400 << 20);
     let (evaluated, ()) = tokio::join!(fixture.evaluate("web"), fixture.kill_the_evaluation());
     let error = evaluated.unwrap_err();
     assert!(

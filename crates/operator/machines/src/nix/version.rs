@@ -32,13 +32,19 @@ pub async fn check_version() {
     }
 }
 
-/// Returns a warning if the output of `nix --version` shows a version that is too old.
-pub(super) fn warning(stdout: &str) -> Option<String> {
-    let version = stdout.split_whitespace().next_back()?;
+/// Returns the version in the output of `nix --version`, as text and as major and minor number. It is
+/// the last word of the first line; Lix prints its settings on further lines.
+fn parse(stdout: &str) -> Option<(&str, (u32, u32))> {
+    let version = stdout.lines().next()?.split_whitespace().next_back()?;
     let mut numbers = version
         .split(|letter: char| !letter.is_ascii_digit())
         .map_while(|number| number.parse().ok());
-    let found: (u32, u32) = (numbers.next()?, numbers.next()?);
+    Some((version, (numbers.next()?, numbers.next()?)))
+}
+
+/// Returns a warning if the output of `nix --version` shows a version that is too old.
+pub(super) fn warning(stdout: &str) -> Option<String> {
+    let (version, found) = parse(stdout)?;
     let (major, minor) = MINIMUM_VERSION;
     (found < MINIMUM_VERSION).then(|| {
         format!(
@@ -49,8 +55,17 @@ pub(super) fn warning(stdout: &str) -> Option<String> {
     })
 }
 
-/// Returns a hint if nixpkgs rejected the Nix version. It is inserted before Nix's error output.
+/// Returns a hint if the flake needs a newer Nix. It is inserted before Nix's error output.
 pub(super) fn version_hint(tail: &str) -> String {
+    let is_rejected =
+        |it: &&str| tail.contains(&format!("unexpected flake input attribute '{it}'"));
+    if let Some(attribute) = ["submodules", "lfs"].into_iter().find(is_rejected) {
+        return format!(
+            ", because `inputs.self.{attribute}` requires Nix 2.27 or newer; remove that line from \
+             flake.nix, since NICO always fetches submodules and LFS files, or put a newer nix in \
+             the operator's PATH"
+        );
+    }
     if !VERSION_ERRORS.iter().any(|pattern| tail.contains(pattern)) {
         return String::new();
     }
@@ -74,6 +89,10 @@ mod tests {
             ("nix (Nix) 2.19.0pre20231121_0b6cb68", false),
             ("nix (Nix) 3.0", false),
             ("nix (Lix, like Nix) 2.91.1", false),
+            (
+                "nix (Lix, like Nix) 2.93.3\nSystem type: x86_64-linux\nData directory: 1.0",
+                false,
+            ),
             ("nix (Determinate Nix 3.5.2) 2.28.3", false),
             ("", false),
             ("something else", false),
@@ -97,6 +116,8 @@ mod tests {
         for tail in [beginning, end] {
             assert!(version_hint(tail).contains("2.18"), "{tail}");
         }
+        let attribute = "error: unexpected flake input attribute 'submodules', at /a/flake.nix:1:3";
+        assert!(version_hint(attribute).contains("`inputs.self.submodules` requires Nix 2.27"));
         assert_eq!(version_hint("error: undefined variable 'pkgs'"), "");
     }
 }

@@ -73,9 +73,10 @@ impl Fixture {
         };
         let (web, others) = ("web".parse().unwrap(), std::collections::BTreeSet::new());
         self.nix
-            .evaluate(&tree, &web, &others, &Redactor::default())
+            .evaluate(&tree, &web, false, &others, &Redactor::default())
             .await
             .unwrap()
+            .derivation
     }
 
     /// Evaluates a commit by letting `nix` fetch the repository directly.

@@ -51,8 +51,9 @@ async fn evaluate(server: &GitServer, input: &GitServer) -> Result<StorePath, Ni
         provenance: &provenance,
     };
     let (web, others) = ("web".parse().unwrap(), BTreeSet::new());
-    nix.evaluate(&tree, &web, &others, &Redactor::default())
-        .await
+    let redactor = Redactor::default();
+    let evaluated = nix.evaluate(&tree, &web, false, &others, &redactor).await;
+    evaluated.map(|it| it.derivation)
 }
 
 #[tokio::test]
