@@ -54,3 +54,9 @@ jobs:
           done
       - name: Evaluate the systems, verify their units, and build the initrd modules and the disko script
         run: sudo --preserve-env=NICO_NIXPKGS,NICO_DISKO env "PATH=$PATH" scripts/check-example --build
+      - name: Evaluate the host files that `nico init` generates
+        # These tests cover both architectures on any host.
+        if: runner.arch == 'X64'
+        run: |
+          rustup toolchain install 1.95 --profile minimal
+          cargo +1.95 test --locked -p nico-enrolment --lib real_nixpkgs -- --ignored

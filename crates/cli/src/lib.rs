@@ -194,7 +194,7 @@ pub fn nico() -> ExitCode {
         #[cfg(feature = "server")]
         Command::Server(arguments) => block_on(server::run(*arguments)).map(done),
         Command::Machines(arguments) => block_on(machines::run(*arguments)),
-        Command::Init(arguments) => block_on(init::run(arguments)).map(done),
+        Command::Init(arguments) => block_on(init::run(arguments)),
         Command::Preflight(arguments) => block_on(preflight::run(arguments)),
         Command::Apply(arguments) => block_on(apply::run(arguments)).map(done),
         Command::Kubeconfig(arguments) => block_on(kubeconfig::run(arguments)).map(done),

@@ -8,6 +8,7 @@ mod charts;
 mod check;
 mod flux_bootstrap;
 mod guide;
+mod init;
 mod registries;
 mod talos;
 mod token_file;

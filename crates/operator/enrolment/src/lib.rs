@@ -3,11 +3,13 @@
 //! - [`Fleet`]: adds, accepts, identifies and reboots machines over SSH
 //! - [`edits`]: changes objects that are not managed from Git
 //! - [`manifests`]: writes, reads and applies manifests
-//! - [`init`]: creates a flake repository for the enrolled machines
+//! - [`erasure`]: predicts which disks are erased as a result of applying manifests
+//! - [`init`]: creates a flake repository for the enrolled machines, and upgrades its generated files
 //! - [`preflight`]: checks a flake against the cluster that will use it
 //! - [`kubeconfig`]: fetches a workload cluster's kubeconfig and merges it into the user's
 
 pub mod edits;
+pub mod erasure;
 mod error;
 mod fleet;
 pub mod init;

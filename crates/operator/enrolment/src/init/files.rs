@@ -1,13 +1,12 @@
 //! Generates the files of a new repository that do not depend on hardware. No I/O.
 
-use std::collections::BTreeMap;
-
 use kube::ResourceExt;
 use nico_api::{KubernetesCluster, Machine};
 use nico_cluster_plan::plan::topology::quote;
 use serde_json::json;
 
 use super::Options;
+use super::template::{self, Files};
 use crate::error::Error;
 use crate::manifests;
 
@@ -17,36 +16,15 @@ pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
 /// The flake reference of the `disko` input in `examples/flake`.
 pub const DISKO: &str = "github:nix-community/disko";
 
-macro_rules! example {
-    ($($path:literal),+) => {
-        &[$(($path, include_str!(concat!("../../../../../examples/flake/", $path)))),+]
-    };
-}
-
-const EXAMPLE: &[(&str, &str)] = example!(
-    "README.md",
-    "cluster.nix",
-    "flake.nix",
-    "modules/base.nix",
-    "modules/disk.nix",
-    "modules/empty.nix",
-    "modules/from-scratch.nix",
-    "modules/k3s.nix",
-    "modules/leave-cluster.sh"
-);
-
-/// File contents by path.
-pub(super) type Files = BTreeMap<String, String>;
-
 /// Returns the example flake, and the manifests of the cluster and its machines.
 pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, Error> {
     let with_inputs = |text: &str| {
         let text = text.replace(&quote(NIXPKGS), &quote(&options.nixpkgs));
         text.replace(&quote(DISKO), &quote(&options.disko))
     };
-    let mut files: Files = EXAMPLE
-        .iter()
-        .map(|(path, text)| ((*path).to_owned(), with_inputs(text)))
+    let mut files: Files = template::current()
+        .into_iter()
+        .map(|(path, text)| (path, with_inputs(&text)))
         .collect();
     let control_plane = control_plane(&options.control_plane, machines)?;
     let names = machines.iter().map(ResourceExt::name_any);

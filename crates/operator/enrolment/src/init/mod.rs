@@ -1,7 +1,10 @@
-//! `nico init`: creates a flake repository for the enrolled machines. Existing files are never changed.
+//! `nico init`: creates a flake repository for the enrolled machines. Existing files are never changed,
+//! except by an [`Upgrade`].
 
 mod files;
 mod host;
+mod template;
+mod upgrade;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,10 +20,9 @@ use nico_api::{Machine, labels};
 use crate::error::Error;
 use crate::fleet::Fleet;
 use crate::programs::{AUTHOR, git, nix};
-use files::Files;
 pub use files::{DISKO, NIXPKGS};
-
-const SURVEY: &str = include_str!("survey.sh");
+use template::Files;
+pub use upgrade::{Change, Plan, Upgrade, outdated};
 
 /// The number of hosts that are surveyed concurrently.
 const CONCURRENCY: usize = 16;
@@ -60,8 +62,10 @@ pub async fn create(
             .join(format!("hosts/{}.nix", it.name_any()))
             .exists()
     });
+    let script = host::survey();
     let surveys =
-        stream::iter(new).map(async |it| Ok::<_, Error>((it, fleet.run(it, SURVEY).await?)));
+        stream::iter(new).map(async |it| Ok::<_, Error>((it, fleet.run(it, &script).await?)));
+    let mut originals = Vec::new();
     for (machine, survey) in surveys
         .buffered(CONCURRENCY)
         .try_collect::<Vec<_>>()
@@ -74,6 +78,7 @@ pub async fn create(
                 .map(|text| (format!("hosts/hardware/{name}.nix"), text)),
         );
         notes.push(format!("{name}: {}", host.note));
+        originals.push((name, host.originals));
     }
     for machine in &machines {
         keys.extend(
@@ -88,17 +93,25 @@ pub async fn create(
         "authorized_keys".to_owned(),
         keys.iter().map(|key| format!("{key}\n")).collect(),
     );
+    // In an outdated flake, every generated file differs, and one note says why.
+    let (outdated, generated) = (outdated(directory), template::current());
     for (path, content) in &files {
         let file = directory.join(path);
         if !file.exists() {
             write_new(&file, content).map_err(Error::file(&file))?;
-        } else if fs::read(&file).map_err(Error::file(&file))? != content.as_bytes() {
+        } else if !(outdated.is_some() && generated.contains_key(path))
+            && fs::read(&file).map_err(Error::file(&file))? != content.as_bytes()
+        {
             notes.push(format!(
                 "kept {path}, which already exists with different content"
             ));
         }
     }
+    notes.extend(outdated.map(|advice| format!("TO DO: {advice}")));
     notes.extend(commit(directory, &files, &options.repository).await?);
+    for (name, originals) in &originals {
+        host::keep_originals(directory, name, originals)?;
+    }
     Ok(notes)
 }
 
@@ -117,7 +130,7 @@ async fn candidates(
             None if machine.spec.maintenance => "is in maintenance",
             None if machine.has_configuration() => "already has a NixosConfiguration",
             None if !machine.is_discoverable() => "is unreachable; run `nico machines` for details",
-            None if machine.fact("architecture").is_none() => "has not been inspected yet",
+            None if machine.facts().architecture().is_none() => "has not been inspected yet",
             None => return true,
         };
         notes.push(format!("skipped {}: it {reason}", machine.name_any()));
