@@ -115,6 +115,7 @@ async fn keep(arguments: Run) -> anyhow::Result<()> {
         events: Events::new(client.clone(), REPORTER),
         client: client.clone(),
         shutdown: stop.child_token(),
+        fence: Fence::open(),
         namespace: election.namespace.clone(),
     };
     let mut parts = Parts {
