@@ -33,6 +33,14 @@ pub const HEALTH_CHECK: &str = "nico.homystack.com/health-check";
 /// with an empty disk. The machine's `cluster.nix` contains the same name.
 pub const JOIN_TARGET: &str = "nico.homystack.com/join-target";
 
+/// Annotation on a cluster's NixosConfiguration: a `metadata.generation` that the cluster expects to
+/// restart nothing, such as a new join target. It is applied only to a host that has not drifted.
+pub const NONDISRUPTIVE_GENERATION: &str = "nico.homystack.com/nondisruptive-generation";
+
+/// Annotation with the value `true` on a Machine: systems are activated even if the boot check finds
+/// that they could not boot on the host.
+pub const SKIP_BOOT_CHECK: &str = "nio.homystack.com/skip-boot-check";
+
 /// Annotation with the value `true` on a MachineOperation: the node can be disrupted safely. The
 /// cluster controller sets it. A user can set it to skip the disruption check.
 pub const APPROVED: &str = "nico.homystack.com/approved";

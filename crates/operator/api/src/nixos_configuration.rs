@@ -1,5 +1,7 @@
 //! `NixosConfiguration`: a NixOS flake output applied to one Machine.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::core::Duration;
 use kube::{CustomResource, KubeSchema};
@@ -377,6 +379,11 @@ pub struct Attempt {
     /// Hash (`sha256:…`) of the desired state that was attempted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input_hash: Option<String>,
+    /// Set if the attempt failed because a disk is full: for each directory that was measured, the
+    /// number of bytes that must be available there. The next attempt starts when one of them is
+    /// reached.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub awaited_space: BTreeMap<String, i64>,
 }
 
 /// The steps of applying a configuration, in order.

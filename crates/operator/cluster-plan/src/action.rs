@@ -11,7 +11,7 @@ use crate::kubeconfig::Kubeconfig;
 use crate::naming;
 use crate::observed::ObjectVersion;
 use crate::role::Role;
-pub use causes::{Cause, Failure, Need};
+pub use causes::{Cause, Failure, Need, NodeRemoval};
 
 /// One idempotent change to the management cluster or the workload cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -140,6 +140,8 @@ pub enum Action {
         node: String,
         /// The Node's uid, so that a new Node with the same name is not deleted.
         uid: String,
+        /// The reason for the deletion.
+        cause: NodeRemoval,
     },
     /// Deletes the node password that k3s or RKE2 still stores for a machine without a Node.
     DeleteNodePassword {
@@ -334,10 +336,12 @@ impl Action {
                 "remove the finalizer from the cluster".to_owned(),
                 "the cleanup is complete".to_owned(),
             ),
-            Self::DeleteNode { machine, node, .. } => step(
+            Self::DeleteNode {
+                machine, node, cause, ..
+            } => step(
                 Some(machine),
                 format!("delete Node {node} from the workload cluster"),
-                format!("{machine} is leaving the cluster"),
+                format!("{machine} {cause}"),
             ),
             Self::DeleteNodePassword { machine, name, .. } => step(
                 Some(machine),

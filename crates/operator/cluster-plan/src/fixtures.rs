@@ -164,6 +164,7 @@ impl World {
                 workload: Workload::NotQueried,
                 inspections: BTreeMap::new(),
                 just_failed: std::collections::BTreeSet::new(),
+                worker_inspections: BTreeMap::new(),
                 operations: vec![],
             },
         }

@@ -8,9 +8,12 @@ use std::sync::Arc;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Plane;
+use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
 use nico_api::names::{CommitId, GitUrl, MachineName};
 use nico_api::reason::ClusterReason;
-use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
+use nico_api::{
+    KubernetesCluster, Machine, MachineOperation, NixosConfiguration, condition, labels,
+};
 use nico_distribution::Inspection;
 
 use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
@@ -65,6 +68,9 @@ pub struct Observed {
     /// The inspected hosts whose API server began to fail so recently that it may only be slow or
     /// restarting.
     pub just_failed: BTreeSet<MachineName>,
+    /// The state of Kubernetes on each [inspected worker](crate::plan::queries::workers_to_inspect)
+    /// that responded.
+    pub worker_inspections: BTreeMap<MachineName, Inspection>,
     /// The MachineOperations of the namespace, oldest first.
     pub operations: Vec<MachineOperation>,
 }
@@ -379,6 +385,20 @@ impl Observed {
             condition.status == "Unknown"
                 && condition.reason == ClusterReason::ClusterUnreachable.as_str()
         })
+    }
+
+    /// Whether the last status reported a long outage, during which its Nodes were not counted as ready.
+    pub fn was_long_unreachable(&self) -> bool {
+        let status = self.cluster.status.as_ref();
+        let nodes = status.and_then(|status| condition::find(&status.conditions, NODES_HEALTHY));
+        nodes.is_some_and(|nodes| nodes.reason == ClusterReason::ClusterUnreachable.as_str())
+    }
+
+    /// Whether the workload cluster has been unreachable for so long that its last response says
+    /// nothing about its Nodes. The outage may have begun before the operator started.
+    pub fn has_stale_nodes(&self, now: Timestamp) -> bool {
+        let is_unreachable = matches!(self.workload, Workload::Unreachable { .. });
+        self.workload.is_long_unreachable(now) || is_unreachable && self.was_long_unreachable()
     }
 
     /// Whether the workload cluster has ever been reachable, which a published kubeconfig proves.

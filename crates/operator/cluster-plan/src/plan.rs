@@ -8,7 +8,8 @@
 //! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
 //! - [`configuration`]: the NixosConfiguration of each machine
 //! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
-//!   [`host`]: the state of a machine's host
+//!   [`host`]: the state of a machine's host; [`disk`]: reinstalled hosts; [`drift`]: hosts that were
+//!   changed by hand
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
@@ -25,6 +26,8 @@ mod attempt;
 pub mod cluster_init;
 pub mod configuration;
 pub mod deletion;
+mod disk;
+pub mod drift;
 pub mod etcd;
 pub mod health_check;
 mod history;
@@ -80,7 +83,11 @@ impl Plan {
     /// Whether an action changes etcd or an inspected host (normally a control plane node), or records
     /// the health of such a host. The controller executes such a plan only with fresh inspections.
     pub fn changes_control_plane(&self, observed: &Observed) -> bool {
-        let is_inspected = |name: &str| observed.inspections.keys().any(|it| it.as_str() == name);
+        let is_inspected = |name: &str| {
+            let workers = observed.worker_inspections.keys();
+            let mut hosts = observed.inspections.keys().chain(workers);
+            hosts.any(|it| it.as_str() == name)
+        };
         self.actions.iter().any(|action| match action {
             Action::CreateConfiguration(configuration)
             | Action::UpdateConfiguration(configuration)
@@ -237,7 +244,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         excluded: &excluded,
         leaving: &leaving(inventory, &selection),
         released: &selection.releases,
-        is_complete: selection.control_plane.is_complete() && selection.workers.is_complete(),
+        is_complete: selection.has_all_hosts(),
         workload: &observed.workload,
         has_lost_kubeconfig: inventory.has_lost_kubeconfig(),
         distribution: inventory.distribution,

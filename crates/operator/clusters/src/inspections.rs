@@ -1,10 +1,11 @@
-//! Inspects control plane nodes over SSH: their distribution, their API server and their etcd
-//! member.
+//! Inspects hosts over SSH: their distribution, their Kubernetes service, their API server and their
+//! etcd member. Workers are inspected only when the workload cluster cannot tell their state.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::Machine;
 use nico_api::names::MachineName;
 use nico_distribution::{ApiServer, Inspection, script};
@@ -19,6 +20,9 @@ const MAX_ERROR_AGE: Duration = Duration::from_secs(15);
 
 /// Time for which an API server must keep failing before its machine is treated as needing repair.
 const FAILURE_THRESHOLD: Duration = Duration::from_secs(30);
+
+/// Time for which the inspection of a worker is reused. A cluster may have hundreds of workers.
+const MAX_WORKER_AGE: Duration = Duration::from_secs(15);
 
 static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
 
@@ -61,16 +65,22 @@ impl Entry {
     }
 }
 
+#[derive(Default)]
+struct Caches {
+    control_plane: Cache,
+    workers: Cache,
+}
+
 /// The latest inspections of each cluster's hosts, by the cluster's UID.
 #[derive(Default)]
-pub struct Inspections(Mutex<HashMap<String, Cache>>);
+pub struct Inspections(Mutex<HashMap<String, Caches>>);
 
 impl Inspections {
     /// Adds the inspections to a snapshot. The hosts are inspected again when the results are stale
     /// or a machine has finished an activation. They are inspected together, so that their etcd
     /// indexes are comparable.
     pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
-        let cached = &self.lock().remove(observed.uid()).unwrap_or_default();
+        let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.control_plane));
         let (machines, snapshot) = (&observed.machines, &*observed);
         let is_applied = |name: &MachineName| {
             snapshot
@@ -101,7 +111,7 @@ impl Inspections {
             (name, entry)
         });
         let cache = Cache::from_iter(futures::future::join_all(entries).await);
-        self.lock().insert(observed.uid().to_owned(), cache.clone());
+        self.with(observed.uid(), |it| it.control_plane.clone_from(&cache));
         for (name, entry) in cache {
             if entry
                 .failing_since
@@ -113,13 +123,40 @@ impl Inspections {
         }
     }
 
+    /// Adds the inspections of workers to a snapshot that has the response of the workload cluster.
+    pub async fn add_workers_to(&self, observed: &mut Observed, hosts: &dyn Hosts, now: Timestamp) {
+        let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.workers));
+        let snapshot = &*observed;
+        let names = queries::workers_to_inspect(snapshot, now);
+        let entries = names.into_iter().map(|name| async move {
+            let configuration = snapshot.configuration_of(&name);
+            let is_applied = configuration.is_some_and(readiness::is_applied);
+            let entry = match cached.get(&name) {
+                Some(it) if it.is_recent(MAX_WORKER_AGE) && it.was_applied == is_applied => {
+                    it.clone()
+                }
+                _ => Entry::new(
+                    inspect(hosts, &snapshot.machines[&name]).await,
+                    is_applied,
+                    None,
+                ),
+            };
+            (name, entry)
+        });
+        let cache = Cache::from_iter(futures::future::join_all(entries).await);
+        self.with(observed.uid(), |it| it.workers.clone_from(&cache));
+        let responses = cache.into_iter();
+        let responses = responses.filter_map(|(name, entry)| Some((name, entry.outcome.ok()?)));
+        observed.worker_inspections = responses.collect();
+    }
+
     /// Expires the successful inspections from before `time`. Returns whether there were any.
     pub fn expire(&self, uid: &str, time: Instant) -> bool {
         let mut clusters = self.lock();
         let entries = clusters
             .get_mut(uid)
             .into_iter()
-            .flat_map(Cache::values_mut);
+            .flat_map(|it| it.control_plane.values_mut().chain(it.workers.values_mut()));
         let mut has_expired = false;
         for entry in entries.filter(|entry| entry.outcome.is_ok()) {
             has_expired |= entry
@@ -135,7 +172,11 @@ impl Inspections {
         self.lock().remove(uid);
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Cache>> {
+    fn with<T>(&self, uid: &str, access: impl FnOnce(&mut Caches) -> T) -> T {
+        access(self.lock().entry(uid.to_owned()).or_default())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Caches>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

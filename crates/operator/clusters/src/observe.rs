@@ -169,6 +169,7 @@ impl Observer {
             workload: Workload::NotQueried,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
+            worker_inspections: BTreeMap::new(),
             operations: self.operations(namespace).await?,
             deleted_clusters,
             cluster,
@@ -183,6 +184,12 @@ impl Observer {
             match &observed.kubeconfig {
                 KubeconfigState::Published(_) => {
                     observed.workload = self.workload(&observed, kubeconfig.as_ref(), now).await;
+                    if let Some(hosts) = &self.hosts {
+                        let inspections = &self.inspections;
+                        inspections
+                            .add_workers_to(&mut observed, hosts.as_ref(), now)
+                            .await;
+                    }
                     self.check_for_new_kubeconfig(&mut observed, now).await;
                 }
                 KubeconfigState::Missing(None) => {

@@ -10,7 +10,7 @@ use nico_api::kubernetes_cluster::{
 use nico_api::reason::{BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
-use crate::action::Action;
+use crate::action::{Action, NodeRemoval};
 use crate::plan::annotations::RolloutAnnotations;
 
 /// Returns the Event for a performed action, or `None` if the action is not worth reporting.
@@ -77,7 +77,7 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "EtcdMemberRemoving",
             "Remove",
             format!(
-                "removing etcd member {member} using Machine {}",
+                "removing etcd member {member} using Machine {}, because the member's machine is leaving the cluster or its host has no etcd data",
                 operation.spec.machine_ref.name
             ),
         ),
@@ -110,11 +110,22 @@ pub fn of_action(action: &Action) -> Option<Event> {
             "Drain",
             format!("cordoning and draining the Node of Machine {machine}"),
         ),
-        Action::DeleteNode { machine, node, .. } => normal(
-            "NodeRemoved",
-            "Remove",
-            format!("removed Node {node} of Machine {machine} from the cluster"),
-        ),
+        Action::DeleteNode {
+            machine,
+            node,
+            cause,
+            ..
+        } => Some(Event {
+            kind: match cause {
+                NodeRemoval::Leaving => EventKind::Normal,
+                NodeRemoval::Reinstalled | NodeRemoval::JoinFailed => EventKind::Warning,
+            },
+            reason: "NodeRemoved",
+            action: "Remove",
+            note: format!(
+                "removed Node {node} of Machine {machine} from the cluster, because the machine {cause}"
+            ),
+        }),
         Action::PublishKubeconfig(kubeconfig) => normal(
             "KubeconfigCreated",
             "Create",
@@ -139,6 +150,15 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
     let mut events = vec![];
     for machine in ready_nodes(after).difference(&ready_nodes(before)) {
         events.push(normal("NodeReady", format!("Machine {machine} is ready")));
+    }
+    let drifted = after.drifted_machines.iter();
+    for machine in drifted.filter(|it| !before.drifted_machines.contains(it)) {
+        let repair = match condition::is_true(&after.conditions, kind::PAUSED) {
+            true => "it is not changed while the cluster is paused",
+            false => "the rollout repairs it when it is its turn",
+        };
+        let note = format!("Machine {machine} has drifted from the applied system; {repair}");
+        events.push(warning("MachineDrifted", note));
     }
     events.extend(new_blockers(before, after));
     let became = |kind: &str, status: &str| {

@@ -61,7 +61,7 @@ pub(crate) fn strip_machine(guard: &mut GuardedMachine) {
     {
         status.nix_facter_result = None;
         if let Some(facts) = &mut status.hardware_facts {
-            *facts = facts.remove_entry("os").into_iter().collect();
+            nico_api::machine::retain_identifying(facts);
         }
     }
 }
@@ -119,10 +119,9 @@ fn fingerprint(guard: &GuardedMachine) -> u64 {
         machine.is_discoverable().hash(&mut hasher);
         machine.has_configuration().hash(&mut hasher);
         condition::is_true(conditions, NEEDS_CLEANUP).hash(&mut hasher);
-        machine
-            .fact("os")
-            .map(ToString::to_string)
-            .hash(&mut hasher);
+        machine.duplicate().hash(&mut hasher);
+        machine.facts().operating_system().hash(&mut hasher);
+        machine.facts().machine_id().hash(&mut hasher);
     }
     hasher.finish()
 }

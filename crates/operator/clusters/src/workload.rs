@@ -14,7 +14,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 use nico_distribution::Distribution;
 
-use crate::kubeconfig;
+use crate::kubeconfig::{self, Contents};
 use crate::observed::{Node, Problem, View, Workload};
 use nico_runtime::causes::chain;
 
@@ -101,15 +101,23 @@ impl Workloads {
             Err(QueryError {
                 is_rejected,
                 message,
-            }) => Workload::Unreachable {
-                since: contact.failed(now),
-                last_nodes: cached.last_nodes.clone(),
-                message: match is_rejected {
-                    true => format!("the workload cluster rejects the kubeconfig: {message}"),
-                    false => format!("the workload cluster is unreachable: {message}"),
-                },
-                is_rejected,
-            },
+            }) => {
+                let server = Contents::read(query.kubeconfig)
+                    .ok()
+                    .and_then(|it| it.server());
+                let at = server.map_or_else(String::new, |server| format!(" at {server}"));
+                Workload::Unreachable {
+                    since: contact.failed(now),
+                    last_nodes: cached.last_nodes.clone(),
+                    message: match is_rejected {
+                        true => {
+                            format!("the workload cluster rejects the kubeconfig{at}: {message}")
+                        }
+                        false => format!("the workload cluster is unreachable{at}: {message}"),
+                    },
+                    is_rejected,
+                }
+            }
         }
     }
 

@@ -1,10 +1,10 @@
-//! The state of a control plane, as seen on its host.
+//! The state of Kubernetes, as seen on its host.
 
 use nico_etcd::Report;
 
 use crate::{Distribution, etcd_answers};
 
-/// The state of Kubernetes on one control-plane host.
+/// The state of Kubernetes on one host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inspection {
     /// The distribution; `None` if the host runs none that NICO knows, or none yet.
@@ -13,6 +13,20 @@ pub struct Inspection {
     pub api_server: ApiServer,
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
+    /// The distribution's systemd service.
+    pub service: Service,
+}
+
+/// The state of the systemd service that runs Kubernetes on a host.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Service {
+    /// The host has no service of a known distribution, or systemd does not respond.
+    #[default]
+    Unknown,
+    /// The service has a process, which does not mean that it works.
+    Running,
+    /// The service has no process.
+    Stopped,
 }
 
 /// The state of a host's own API server.
@@ -55,6 +69,12 @@ pub enum ParseError {
 }
 
 impl Inspection {
+    /// Whether the host shows no trace of Kubernetes: no units or files of a known distribution, no
+    /// kubelet, and no etcd.
+    pub fn is_empty(&self) -> bool {
+        self.distribution.is_none() && self.etcd == LocalEtcd::NoData
+    }
+
     /// Parses the standard output of [`script::inspect`](crate::script::inspect). Other lines,
     /// such as a greeting of the login shell, are ignored.
     pub fn parse(output: &str) -> Result<Self, ParseError> {
@@ -69,6 +89,12 @@ impl Inspection {
                 "not-ready" => Some(ApiServer::NotReady(cause.to_owned())),
                 _ => None,
             })?,
+            service: line(output, "service", |state, _| match state {
+                "running" => Some(Service::Running),
+                "stopped" => Some(Service::Stopped),
+                _ => None,
+            })
+            .unwrap_or_default(),
             etcd: line(output, "etcd", |state, rest| match state {
                 "unknown" => Some(LocalEtcd::Unknown),
                 "no-data" => Some(LocalEtcd::NoData),
@@ -106,11 +132,12 @@ mod tests {
 
     #[test]
     fn a_greeting_before_the_output_is_ignored() {
-        let output = "Welcome\ndistribution: k0s\napi-server: not-ready no answer\netcd: no-data\n";
+        let output = "Welcome\ndistribution: k0s\napi-server: not-ready no answer\nservice: stopped\netcd: no-data\n";
         let expected = Inspection {
             distribution: Some(Distribution::K0s),
             api_server: ApiServer::NotReady("no answer".to_owned()),
             etcd: LocalEtcd::NoData,
+            service: Service::Stopped,
         };
         assert_eq!(Inspection::parse(output), Ok(expected));
     }

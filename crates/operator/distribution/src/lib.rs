@@ -12,4 +12,4 @@ mod inspection;
 pub mod script;
 
 pub use distribution::Distribution;
-pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError};
+pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service};

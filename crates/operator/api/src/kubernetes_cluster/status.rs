@@ -44,6 +44,10 @@ pub struct KubernetesClusterStatus {
     /// Machines selected as workers, in order of selection.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub selected_data_plane_machines: Vec<String>,
+    /// Machines that no longer run the system that NICO applied. The rollout repairs them in turn,
+    /// unless the cluster is paused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drifted_machines: Vec<String>,
     /// The revision that every node runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,

@@ -1,4 +1,4 @@
-//! The reasons for a rollback and for the renewal of a kubeconfig.
+//! The reasons for a rollback, for the deletion of a Node, and for the renewal of a kubeconfig.
 
 use std::fmt;
 
@@ -21,6 +21,29 @@ impl Failure {
     /// Describes the failure for a status message.
     pub fn describe(&self, machine: &MachineName) -> String {
         format!("{machine} failed at {}: {}", self.step, self.message)
+    }
+}
+
+/// The reason for deleting a Node. The text is worded to follow the machine's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeRemoval {
+    /// The machine is leaving the cluster.
+    Leaving,
+    /// The host has a new `/etc/machine-id`, and the cluster's data is gone from it.
+    Reinstalled,
+    /// The machine's first activation failed.
+    JoinFailed,
+}
+
+impl fmt::Display for NodeRemoval {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Leaving => "is leaving the cluster",
+            Self::Reinstalled => {
+                "was reinstalled: its host has a new /etc/machine-id and no data of the cluster"
+            }
+            Self::JoinFailed => "failed to join, and has to register again",
+        })
     }
 }
 

@@ -9,13 +9,13 @@ use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, NixosConfiguration, NixosConfigurationSpec, labels};
 use nico_etcd::MemberId;
 
-use crate::action::Action;
+use crate::action::{Action, NodeRemoval};
 use crate::naming;
 use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
-use super::configuration::{DesiredState, owner, without_user_fields};
+use super::configuration::{DesiredState, is_same_revision, owner, without_user_fields};
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::readiness::has_run;
@@ -207,6 +207,16 @@ fn change(
         Some(configuration)
     };
     let current_spec = || existing.map(|existing| without_user_fields(&existing.spec));
+    // Marks a change that gets no drain and no health check, so that it skips a host that has drifted.
+    let nondisruptive = |mut configuration: Box<NixosConfiguration>| {
+        let generation = existing.and_then(|it| it.metadata.generation).unwrap_or(0) + 1;
+        let annotation = (
+            labels::NONDISRUPTIVE_GENERATION.to_owned(),
+            generation.to_string(),
+        );
+        configuration.annotations_mut().extend([annotation]);
+        configuration
+    };
     match step {
         Move::Create => {
             desired(false, &RolloutAnnotations::default()).map(Action::CreateConfiguration)
@@ -227,10 +237,18 @@ fn change(
                 desired(true, &annotations).map(Action::StageConfiguration)
             }
         },
-        Move::Join | Move::Unstage => {
+        Move::Join => {
             desired(false, &RolloutAnnotations::default()).map(Action::UpdateConfiguration)
         }
-        Move::UpdateJoinTarget => desired(false, &annotations).map(Action::UpdateJoinTarget),
+        Move::Unstage => desired(false, &RolloutAnnotations::default())
+            .map(nondisruptive)
+            .map(Action::UpdateConfiguration),
+        Move::UpdateJoinTarget => desired(false, &annotations)
+            .map(|it| match annotations.changing_since {
+                None => nondisruptive(it),
+                Some(_) => it,
+            })
+            .map(Action::UpdateJoinTarget),
         // The machine may have applied the earlier spec since the snapshot was taken, so it is marked
         // as being changed.
         Move::ReplaceFirstRevision => {
@@ -253,7 +271,12 @@ fn change(
                 health_check: health_check.clone(),
                 ..annotations
             };
-            desired(false, &annotations).map(Action::UpdateConfiguration)
+            desired(false, &annotations)
+                .map(|it| match health_check.has_passed() {
+                    true => nondisruptive(it),
+                    false => it,
+                })
+                .map(Action::UpdateConfiguration)
         }
         Move::RecordHealth(health_check) => {
             let annotations = RolloutAnnotations {
@@ -271,6 +294,11 @@ fn change(
         }
         Move::RollBack(failure) => {
             let previous = annotations.previous()?;
+            // The repair of drift activates the same revision again, so there is nothing to return to.
+            if is_same_revision(&previous, &existing?.spec) {
+                let record = Move::RecordFailure(failure.clone());
+                return change(inventory, assessment, machine, &record, now);
+            }
             let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
                 health_check: HealthCheck::default(),
@@ -386,6 +414,7 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
                 machine: machine.clone(),
                 node: node.name.clone(),
                 uid: node.uid.clone(),
+                cause: NodeRemoval::Leaving,
             });
         let release = Action::Release {
             machine: machine.clone(),

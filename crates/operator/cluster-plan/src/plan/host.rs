@@ -4,7 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, labels};
-use nico_distribution::{ApiServer, LocalEtcd};
+use nico_distribution::{ApiServer, LocalEtcd, Service};
 
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
@@ -12,7 +12,8 @@ use super::inventory::Inventory;
 /// The state of a host, apart from its Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Host {
-    /// Whether NICO can change the host: it is reachable over SSH, and is not in maintenance.
+    /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, and is not
+    /// the host of another Machine.
     pub is_available: bool,
     /// The host's own API server.
     pub api_server: ApiServer,
@@ -20,6 +21,8 @@ pub struct Host {
     pub has_just_failed: bool,
     /// The host's own etcd member.
     pub etcd: LocalEtcd,
+    /// The service that runs Kubernetes.
+    pub service: Service,
     /// The reason why the host could not be inspected.
     pub error: Option<String>,
 }
@@ -29,12 +32,16 @@ impl Host {
         let view = inventory.get(name);
         let inspection = view.inspected();
         Self {
-            is_available: view
-                .machine
-                .is_some_and(|machine| machine.is_discoverable() && !machine.spec.maintenance),
+            is_available: view.machine.is_some_and(|it| {
+                it.is_discoverable() && !it.spec.maintenance && it.duplicate().is_none()
+            }),
             api_server: inventory.api_server(name),
             has_just_failed: inventory.observed.just_failed.contains(name),
             etcd: inspection.map_or(LocalEtcd::Unknown, |it| it.etcd.clone()),
+            service: inventory
+                .inspected(name)
+                .map(|it| it.service)
+                .unwrap_or_default(),
             error: view.inspection.and_then(|it| it.as_ref().err().cloned()),
         }
     }

@@ -105,14 +105,13 @@ impl<'a> Known<'a> {
                 ..Self::default()
             };
         };
-        let fact = |dotted| machine.fact(dotted)?.as_str();
         let unless_empty = |text: &&str| !text.is_empty();
         Self {
             machine: name,
-            own_name: fact("hostname"),
+            own_name: machine.facts().hostname(),
             host_name: machine.spec.hostname.as_deref().filter(unless_empty),
             address: machine.spec.ip_address.as_deref().filter(unless_empty),
-            id: fact("system.machineId"),
+            id: machine.facts().machine_id(),
         }
     }
 
@@ -159,10 +158,8 @@ impl<'a, 'n> Search<'a, 'n> {
         let nodes = self.nodes.iter();
         let mut nodes = nodes.filter(|node| node.machine_id.as_deref() == Some(id));
         let machines = self.observed.machines.values();
-        let mut machines = machines.filter(|machine| {
-            let fact = machine.fact("system.machineId");
-            fact.and_then(|fact| fact.as_str()) == Some(id)
-        });
+        let mut machines =
+            machines.filter(|it| it.duplicate().is_none() && it.facts().machine_id() == Some(id));
         nodes.nth(1).is_none() && machines.nth(1).is_none()
     }
 

@@ -5,6 +5,7 @@
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::InstallMode;
+use nico_api::machine::OperatingSystem;
 use nico_api::{Machine, NixosConfiguration, labels};
 
 /// The method by which a machine gets its first configuration.
@@ -53,8 +54,10 @@ pub fn advice(machine: &Machine, installation: Installation) -> Option<String> {
         Installation::Refused => Some(format!(
             "runs {}, which is neither NixOS nor an installer: boot it from a NixOS installer, \
              or set installMode: Always to wipe its disk",
-            text(machine, "os.name")
-                .or_else(|| text(machine, "os.id"))
+            machine
+                .fact("os.name")
+                .and_then(serde_json::Value::as_str)
+                .or(machine.facts().os_id())
                 .unwrap_or("an unknown system")
         )),
         Installation::FactsMissing => {
@@ -64,16 +67,12 @@ pub fn advice(machine: &Machine, installation: Installation) -> Option<String> {
 }
 
 fn by_facts(machine: &Machine) -> Installation {
-    match (text(machine, "os.id"), text(machine, "os.variantId")) {
-        (_, Some("installer")) => Installation::Full,
-        (Some("nixos"), _) => Installation::OntoNixos,
-        (Some(_), _) => Installation::Refused,
-        (None, _) => Installation::FactsMissing,
+    match machine.facts().operating_system() {
+        Some(OperatingSystem::Installer) => Installation::Full,
+        Some(OperatingSystem::Nixos) => Installation::OntoNixos,
+        Some(OperatingSystem::Other) => Installation::Refused,
+        None => Installation::FactsMissing,
     }
-}
-
-fn text<'a>(machine: &'a Machine, fact: &str) -> Option<&'a str> {
-    machine.fact(fact).and_then(serde_json::Value::as_str)
 }
 
 #[cfg(test)]

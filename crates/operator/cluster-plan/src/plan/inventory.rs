@@ -9,6 +9,7 @@ use nico_distribution::{ApiServer, Distribution, Inspection};
 use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
+use super::drift;
 use super::etcd::Membership;
 use super::identity::node_of;
 
@@ -111,8 +112,15 @@ impl<'a> Inventory<'a> {
     /// no hosts, so in that case the state comes from the operator's last status.
     pub fn api_server(&self, name: &MachineName) -> ApiServer {
         if !self.observed.inspections.is_empty() {
-            let inspection = self.get(name).inspected();
-            return inspection.map_or(ApiServer::Unknown, |it| it.api_server.clone());
+            let view = self.get(name);
+            let has_drifted = view.configuration.is_some_and(drift::is_reported);
+            return match view.inspected() {
+                Some(host) if host.is_empty() && has_drifted && self.distribution.is_some() => {
+                    ApiServer::NotReady("Kubernetes is not installed on the host".to_owned())
+                }
+                Some(host) => host.api_server.clone(),
+                None => ApiServer::Unknown,
+            };
         }
         let status = self.observed.cluster.status.iter();
         let mut servers = status.flat_map(|status| &status.api_servers);
@@ -121,6 +129,12 @@ impl<'a> Inventory<'a> {
             Some(server) if server.ready => ApiServer::Ready,
             Some(server) => ApiServer::NotReady(server.message.clone().unwrap_or_default()),
         }
+    }
+
+    /// The state of Kubernetes on the host of a control plane node or a worker, if it was inspected.
+    pub fn inspected(&self, name: &MachineName) -> Option<&'a Inspection> {
+        let of_worker = || self.observed.worker_inspections.get(name);
+        self.get(name).inspected().or_else(of_worker)
     }
 
     /// Whether a machine's Node is missing or not Ready. False while no list of Nodes is known.
@@ -141,6 +155,14 @@ impl<'a> MachineView<'a> {
     /// The state of Kubernetes on the host, if it was inspected successfully.
     pub fn inspected(&self) -> Option<&'a Inspection> {
         self.inspection?.as_ref().ok()
+    }
+
+    /// Whether the host and its Node report different values of `/etc/machine-id`. The host may have
+    /// been reinstalled, but some hosts get a new ID at every boot, and either value may be outdated.
+    pub fn has_new_machine_id(&self) -> bool {
+        let of_host = self.machine.and_then(|it| it.facts().machine_id());
+        let of_node = self.node.and_then(|node| node.machine_id.as_deref());
+        of_host.is_some() && of_node.is_some() && of_host != of_node
     }
 }
 

@@ -18,7 +18,7 @@ use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
 use super::host::Operation;
-use super::inventory::Inventory;
+use super::inventory::{Inventory, MachineView};
 use super::renewal::{self, Need};
 use super::{deletion, leaving, readiness, selection};
 
@@ -75,6 +75,26 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
         };
     let machines = observed.machines.iter().filter(is_inspected);
     machines.map(|(name, _)| name.clone()).collect()
+}
+
+/// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
+/// have been reinstalled, and during a long outage those that wait for an update or have just had one.
+pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
+    let inventory = Inventory::of(observed);
+    let is_outage = observed.has_stale_nodes(now);
+    let is_inspected = |view: &MachineView<'_>| {
+        let is_changing = view.configuration.is_some_and(|configuration| {
+            configuration.spec.hold
+                || RolloutAnnotations::of(configuration)
+                    .changing_since
+                    .is_some()
+        });
+        view.machine.is_some_and(Machine::is_discoverable)
+            && (view.has_new_machine_id() || is_outage && is_changing)
+    };
+    let workers = inventory.claimed(Role::Worker);
+    let workers = workers.filter(|(_, view)| is_inspected(view));
+    workers.map(|(name, _)| name.clone()).collect()
 }
 
 /// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,

@@ -6,9 +6,9 @@ use nico_api::condition;
 use nico_api::labels::RESTORED;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
-use nico_api::nixos_configuration::{RebootPolicy, Step};
+use nico_api::nixos_configuration::{Outcome, RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason as Reason;
-use nico_distribution::LocalEtcd;
+use nico_distribution::{Inspection, LocalEtcd, Service};
 
 use crate::naming;
 use crate::observed::{Node, Observed, Workload};
@@ -16,11 +16,14 @@ use crate::role::Role;
 use crate::secrets::runs_with;
 
 use super::annotations::RolloutAnnotations;
-use super::cluster_init;
 use super::configuration::{is_same_revision, references_secret_directly};
+use super::disk;
+use super::drift;
 use super::host::{Host, Operation};
 use super::identity::describe_search;
-use super::inventory::{Inventory, MachineView};
+use super::inventory::Inventory;
+
+pub use super::disk::EmptyDisk;
 
 /// The state of one machine of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +37,9 @@ pub struct MachineState {
     /// Whether the configuration specifies the desired revision. Also true while the desired
     /// revision is unknown, because nothing is to be changed then.
     pub updated: bool,
+    /// Whether the host no longer runs the system that NICO applied, and needs an activation even if
+    /// the revision is unchanged.
+    pub has_drifted: bool,
     /// Whether the machine still runs the desired revision while a different one is staged but was
     /// never activated.
     pub runs_desired: bool,
@@ -64,21 +70,6 @@ pub struct MachineState {
     pub annotations: RolloutAnnotations,
 }
 
-/// How a machine is installed, and how it enters the cluster from an empty disk: on its first
-/// installation or after a reinstall.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct EmptyDisk {
-    /// Whether the machine would initialize the cluster instead of joining it.
-    pub initializes: bool,
-    /// Whether the machine's configuration needs a new join target: the control plane node through
-    /// which the machine joins the cluster.
-    pub has_old_join_target: bool,
-    /// Whether the machine's first configuration wipes the disk.
-    pub is_wiped: bool,
-    /// Whether the machine has been reinstalled since its Node registered.
-    pub is_new: bool,
-}
-
 /// The progress of a machine's NixosConfiguration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigurationState {
@@ -94,7 +85,7 @@ pub enum ConfigurationState {
     Staged(StagedRevision),
     /// An earlier spec was applied, and the current one is released for activation but not applied yet.
     Behind(Progress),
-    /// The machine runs the current spec.
+    /// The current spec was applied. The host may have [drifted](MachineState::has_drifted) since.
     Applied,
 }
 
@@ -154,7 +145,7 @@ pub enum NodeState {
     NotReady(String),
     /// The workload cluster is unreachable, and this process has never seen the Node.
     Unknown {
-        /// Whether the last status listed the machine as ready.
+        /// Whether the machine is presumed to be ready, according to the last status.
         was_ready: bool,
     },
 }
@@ -173,7 +164,12 @@ impl MachineState {
 
     /// Whether the machine is ready and runs the desired revision.
     pub fn is_current(&self) -> bool {
-        self.updated && self.configuration == ConfigurationState::Applied && self.is_ready()
+        self.is_up_to_date() && self.is_ready()
+    }
+
+    /// Whether the machine runs the desired revision.
+    pub fn is_up_to_date(&self) -> bool {
+        self.updated && self.configuration == ConfigurationState::Applied && !self.has_drifted
     }
 
     /// Whether the machine serves the cluster, whatever the state of its configuration.
@@ -214,7 +210,9 @@ impl MachineState {
             self.configuration,
             ConfigurationState::Applied | ConfigurationState::Behind(_)
         );
-        self.disk.has_old_join_target && self.updated && !self.is_on_hold && runs_something
+        // The repair of drift brings the desired join target with it.
+        let is_left_alone = self.updated && !self.is_on_hold && !self.has_drifted;
+        self.disk.has_old_join_target && is_left_alone && runs_something
     }
 
     /// The reason why the machine is not ready; `None` if it is ready. The caller prepends the
@@ -304,7 +302,7 @@ pub fn machine_state(
         // keeps running and its member counts toward the quorum. Applying the next revision to it is
         // therefore treated as an update, not as a join.
         let has_joined = matches!(&state, ConfigurationState::New(progress)
-            if annotations.previous.is_some()
+            if annotations.previous.is_some() && host.etcd != LocalEtcd::NoData
                 || has_data && progress.error.is_failure()
                 || has_data && is_member && (!updated || existing.spec.hold));
         match has_joined && role == Role::ControlPlane && observed.has_responded() {
@@ -313,11 +311,12 @@ pub fn machine_state(
         }
     });
     MachineState {
-        disk: empty_disk(view, machine, desired, &node),
+        disk: disk::of(inventory, machine, desired, &node),
         machine: machine.clone(),
         role,
         configuration,
         updated,
+        has_drifted: existing.is_some_and(drift::is_reported),
         references_secret_directly: existing.zip(desired).is_some_and(|(existing, desired)| {
             references_secret_directly(&existing.spec, &desired.spec)
         }),
@@ -346,33 +345,6 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     let desired = observed.secrets.copy_to_deliver(&secret);
     // Configurations from earlier versions of NICO reference the Secret itself.
     desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
-}
-
-/// Determines how a machine would start from an empty disk.
-///
-/// A join target that differs from the desired one is replaced in only two cases: the machine is down,
-/// or the target is the machine itself. In the second case, a reinstall would initialize a second cluster.
-fn empty_disk(
-    view: &MachineView<'_>,
-    machine: &MachineName,
-    desired: Option<&NixosConfiguration>,
-    node: &NodeState,
-) -> EmptyDisk {
-    let server = desired.and_then(cluster_init::join_target);
-    let current = view.configuration.and_then(cluster_init::join_target);
-    let would_initialize = current == Some(machine.as_str());
-    let is_down = matches!(node, NodeState::Missing(_) | NodeState::NotReady(_));
-    let is_another = current.is_some() && server.is_some() && current != server;
-    let installed = view
-        .machine
-        .and_then(|machine| machine.fact("system.machineId")?.as_str());
-    let registered = view.node.and_then(|node| node.machine_id.as_deref());
-    EmptyDisk {
-        initializes: server == Some(machine.as_str()),
-        has_old_join_target: is_another && (would_initialize || is_down),
-        is_wiped: desired.is_some_and(|desired| desired.spec.full_install),
-        is_new: installed.is_some() && registered.is_some() && installed != registered,
-    }
 }
 
 /// The control plane nodes that may have a kubeconfig, in the order in which to try them: all that
@@ -422,7 +394,7 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
     let is_about_this_spec = status.observed_generation.is_some()
         && status.observed_generation == existing.metadata.generation;
     let ready = condition::find(&status.conditions, READY).filter(|_| is_about_this_spec);
-    if ready.is_some_and(|ready| ready.status == "True") {
+    if ready.is_some_and(|ready| ready.status == "True") || drift::awaits_repair(existing) {
         return ConfigurationState::Applied;
     }
     let has_reason = |reason: Reason| ready.is_some_and(|ready| ready.reason == reason.as_str());
@@ -433,22 +405,21 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
         return ConfigurationState::Staged(match status.staged {
             Some(staged) => StagedRevision {
                 is_running: !is_reboot_due
+                    && !drift::is_reported(existing)
                     && status.system_path.as_ref() == Some(&staged.system_path),
                 kubernetes_version: staged.kubernetes_version,
             },
             None => StagedRevision::default(),
         });
     }
+    let attempt = status.last_attempt.as_ref().filter(|_| is_about_this_spec);
+    let is_rolled_back = attempt.is_some_and(|it| it.outcome == Some(Outcome::RolledBack));
     let progress = Progress {
         message: match ready {
             Some(ready) => format!("{}: {}", ready.reason, ready.message),
             None => "configuration has not been reconciled yet".to_owned(),
         },
-        step: status
-            .last_attempt
-            .as_ref()
-            .filter(|_| is_about_this_spec)
-            .and_then(|attempt| attempt.step),
+        step: attempt.and_then(|attempt| attempt.step),
         error: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {
             ApplyError::Stalled
         } else if has_reason(Reason::MachineNotReachable) {
@@ -460,6 +431,7 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
         ]
         .into_iter()
         .any(has_reason)
+            || is_rolled_back && !existing.spec.hold
         {
             ApplyError::NotActivated
         } else {
@@ -475,17 +447,37 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
 
 fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
     let observed = inventory.observed;
+    // During an outage, the host itself is the only current source for the state of a worker.
+    let is_down = |host: &Inspection| host.service == Service::Stopped;
+    if matches!(observed.workload, Workload::Unreachable { .. })
+        && observed.worker_inspections.get(name).is_some_and(is_down)
+    {
+        return NodeState::NotReady("Kubernetes is not running on the host".to_owned());
+    }
     let Some(nodes) = inventory.nodes else {
         return match observed.workload {
             Workload::NotQueried if !inventory.has_lost_kubeconfig() => NodeState::NotQueried,
             _ => NodeState::Unknown {
-                was_ready: was_ready(observed, name),
+                // A status from a long outage counts no Node as ready, which is no evidence that it is down.
+                was_ready: was_ready(observed, name)
+                    || observed.was_long_unreachable()
+                        && inventory.get(name).configuration.is_some_and(has_run),
             },
         };
     };
     match inventory.get(name).node {
         None => NodeState::Missing(describe_search(observed, nodes, name)),
         Some(node) if node.ready => NodeState::Ready,
+        Some(node) if inventory.get(name).has_new_machine_id() => {
+            let advice = match inventory.get(name).claim {
+                Some(Role::Worker) => "; if the cluster rejects its kubelet, delete the Node",
+                _ => "",
+            };
+            NodeState::NotReady(format!(
+                "{} (the host has a new /etc/machine-id, but NICO keeps the Node unless the host has no data of the cluster{advice})",
+                node.message
+            ))
+        }
         Some(node) => NodeState::NotReady(node.message.clone()),
     }
 }
@@ -505,85 +497,4 @@ fn was_ready(observed: &Observed, name: &MachineName) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixtures::{self, World, at, reachable};
-
-    fn node(name: &str, addresses: &[&str], ready: bool) -> Node {
-        Node {
-            name: name.to_owned(),
-            addresses: addresses.iter().map(|text| (*text).to_owned()).collect(),
-            ready,
-            message: "kubelet stopped posting status".to_owned(),
-            ..Node::default()
-        }
-    }
-
-    fn member(workload: Workload) -> MachineState {
-        let mut observed = World::of_one_control_plane().applied().observed;
-        observed.workload = workload;
-        machine_state(
-            &Inventory::of(&observed),
-            &fixtures::name("cp-01"),
-            Role::ControlPlane,
-            None,
-        )
-    }
-
-    #[test]
-    fn an_applied_machine_counts_as_ready_until_a_kubeconfig_exists() {
-        assert!(member(Workload::NotQueried).is_ready());
-    }
-
-    #[test]
-    fn the_message_for_a_missing_node_lists_the_searched_names_and_unmatched_nodes() {
-        let member = member(reachable(vec![node("cp", &["10.0.0.2"], true)]));
-        assert!(!member.is_ready());
-        assert_eq!(
-            member.waits_for().unwrap(),
-            "has no Node in the workload cluster yet (looked for cp-01, cp-01.lan, 10.0.0.1; \
-             Nodes not named after a Machine: cp)"
-        );
-    }
-
-    #[test]
-    fn a_node_that_is_not_ready_makes_its_machine_not_ready() {
-        let member = member(reachable(vec![node("cp-01", &[], false)]));
-        assert!(!member.is_ready());
-        assert!(member.waits_for().unwrap().contains("kubelet stopped"));
-    }
-
-    #[test]
-    fn the_last_known_nodes_count_while_the_cluster_is_unreachable() {
-        let unreachable = |last_nodes| Workload::Unreachable {
-            is_rejected: false,
-            since: at(1000),
-            last_nodes,
-            message: "refused".to_owned(),
-        };
-        assert!(member(unreachable(Some(vec![node("cp-01", &[], true)]))).is_ready());
-        assert!(!member(unreachable(Some(vec![node("cp-01", &[], false)]))).is_ready());
-        assert!(
-            member(unreachable(None)).is_ready(),
-            "the last status lists it as ready"
-        );
-    }
-
-    #[test]
-    fn a_status_of_an_older_spec_does_not_count() {
-        let mut world = World::of_one_control_plane().applied();
-        for configuration in world.observed.configurations.values_mut() {
-            configuration.metadata.generation = Some(2);
-        }
-        let member = machine_state(
-            &Inventory::of(&world.observed),
-            &fixtures::name("cp-01"),
-            Role::ControlPlane,
-            None,
-        );
-        assert!(
-            matches!(member.configuration, ConfigurationState::Behind(_)),
-            "{member:?}"
-        );
-    }
-}
+mod tests;

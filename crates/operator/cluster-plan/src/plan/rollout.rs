@@ -41,7 +41,7 @@ use super::annotations::Failure;
 use super::health_check::HealthCheck;
 use super::readiness::MachineState;
 
-pub use blocker::{Blocked, Blocker};
+pub use blocker::{Blocked, Blocker, describe_drift};
 pub use cluster::{Leaving, RolloutInput};
 pub use order::Order;
 pub use stage::Stage;

@@ -61,6 +61,9 @@ pub struct PlaneSelection {
     pub shortage: Option<Shortage>,
     /// The members that no longer match the selector but stay for now.
     pub kept: Vec<Kept>,
+    /// The number of listed Machines that are new names for the hosts of leaving machines. Each can be
+    /// claimed only after its host has left under the old name.
+    pub renamed: usize,
 }
 
 impl PlaneSelection {
@@ -115,6 +118,14 @@ impl Selection {
         self.control_plane.kept.iter().chain(&self.workers.kept)
     }
 
+    /// Whether every requested machine is claimed, or waits for its host to leave under another name.
+    pub fn has_all_hosts(&self) -> bool {
+        let planes = [&self.control_plane, &self.workers];
+        planes
+            .iter()
+            .all(|plane| plane.members.len() + plane.renamed == plane.desired_count)
+    }
+
     fn claim(&mut self, role: Role, plane: &PlaneCandidates) {
         self.claims
             .extend(plane.free.iter().map(|name| (name.clone(), role)));
@@ -130,6 +141,7 @@ impl Selection {
     ) -> PlaneSelection {
         let shortage = plane.shortage(role);
         let kept = plane.kept(inventory, role);
+        let renamed = plane.renamed(inventory.observed);
         let (leaving, unconfigured): (Vec<_>, Vec<_>) = plane
             .leaving
             .into_iter()
@@ -141,6 +153,7 @@ impl Selection {
             leaving,
             shortage,
             kept,
+            renamed,
         }
     }
 }
@@ -163,6 +176,27 @@ struct PlaneCandidates {
 }
 
 impl PlaneCandidates {
+    /// Counts the listed Machines that have the host of a leaving machine.
+    fn renamed(&self, observed: &Observed) -> usize {
+        let host_keys = |name: &MachineName| {
+            let status = observed
+                .machines
+                .get(name)
+                .and_then(|it| it.status.as_ref());
+            status.map_or(&[][..], |status| &status.ssh_host_key_fingerprints)
+        };
+        let is_renamed = |old: &&MachineName| {
+            self.skipped.iter().any(|(new, why)| {
+                matches!(why, Skipped::Duplicate(_))
+                    && host_keys(new)
+                        .iter()
+                        .any(|key| host_keys(old).contains(key))
+            })
+        };
+        let leaving = self.leaving.iter().filter(|_| self.is_named);
+        leaving.filter(is_renamed).count()
+    }
+
     /// Moves surplus members to `leaving`, in this order: machines that no longer match the selector,
     /// machines that were already deselected, unhealthy machines, and the most recently selected ones.
     /// The first control plane node is always the last to go.
@@ -269,7 +303,18 @@ fn examine(
     let is_named = examined.is_named;
     let other_role = |name: &MachineName| {
         let configured_role = inventory.get(name).configuration.map(deletion::role_of);
-        configured_role.filter(|configured_role| *configured_role != role && !is_named)
+        // After a restore, the old claim may be the only record of the role in which a machine runs.
+        let former_role = || {
+            let machine = observed
+                .machines
+                .get(name)
+                .filter(|_| observed.has_responded())?;
+            let mut roles = [Role::ControlPlane, Role::Worker].into_iter();
+            roles.find(|role| observed.had_role(machine, *role))
+        };
+        configured_role
+            .or_else(former_role)
+            .filter(|configured_role| *configured_role != role && !is_named)
     };
     for name in candidates {
         // A former member of a restored cluster is reclaimed even before its host has been probed.

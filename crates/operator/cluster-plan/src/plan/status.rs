@@ -16,7 +16,7 @@ use nico_api::kubernetes_cluster::{
 };
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason as Reason;
-use nico_distribution::Distribution;
+use nico_distribution::{ApiServer, Distribution};
 
 use crate::kubeconfig::Contents;
 use crate::naming;
@@ -166,6 +166,19 @@ impl Report<'_> {
             .filter(move |member| member.role == role)
     }
 
+    fn drifted(&self) -> impl Iterator<Item = &MachineName> {
+        let members = self.assessment.members.iter();
+        members.filter(|it| it.has_drifted).map(|it| &it.machine)
+    }
+
+    /// Whether a machine is known to be ready. In a long outage, the only current evidence is the API
+    /// server of a control plane node, which is checked on its host.
+    fn counts_as_ready(&self, member: &MachineState) -> bool {
+        member.is_ready()
+            && (!self.observed.has_stale_nodes(self.now)
+                || member.host.api_server == ApiServer::Ready)
+    }
+
     /// The machine's name and the reason why it is not ready; `None` if it is ready.
     fn waits_for(&self, member: &MachineState) -> Option<String> {
         let blocked = self.assessment.blocked.get(&member.machine);
@@ -232,7 +245,8 @@ impl Report<'_> {
         }
         let members: Vec<&MachineState> = self.members(role).collect();
         let ready = members.iter().filter(|member| member.is_ready()).count();
-        let count = format!("{ready} of {} machines are ready", plane.desired_count);
+        let known = members.iter().filter(|it| self.counts_as_ready(it)).count();
+        let count = format!("{known} of {} machines are ready", plane.desired_count);
         if ready == plane.desired_count {
             let kind = match role {
                 Role::ControlPlane => kind::CONTROL_PLANE_READY,
@@ -244,6 +258,9 @@ impl Report<'_> {
             .iter()
             .filter_map(|member| self.waits_for(member))
             .collect();
+        if self.observed.has_stale_nodes(self.now) {
+            waiting.extend(self.observed.workload.uncertainty(self.now));
+        }
         if !plane.is_complete() {
             waiting.push(
                 "not all machines are selected yet, see the MachinesSelected condition".to_owned(),
@@ -369,9 +386,7 @@ impl Report<'_> {
                 Reason::WaitingForControlPlane,
                 "waiting for a kubeconfig to query the workload cluster",
             ),
-            Workload::Unreachable { message, .. }
-                if self.observed.workload.is_long_unreachable(self.now) =>
-            {
+            Workload::Unreachable { message, .. } if self.observed.has_stale_nodes(self.now) => {
                 ConditionState::new(
                     ConditionStatus::Unknown,
                     Reason::ClusterUnreachable,
@@ -554,6 +569,7 @@ impl Report<'_> {
             applied_machines: applied_machines(self.observed),
             selected_control_plane_machines: names(&selection.control_plane),
             selected_data_plane_machines: names(&selection.workers),
+            drifted_machines: self.drifted().map(ToString::to_string).collect(),
             rollout: self.rollout(),
             blockers: self
                 .assessment
@@ -573,15 +589,13 @@ impl Report<'_> {
         let is_down = role == Role::ControlPlane && self.quorum_lost().is_some();
         let ready: Vec<String> = self
             .members(role)
-            .filter(|member| member.is_ready() && !is_down)
+            .filter(|member| self.counts_as_ready(member) && !is_down)
             .map(|member| member.machine.to_string())
             .collect();
         PlaneStatus {
             ready: count(ready.iter()),
             total: i32::try_from(plane.desired_count).unwrap_or(i32::MAX),
-            updated: count(self.members(role).filter(|member| {
-                member.updated && member.configuration == ConfigurationState::Applied
-            })),
+            updated: count(self.members(role).filter(|member| member.is_up_to_date())),
             ready_machines: ready,
         }
     }

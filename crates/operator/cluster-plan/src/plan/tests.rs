@@ -1,6 +1,7 @@
 //! Tests of the whole planner, one reconcile at a time.
 
 mod outages;
+mod renaming;
 mod restore;
 mod secrets;
 

@@ -36,6 +36,8 @@ pub(crate) struct Cluster {
     pub(crate) head: usize,
     pub(crate) operator: Operator,
     pub(crate) is_gone: bool,
+    /// Whether the operator cannot reach the endpoint, whatever the state of the cluster.
+    pub(crate) is_partitioned: bool,
     pub(crate) etcd: Etcd,
     /// The plan that last requested a disruption of each machine.
     pub(crate) decisions: BTreeMap<MachineName, Rc<Decision>>,
@@ -61,6 +63,8 @@ pub(crate) struct NodeObject {
     pub(crate) minor: Option<u32>,
     /// The installation that was on the machine's disk when the Node registered.
     pub(crate) installation: usize,
+    /// The `/etc/machine-id` that the kubelet last reported.
+    pub(crate) machine_id: usize,
     /// Whether a user has deleted the Node's Machine, and the cluster has not claimed it since.
     pub(crate) lost_its_machine: bool,
 }
@@ -96,6 +100,7 @@ impl Cluster {
             head: 0,
             operator: Operator::default(),
             is_gone: false,
+            is_partitioned: false,
             etcd: Etcd::default(),
             decisions: BTreeMap::new(),
             reachable_since: None,
@@ -200,7 +205,7 @@ impl NodeObject {
             unschedulable: self.unschedulable,
             is_tainted: self.is_tainted,
             kubelet_version: self.minor.map(|minor| format!("v1.{minor}.0")),
-            machine_id: Some(self.installation.to_string()),
+            machine_id: Some(self.machine_id.to_string()),
             lease: with_lease.then(|| at(self.renewed_at)),
             is_deleted: false,
             drain: self.drain.clone(),

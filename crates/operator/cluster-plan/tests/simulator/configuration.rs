@@ -3,7 +3,7 @@
 use kube::ResourceExt;
 use nico_api::condition::{self, ConditionStatus};
 use nico_api::names::MachineName;
-use nico_api::nixos_configuration::conditions::{READY, STALLED};
+use nico_api::nixos_configuration::conditions::{ACTIVATED, READY, STALLED};
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_api::{NixosConfiguration, labels};
 use nico_cluster_plan::role::Role;
@@ -36,6 +36,20 @@ pub(crate) fn has_reason(configuration: &NixosConfiguration, reason: Reason) -> 
     reason_of(configuration) == Some(reason.as_str())
 }
 
+/// Whether the cluster allows an activation that restarts Kubernetes.
+pub(crate) fn has_turn(configuration: &NixosConfiguration) -> bool {
+    let annotations = configuration.annotations();
+    let generation = configuration.metadata.generation.map(|it| it.to_string());
+    annotations.contains_key(labels::CHANGING_SINCE)
+        && annotations.get(labels::NONDISRUPTIVE_GENERATION) != generation.as_ref()
+}
+
+/// Whether the last activation was confirmed, and no drift has been reported since.
+pub(crate) fn is_activated(configuration: &NixosConfiguration) -> bool {
+    let status = configuration.status.as_ref();
+    status.is_some_and(|status| condition::is_true(&status.conditions, ACTIVATED))
+}
+
 pub(crate) fn report(
     configuration: &mut NixosConfiguration,
     reason: Reason,
@@ -59,4 +73,9 @@ pub(crate) fn report(
     };
     set(READY, reason == Reason::Applied, reason.as_str());
     set(STALLED, is_stalled, "WaitingForChange");
+    if let Reason::Applied | Reason::Drifted | Reason::RolledBack | Reason::ActivationFailed =
+        reason
+    {
+        set(ACTIVATED, reason == Reason::Applied, reason.as_str());
+    }
 }

@@ -15,10 +15,17 @@ pub(crate) enum Situation {
     WorkerRebooted,
     MemberRemoved,
     MemberWithoutNodeRemoved,
+    DriftRepaired,
+    DriftReportedWhilePaused,
+    NodeKeptWithNewMachineId,
+    ReinstalledNodeDeleted,
+    DuplicateSkipped,
+    Renamed,
+    FixedDuringOutage,
 }
 
 impl Situation {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 17] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -29,6 +36,13 @@ impl Situation {
         Self::WorkerRebooted,
         Self::MemberRemoved,
         Self::MemberWithoutNodeRemoved,
+        Self::DriftRepaired,
+        Self::DriftReportedWhilePaused,
+        Self::NodeKeptWithNewMachineId,
+        Self::ReinstalledNodeDeleted,
+        Self::DuplicateSkipped,
+        Self::Renamed,
+        Self::FixedDuringOutage,
     ];
 }
 

@@ -123,7 +123,7 @@ pub(crate) enum Event {
         /// The time between two rounds.
         seconds: i64,
     },
-    /// Power, SSH, API servers and Git recover; pauses, maintenance and alarms are cleared.
+    /// Power, SSH, networks, API servers and Git recover; pauses, maintenance and alarms are cleared.
     Recover,
     /// The operator crashes between two actions and restarts.
     Crash(usize),
@@ -166,6 +166,19 @@ pub(crate) enum Event {
     ToggleMachine(usize),
     /// The disk of a machine is replaced, and NixOS is installed on it manually.
     Reinstall(usize),
+    /// A user switches a host to another system by hand, which restarts Kubernetes.
+    Drift(usize),
+    /// A host boots with a new `/etc/machine-id` and all its data.
+    RenewMachineId(usize),
+    /// A user adds a second Machine for a host. If there is one already and the host is in no cluster,
+    /// the user deletes the first Machine, which completes the renaming.
+    Rename(usize),
+    /// Kubernetes stops on a host, for example after a change of address. Only a new commit repairs it.
+    Strand(usize),
+    /// [`Event::Strand`] on all control plane nodes of a cluster, whose API then stays down.
+    StrandControlPlane(usize),
+    /// The operator loses or regains its connection to the endpoint of a cluster that keeps running.
+    TogglePartition(usize),
     /// A user cordons or uncordons a Node.
     ToggleCordon(usize),
     /// A PodDisruptionBudget starts or stops blocking the eviction of a Node's Pods.
@@ -321,6 +334,14 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         1 => which.clone().prop_map(Event::ToggleLabel),
         1 => which.clone().prop_map(Event::ToggleMachine),
         1 => which.clone().prop_map(Event::Reinstall),
+        3 => which.clone().prop_map(Event::Drift),
+        1 => which.clone().prop_map(Event::RenewMachineId),
+        2 => which.clone().prop_map(Event::Rename),
+        1 => prop_oneof![
+            which.clone().prop_map(Event::Strand),
+            which.clone().prop_map(Event::StrandControlPlane),
+        ],
+        1 => which.clone().prop_map(Event::TogglePartition),
         1 => which.clone().prop_map(Event::ToggleCordon),
         1 => which.clone().prop_map(Event::ToggleBudget),
         1 => which.clone().prop_map(Event::ChangeToken),

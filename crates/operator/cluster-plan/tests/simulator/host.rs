@@ -51,6 +51,15 @@ pub(crate) enum Cause {
     Environment,
 }
 
+/// Whether a user has replaced the system that NICO activated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Drift {
+    None,
+    /// No probe has reached the host since.
+    Unnoticed,
+    Probed,
+}
+
 /// The true state of a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
@@ -67,8 +76,13 @@ pub(crate) struct Host {
     /// Whether NICO broke the working host by activating a bad revision.
     pub(crate) was_broken_by_update: bool,
     pub(crate) cause: Cause,
-    /// Identifies the installation on the host's disk, like `/etc/machine-id`.
+    /// Identifies the installation on the host's disk, like the credentials of its kubelet.
     pub(crate) installation: usize,
+    /// The content of `/etc/machine-id`.
+    pub(crate) machine_id: usize,
+    pub(crate) drift: Drift,
+    /// Whether Kubernetes cannot start until another commit is activated.
+    pub(crate) is_stranded: bool,
     /// The last configuration generation that failed, and its number of failures.
     pub(crate) failures: (Option<i64>, u32),
     /// The number of boots, which serves as the boot ID.
@@ -94,6 +108,9 @@ impl Host {
             was_broken_by_update: false,
             cause: Cause::Environment,
             installation: 0,
+            machine_id: 0,
+            drift: Drift::None,
+            is_stranded: false,
             failures: (None, 0),
             boots: 0,
             booted_at: 0,
@@ -118,7 +135,7 @@ impl Host {
 
     /// Whether the units have started, which does not imply that they work.
     pub(crate) fn has_started(&self, now: i64) -> bool {
-        self.has_power && self.system.is_some() && now >= self.up_at
+        self.has_power && self.system.is_some() && !self.is_stranded && now >= self.up_at
     }
 
     pub(crate) fn kubelet_works(&self, now: i64) -> bool {
@@ -198,6 +215,11 @@ impl Host {
         self.has_api_server_fault = false;
     }
 
+    /// Postpones the start of Kubernetes.
+    pub(crate) fn delay_start(&mut self, seconds: i64) {
+        self.up_at += seconds;
+    }
+
     /// Marks Kubernetes as started now, to model an activation that takes longer than the startup.
     pub(crate) fn finish_start(&mut self, now: i64) {
         self.up_at = now;
@@ -207,6 +229,8 @@ impl Host {
     pub(crate) fn reset(&mut self) {
         self.system = None;
         self.data = None;
+        self.drift = Drift::None;
+        self.is_stranded = false;
         self.was_broken_by_update = false;
         self.was_removed = false;
     }
@@ -216,5 +240,7 @@ impl Host {
         self.reset();
         self.cause = Cause::Environment;
         self.installation += 1;
+        self.machine_id += 1;
+        self.drift = Drift::Unnoticed;
     }
 }

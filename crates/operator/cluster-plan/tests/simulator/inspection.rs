@@ -1,7 +1,7 @@
-//! Simulates the operator's inspection of a control plane host over SSH.
+//! Simulates the operator's inspection of a host over SSH.
 
 use nico_api::names::MachineName;
-use nico_distribution::{ApiServer, Inspection, LocalEtcd};
+use nico_distribution::{ApiServer, Inspection, LocalEtcd, Service};
 use nico_etcd::{Alarm, Member, MemberId, Report};
 
 use crate::events::Distribution;
@@ -32,6 +32,10 @@ impl World {
             api_server: match self.api_server_works(number, machine) {
                 true => ApiServer::Ready,
                 false => ApiServer::NotReady("connection refused".to_owned()),
+            },
+            service: match host.kubelet_works(self.now) {
+                true => Service::Running,
+                false => Service::Stopped,
             },
             etcd: match (has_data, self.member_works(number, machine)) {
                 (false, _) => LocalEtcd::NoData,

@@ -3,12 +3,14 @@
 //! - [`safety`]: the etcd quorum, the worker budget and bad revisions
 //! - [`progress`]: the `RollingOut` condition
 //! - [`control_planes`]: drains, the etcd leader, learners and alarms
+//! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`departures`]: leaving machines
 //! - [`final_state`]: the final state, once the faults have stopped
 
 mod control_planes;
 mod departures;
 mod final_state;
+mod hosts;
 mod progress;
 mod safety;
 
@@ -31,6 +33,7 @@ use crate::configuration::{machine_of, role_of as role};
 use crate::world::World;
 
 pub(crate) use final_state::of_final_state;
+pub(crate) use hosts::situations;
 pub(crate) use safety::{
     Decision, Disruption, of_bad_revision, of_budget, of_member_removal, of_quorum, of_reset,
 };
@@ -125,6 +128,19 @@ fn health(
             ));
         }
     }
+    if let Workload::Unreachable { since, .. } = observed.workload
+        && world.now - since.as_second() >= UNREACHABLE_TIMEOUT
+    {
+        let planes = [&after.control_plane, &after.data_plane];
+        let mut counted = planes
+            .into_iter()
+            .flatten()
+            .flat_map(|it| &it.ready_machines);
+        if let Some(name) = counted.find(|it| !world.api_server_works(number, &it.parse().unwrap()))
+        {
+            return Err(format!("{name} counts as ready without current evidence"));
+        }
+    }
     let rises = after.phase == Some(Phase::Ready) && before.phase != Some(Phase::Ready);
     if rises && is_unreachable {
         return Err(format!(
@@ -180,6 +196,7 @@ pub(crate) fn of_plan(
     observed: &Observed,
     plan: &Plan,
 ) -> Result<(), String> {
+    hosts::of_plan(world, number, observed, plan)?;
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;
     control_planes::of_plan(world, number, observed, plan)?;
@@ -380,6 +397,7 @@ fn runs_already(existing: &NixosConfiguration, desired: &NixosConfiguration) -> 
     let annotations = RolloutAnnotations::of(existing);
     let runs = annotations.previous();
     annotations.changing_since.is_none()
+        && RolloutAnnotations::of(desired).changing_since.is_none()
         && runs.is_some_and(|runs| is_same_revision(&runs, &desired.spec))
 }
 

@@ -70,6 +70,9 @@ impl World {
             format!("{why}\nby the plan: {}", actions.join(", "))
         })?;
         invariants::of_status(self, number, &observed, &plan.status)?;
+        for situation in invariants::situations(self, number, &observed, &plan) {
+            self.coverage.record(situation);
+        }
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
         if !plan.actions.is_empty() {
@@ -95,7 +98,7 @@ impl World {
 
     /// Executes an action. Returns false if the API server rejects it.
     fn perform(&mut self, number: usize, action: &Action) -> Result<bool, String> {
-        if is_for_workload_cluster(action) && !self.is_reachable(number) {
+        if is_for_workload_cluster(action) && !self.responds(number) {
             return Ok(false);
         }
         if let Some(machine) = disrupted_by(action) {

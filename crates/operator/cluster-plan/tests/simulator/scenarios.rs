@@ -1,9 +1,12 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
+use nico_api::kubernetes_cluster::Phase;
+
 use crate::coverage::Situation;
 use crate::events::Distribution::{K3s, Kubeadm, Unknown};
 use crate::events::{Component, Event, Quality, Setup};
 use crate::run::Script;
+use crate::world::World;
 
 /// Ten minutes in which the controllers react quickly.
 const WORK: Event = Event::Run {
@@ -20,6 +23,15 @@ fn play(setup: &Setup, events: &[Event], situation: Situation) {
     let (world, outcome) = script.play();
     outcome.unwrap_or_else(|violation| panic!("{violation}\n{script:?}"));
     assert!(world.coverage.has(situation), "{}", world.recent_log());
+}
+
+/// Plays events on a Ready cluster, without the recovery that ends a script.
+fn world_after(setup: &Setup, events: &[Event]) -> World {
+    let mut world = World::new(setup);
+    world.converge().unwrap();
+    let outcome = events.iter().try_for_each(|event| world.apply_event(event));
+    outcome.unwrap_or_else(|violation| panic!("{violation}\n{}", world.recent_log()));
+    world
 }
 
 fn push_that_breaks(component: Component, after: i64) -> Event {
@@ -112,4 +124,91 @@ fn a_control_plane_node_that_fails_during_the_drain_of_another_is_repaired() {
     events.push(minute);
     let setup = Setup::one_cluster(Kubeadm, 3, 1);
     play(&setup, &events, Situation::RepairedDuringDrain);
+}
+
+#[test]
+fn drift_on_every_node_waits_for_the_end_of_a_pause_and_is_then_rolled_out() {
+    for distribution in [K3s, Kubeadm, Unknown] {
+        let mut events = vec![Event::TogglePause(0)];
+        events.extend((0..5).map(Event::Drift));
+        events.extend([Event::Pass(60), WORK]);
+        let setup = Setup::one_cluster(distribution, 3, 2);
+        let mut world = world_after(&setup, &events);
+        let status = world.clusters[0].object.status.clone().unwrap();
+        assert_eq!(status.drifted_machines.len(), 5);
+        assert_eq!(status.phase, Some(Phase::Ready));
+        assert!(!world.coverage.has(Situation::DriftRepaired));
+        world.apply_event(&Event::TogglePause(0)).unwrap();
+        world.converge().unwrap();
+        assert!(world.coverage.has(Situation::DriftRepaired));
+    }
+}
+
+#[test]
+fn a_new_machine_id_removes_nothing_but_a_new_disk_does() {
+    for (distribution, host) in [(K3s, 2), (K3s, 3), (Kubeadm, 2), (Unknown, 2)] {
+        let setup = Setup::one_cluster(distribution, 3, 1);
+        for (event, is_deleted) in [
+            (Event::RenewMachineId(host), false),
+            (Event::Reinstall(host), true),
+        ] {
+            let mut world = world_after(&setup, &[event, WORK]);
+            world.converge().unwrap();
+            let coverage = &world.coverage;
+            assert_eq!(coverage.has(Situation::ReinstalledNodeDeleted), is_deleted);
+            assert_eq!(
+                coverage.has(Situation::NodeKeptWithNewMachineId),
+                !is_deleted
+            );
+        }
+    }
+}
+
+#[test]
+fn a_fix_reaches_a_cluster_whose_api_stays_down_although_a_worker_is_off() {
+    for (distribution, control_planes) in [(K3s, 1), (K3s, 3), (Kubeadm, 3)] {
+        let events = [
+            Event::StrandControlPlane(0),
+            Event::PowerOff(control_planes),
+            WORK,
+            Event::Crash(0),
+            Event::Push(0, Quality::Good),
+            WORK,
+        ];
+        let world = world_after(
+            &Setup::one_cluster(distribution, control_planes, 2),
+            &events,
+        );
+        assert!(world.is_reachable(0), "{}", world.recent_log());
+    }
+}
+
+#[test]
+fn a_fix_reaches_a_stopped_control_plane_whose_configurations_were_lost_in_a_restore() {
+    let events = [
+        Event::StrandControlPlane(0),
+        Event::Restore { with_owners: true },
+    ];
+    let setup = Setup::one_cluster(Kubeadm, 3, 0);
+    play(&setup, &events, Situation::FixedDuringOutage);
+}
+
+#[test]
+fn during_a_partition_a_fix_reaches_only_the_stopped_worker() {
+    let events = [
+        Event::TogglePartition(0),
+        Event::Strand(4),
+        WORK,
+        Event::Crash(0),
+        Event::Push(0, Quality::Good),
+        WORK,
+        WORK,
+    ];
+    let world = world_after(&Setup::one_cluster(K3s, 3, 2), &events);
+    let systems = world.hosts.values().filter_map(|host| host.system.as_ref());
+    let is_updated = systems.map(|system| system.spec.reference.ends_with('1'));
+    assert_eq!(
+        Vec::from_iter(is_updated),
+        [false, false, false, false, true]
+    );
 }

@@ -35,7 +35,9 @@ impl World {
         observed.inspections = hosts.map(|it| (it.clone(), self.inspect(&it))).collect();
         observed.just_failed = self.just_failed(number, &observed);
         let has_kubeconfig = |machine: &MachineName| {
-            self.hosts[machine].can_be_reached(self.now) && self.api_server_works(number, machine)
+            self.hosts[machine].can_be_reached(self.now)
+                && self.api_server_works(number, machine)
+                && self.responds(number)
         };
         if !observed.has_responded()
             && queries::first_kubeconfig(&observed)
@@ -54,6 +56,9 @@ impl World {
         }
         if observed.has_responded() {
             observed.workload = self.workload(number, queries::is_rollout_in_progress(&observed));
+            let workers = queries::workers_to_inspect(&observed, at(self.now)).into_iter();
+            let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
+            observed.worker_inspections = responses.collect();
         }
         observed
     }
@@ -133,13 +138,14 @@ impl World {
             workload: Workload::NotQueried,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),
+            worker_inspections: BTreeMap::new(),
             operations: self.operations.clone(),
         }
     }
 
     fn workload(&mut self, number: usize, with_leases: bool) -> Workload {
         let now = at(self.now);
-        let is_reachable = self.is_reachable(number);
+        let is_reachable = self.responds(number);
         let cluster = &mut self.clusters[number];
         let was_uncertain = cluster.was_uncertain();
         let contact = &mut cluster.operator.contact;

@@ -5,6 +5,7 @@ mod convergence;
 mod effects;
 mod kubernetes;
 mod machine_controllers;
+mod manual_changes;
 mod operations;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -107,7 +108,7 @@ impl World {
 
     fn create_machine(&mut self, name: &MachineName) {
         let host = &self.hosts[name];
-        let installation = host.installation.to_string();
+        let machine_id = host.machine_id.to_string();
         let number = parity(host.number.is_multiple_of(2));
         let machine = json!({
             "apiVersion": "nio.homystack.com/v1alpha1", "kind": "Machine",
@@ -115,7 +116,7 @@ impl World {
                 "labels": {"pool": "all", "number": number}, "resourceVersion": "0"},
             "spec": {"hostname": format!("{name}.lan")},
             "status": {"discoverable": true, "hasConfiguration": false,
-                "hardwareFacts": {"os": {"id": "nixos"}, "system": {"machineId": installation}}},
+                "hardwareFacts": {"os": {"id": "nixos"}, "system": {"machineId": machine_id}}},
         });
         let machine = serde_json::from_value(machine).unwrap();
         self.machines.insert(name.clone(), Arc::new(machine));

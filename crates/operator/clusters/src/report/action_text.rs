@@ -5,11 +5,12 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec};
 
-use crate::action::{Action, Description};
+use crate::action::{Action, Description, NodeRemoval};
 use crate::observed::Observed;
 use crate::plan::Assessment;
 use crate::plan::annotations::RolloutAnnotations;
 use crate::plan::configuration::references_secret_directly;
+use crate::plan::drift;
 use crate::plan::rollout::{Move, State};
 use crate::role::Role;
 
@@ -37,9 +38,12 @@ pub(super) fn of(
         Action::DeleteSecret { .. } if assessment.is_none() => {
             (what, "the cluster is being deleted".to_owned())
         }
-        Action::DeleteNode { machine, .. } | Action::DeleteConfiguration { machine, .. } => {
-            (what, explainer.removal_reason(machine))
+        Action::DeleteNode {
+            machine,
+            cause: NodeRemoval::Leaving,
+            ..
         }
+        | Action::DeleteConfiguration { machine, .. } => (what, explainer.removal_reason(machine)),
         Action::DrainNode { machine, .. } => (what, explainer.order_reason(machine)),
         Action::StageConfiguration(desired) => (what, explainer.describe_difference(desired)),
         Action::UpdateConfiguration(desired) => explainer
@@ -155,6 +159,10 @@ impl Explainer<'_> {
             .unwrap_or(&existing.spec);
         let differences = differences(current, &desired.spec);
         match differences.is_empty() {
+            true if drift::is_reported(existing) => {
+                format!("{machine} has drifted from the applied system")
+            }
+            true if !existing.spec.hold => format!("the last activation on {machine} failed"),
             true => format!("the revision staged on {machine} is not the desired one"),
             false => format!("{machine} differs in {}", differences.join(", ")),
         }

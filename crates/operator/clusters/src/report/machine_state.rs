@@ -14,6 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::plan::annotations::RolloutAnnotations;
+use crate::plan::drift;
 use crate::plan::readiness::{ConfigurationState, configuration_state};
 
 /// The state of a machine in its cluster.
@@ -104,12 +105,22 @@ pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
             waits_for.push("in maintenance mode (spec.maintenance)".to_owned());
         }
     }
+    let is_explained = !waits_for.is_empty();
+    waits_for.extend(
+        inputs
+            .machine
+            .and_then(Machine::duplicate)
+            .map(str::to_owned),
+    );
+    if inputs.configuration.is_some_and(drift::is_reported) {
+        waits_for.push("has drifted from the applied system".to_owned());
+    }
     match state {
         MachineState::Missing => waits_for.push("the Machine does not exist".to_owned()),
         MachineState::Waiting => {
             waits_for.push("no NixosConfiguration has been created yet".to_owned());
         }
-        MachineState::NotReady if waits_for.is_empty() => {
+        MachineState::NotReady if !is_explained => {
             let mut servers = inputs.cluster.api_servers.iter();
             let own = servers.find(|server| server.machine == inputs.name);
             waits_for.push(match own.and_then(|server| server.message.as_ref()) {
@@ -174,10 +185,10 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
         ConfigurationState::Staged(_) if is_in_progress => MachineState::Draining,
         ConfigurationState::Staged(_) => MachineState::Prepared,
         ConfigurationState::Behind(_) => MachineState::Changing,
-        ConfigurationState::Applied if is_ready => match is_unreachable(inputs.cluster) {
-            true => MachineState::Unknown,
-            false => MachineState::Ready,
-        },
+        ConfigurationState::Applied if is_unreachable(inputs.cluster) && !is_known_down(inputs) => {
+            MachineState::Unknown
+        }
+        ConfigurationState::Applied if is_ready => MachineState::Ready,
         ConfigurationState::Applied => {
             let unreachable_condition = inputs.machine.and_then(unreachable);
             let since =
@@ -194,6 +205,12 @@ pub fn is_unreachable(cluster: &KubernetesClusterStatus) -> bool {
     condition::find(&cluster.conditions, NODES_HEALTHY).is_some_and(|nodes| {
         nodes.status == "Unknown" && nodes.reason == ClusterReason::ClusterUnreachable.as_str()
     })
+}
+
+/// Whether the host itself shows that the machine is down, without the workload cluster.
+fn is_known_down(inputs: &MachineInputs<'_>) -> bool {
+    let mut servers = inputs.cluster.api_servers.iter();
+    servers.any(|server| server.machine == inputs.name && !server.ready)
 }
 
 fn is_ready(inputs: &MachineInputs<'_>) -> bool {

@@ -216,6 +216,11 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
     report
         .remarks
         .extend(assessment.rollout.remarks.iter().cloned());
+    let drifted = assessment.members.iter().filter(|it| it.has_drifted);
+    let drifted: Vec<_> = drifted.map(|it| it.machine.clone()).collect();
+    report
+        .remarks
+        .extend(plan::rollout::describe_drift(&drifted));
     let kept = assessment.selection.kept();
     report.remarks.extend(kept.map(Kept::describe));
     if observed.cluster.spec.paused && report.state != PlanState::Paused {

@@ -21,6 +21,7 @@ use nico_clusters::plan::Intervals;
 use nico_clusters::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
+use nico_runtime::leader::Fence;
 use nico_testbed::ControlPlane;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
@@ -201,6 +202,7 @@ impl Lab {
     fn operator_with(&self, client: Client) -> Operator {
         let shutdown = CancellationToken::new();
         let context = Context {
+            fence: Fence::open(),
             events: Events::new(client.clone(), "nico-operator"),
             client,
             shutdown: shutdown.clone(),

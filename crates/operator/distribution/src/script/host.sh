@@ -2,7 +2,7 @@
 # The start of every script: detects the distribution and reads its configuration.
 #
 # mod.rs defines $distributions, and load_defaults, which sets $units, $kubeconfig and $etcd_data.
-# Nothing here calls systemctl, which can hang.
+# Nothing in this file calls systemctl, which can hang.
 set -u
 umask 077
 export LC_ALL=C

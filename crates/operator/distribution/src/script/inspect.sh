@@ -1,9 +1,10 @@
 # shellcheck shell=sh disable=SC2154
-# Checks the host's own API server and etcd member. Follows host.sh and etcd.sh.
+# Checks the host's own API server, Kubernetes service and etcd member. Follows host.sh and etcd.sh.
 #
 # Output:
 #   distribution: NAME | none
 #   api-server: unknown | ready | not-ready CAUSE
+#   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
 # STATUS and MEMBER-LIST are gRPC responses in base64.
 
@@ -111,13 +112,34 @@ check_etcd() {
   esac
 }
 
+# A service that waits for its next restart has no process, and counts as stopped.
+check_service() {
+  # shellcheck disable=SC2086
+  if [ "$distribution" = none ] || ! has_units_of "$distribution" ||
+    ! processes=$(timeout "$request_timeout" systemctl show --property=MainPID --value $units 2>/dev/null); then
+    echo unknown
+    return
+  fi
+  case $processes in
+  *[1-9]*) echo running ;;
+  *0*) echo stopped ;;
+  *) echo unknown ;;
+  esac
+}
+
 inspect() {
   make_work_directory
   detect_distribution
   load_settings
   check_api_server >"$work/api-server" &
+  check_service >"$work/service" &
   etcd=$(check_etcd)
   wait
   read -r api_server <"$work/api-server"
-  printf 'distribution: %s\napi-server: %s\netcd: %s\n' "$distribution" "$api_server" "$etcd"
+  read -r service <"$work/service"
+  if [ "$api_server" = unknown ] && [ "$service" = stopped ]; then
+    api_server="not-ready the service of $distribution is not running"
+  fi
+  printf 'distribution: %s\napi-server: %s\nservice: %s\netcd: %s\n' \
+    "$distribution" "$api_server" "$service" "$etcd"
 }

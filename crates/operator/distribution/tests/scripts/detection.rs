@@ -3,7 +3,7 @@
 use std::os::unix::fs::symlink;
 
 use nico_distribution::Distribution::{self, K0s, K3s, Kubeadm};
-use nico_distribution::{ApiServer, Inspection, LocalEtcd, script};
+use nico_distribution::{ApiServer, Inspection, LocalEtcd, Service, script};
 use nico_etcd::MemberId;
 
 use crate::host::{Host, has};
@@ -162,5 +162,26 @@ fn a_kubeadm_etcd_on_another_volume_is_unknown() {
             format!("  - --data-dir=/var/lib/etcd\n  - hostPath:\n      path: {volume}\n");
         host.write("/etc/kubernetes/manifests/etcd.yaml", &manifest);
         assert_eq!(host.inspect().etcd, expected);
+    }
+}
+
+#[test]
+fn a_stopped_service_means_a_failed_api_server_even_without_curl() {
+    for (systemctl, expected) in [
+        ("printf '0\\n\\n0\\n'", Service::Stopped),
+        ("printf '0\\n\\n640\\n'", Service::Running),
+        ("exit 1", Service::Unknown),
+    ] {
+        let host = Host::with_unit(K3s);
+        host.fake("systemctl", systemctl);
+        std::fs::remove_file(host.command("curl")).ok();
+        host.write(
+            "/etc/rancher/k3s/k3s.yaml",
+            "server: https://127.0.0.1:6443",
+        );
+        let inspection = host.inspect();
+        assert_eq!(inspection.service, expected, "{systemctl}");
+        let has_failed = matches!(inspection.api_server, ApiServer::NotReady(_));
+        assert_eq!(has_failed, expected == Service::Stopped, "{systemctl}");
     }
 }

@@ -11,9 +11,9 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 
 /// The commands that the scripts may use, besides `curl` and `systemctl`.
-const COMMANDS: [&str; 12] = [
+const COMMANDS: [&str; 13] = [
     "base64", "cat", "date", "grep", "mktemp", "od", "paste", "readlink", "rm", "sed", "sh",
-    "sleep",
+    "sleep", "timeout",
 ];
 
 fn find(command: &str) -> Option<PathBuf> {

@@ -1,9 +1,11 @@
 //! Detects drift: a host that no longer runs the applied system. Uses only the facts from the
 //! Machine's probe and performs no I/O.
 
+use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::ActivationAction;
-use nico_api::{Machine, NixosConfigurationStatus};
-use serde_json::Value;
+use nico_api::nixos_configuration::conditions::ACTIVATED;
+use nico_api::reason::ConfigurationReason;
+use nico_api::{Machine, NixosConfigurationStatus, condition};
 
 /// Describes the drift of a host. Returns `None` if no drift is known, or if the host only needs a
 /// reboot that NICO is not allowed to perform.
@@ -19,32 +21,30 @@ pub(super) fn of(
     if may_reboot && let Some(current) = runs_before_reboot(status, machine, action) {
         let applied = status.system_path.as_deref().unwrap_or_default();
         return Some(format!(
-            "the machine still runs {current}, and {applied} was applied for the next boot; \
-             rebooting"
+            "the machine still runs {current}, and {applied} was applied for the next boot"
         ));
     }
     match action {
         ActivationAction::Switch | ActivationAction::Test => {
             let applied = status.system_path.as_deref()?;
-            let current = text(machine, "nixos.currentSystem")?;
+            let current = machine.facts().nixos().current_system?;
             let is_expected =
                 current == applied || status.running_system_path.as_deref() == Some(current);
             (!is_expected).then(|| {
                 format!(
                     "the machine runs {current} instead of the applied system {applied} (it was \
-                     changed manually or booted into another generation); reapplying"
+                     changed manually or booted into another generation)"
                 )
             })
         }
         // With `Boot`, the running system is expected to differ until the next boot.
         ActivationAction::Boot => {
             let applied = status.generation?;
-            let current = machine.fact("nixos.generation").and_then(Value::as_i64)?;
+            let current = machine.facts().nixos().generation?;
             (current != applied).then(|| {
                 format!(
                     "the machine will boot generation {current} of the system profile instead \
-                     of the applied generation {applied} (the profile was changed manually); \
-                     reapplying"
+                     of the applied generation {applied} (the profile was changed manually)"
                 )
             })
         }
@@ -57,7 +57,7 @@ pub(super) fn runs_before_reboot<'a>(
     machine: &'a Machine,
     action: ActivationAction,
 ) -> Option<&'a str> {
-    let current = text(machine, "nixos.currentSystem")?;
+    let current = machine.facts().nixos().current_system?;
     let is_for_next_boot = action == ActivationAction::Boot
         || action == ActivationAction::Switch
             && status.running_system_path.as_deref() == Some(current);
@@ -67,22 +67,37 @@ pub(super) fn runs_before_reboot<'a>(
 
 /// Returns whether the facts were gathered after the last apply.
 fn is_seen_since(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
-    let scanned = machine.status.as_ref();
-    let scanned = scanned.and_then(|status| status.last_hardware_scan_time.as_ref());
     let applied = status.last_applied_time.as_ref();
-    applied.is_some_and(|applied| scanned.is_some_and(|scanned| scanned.0 > applied.0))
+    applied.is_some_and(|applied| scanned_at(machine) > Some(applied.0))
 }
 
 /// Returns whether a host that required a reboot has booted the applied system.
 pub(super) fn is_rebooted(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
-    let booted = text(machine, "nixos.bootedSystem");
+    let booted = machine.facts().nixos().booted_system;
     status.reboot_required == Some(true)
         && booted.is_some()
         && booted == status.system_path.as_deref()
 }
 
-fn text<'a>(machine: &'a Machine, fact: &str) -> Option<&'a str> {
-    machine.fact(fact).and_then(Value::as_str)
+/// Returns the time at which the status reported drift that has not been repaired since.
+pub(super) fn reported_at(status: &NixosConfigurationStatus) -> Option<Timestamp> {
+    condition::find(&status.conditions, ACTIVATED)
+        .filter(|activated| activated.reason == ConfigurationReason::Drifted.as_str())
+        .map(|activated| activated.last_transition_time.0)
+}
+
+/// Returns whether facts that are newer than the report of drift show the applied system again.
+pub(super) fn has_ended(status: &NixosConfigurationStatus, machine: &Machine) -> bool {
+    let current = machine.facts().nixos().current_system;
+    let applied = [&status.system_path, &status.running_system_path];
+    reported_at(status).is_some_and(|reported| scanned_at(machine) > Some(reported))
+        && is_seen_since(status, machine)
+        && current.is_some()
+        && applied.iter().any(|system| system.as_deref() == current)
+}
+
+fn scanned_at(machine: &Machine) -> Option<Timestamp> {
+    Some(machine.status.as_ref()?.last_hardware_scan_time.as_ref()?.0)
 }
 
 #[cfg(test)]
@@ -150,7 +165,7 @@ mod tests {
             assert_eq!(runs_before_reboot(status, &waits, action), Some("/old"));
             assert_eq!(of(status, &waits, action, false), None);
             let rebooted = of(status, &waits, action, true).unwrap();
-            assert!(rebooted.ends_with("rebooting"), "{rebooted}");
+            assert!(rebooted.ends_with("for the next boot"), "{rebooted}");
             let done = machine(101, "/new", 7);
             assert_eq!(runs_before_reboot(status, &done, action), None);
             assert_eq!(of(status, &done, action, true), None);

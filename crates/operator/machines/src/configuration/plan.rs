@@ -1,6 +1,8 @@
 //! Plans the actions for a configuration. Performs no I/O.
 
+mod identity;
 pub(super) mod removal;
+mod turn;
 
 use std::time::Duration;
 
@@ -19,6 +21,7 @@ use super::drift;
 use super::observe::{Observed, has_finalizer};
 use super::progress::{Progress, touched_the_host};
 use crate::claim::Holder;
+use turn::Permission;
 
 /// A rollback lengthens the backoff by as much as this many additional failures.
 const ROLLBACK_PENALTY: u32 = 4;
@@ -89,6 +92,8 @@ pub(super) struct Apply {
     pub(super) failures: u32,
     /// The step that the attempt had reached when the previous operator process was killed.
     pub(super) resumed_from: Option<Step>,
+    /// The changes that the machine's cluster allows.
+    permission: Permission,
 }
 
 /// The reconcile interval and the backoff after failures.
@@ -137,13 +142,22 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
 }
 
 fn plan_install(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
+    if let Some(plan) = identity::plan(observed, policy, now) {
+        return plan;
+    }
     let configuration = &observed.configuration;
+    if turn::awaits_adoption(configuration) {
+        return Plan::idle(Some(jittered_interval(policy)));
+    }
     let purpose = Purpose::Install;
     let (machine, desired) = match ready_to_start(observed, purpose) {
         Ok(ready) => ready,
         Err(blocker) => return blocked(observed, purpose, &blocker, policy, now),
     };
     let mut progress = progress(configuration, purpose);
+    if turn::is_running_node(configuration) {
+        return turn::plan(observed, machine, desired, progress, policy, now);
+    }
     if desired.request.hold {
         return hold(observed, machine, desired, progress, policy, now);
     }
@@ -151,25 +165,40 @@ fn plan_install(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> 
         let request = &desired.request;
         let (action, may_reboot) = (request.action, request.may_reboot);
         if let Some(drift) = drift::of(progress.status(), machine, action, may_reboot) {
-            progress.drifted(&drift, now);
+            progress.drifted(&format!("{drift}; reapplying"), now);
             return Plan {
                 actions: vec![Action::Report(progress)],
                 requeue: Some(policy.backoff.base),
             };
         }
-        if drift::is_rebooted(progress.status(), machine) {
-            progress.rebooted();
-        } else if let Some(running) = drift::runs_before_reboot(progress.status(), machine, action)
-        {
-            progress.reboot_is_due(running);
-        }
-        progress.ready(now);
-        return Plan {
-            actions: vec![Action::Report(progress)],
-            requeue: Some(jittered_interval(policy)),
-        };
+        return report_ready(machine, desired, progress, policy, now);
     }
     attempt(observed, machine, desired, progress, policy, now)
+}
+
+/// Plans for a host that is up to date, although it may still need a reboot.
+fn report_ready(
+    machine: &Machine,
+    desired: &Desired,
+    mut progress: Progress,
+    policy: &RequeuePolicy,
+    now: Timestamp,
+) -> Plan {
+    let action = desired.request.action;
+    if drift::is_rebooted(progress.status(), machine) {
+        progress.rebooted();
+    } else if let Some(running) = drift::runs_before_reboot(progress.status(), machine, action) {
+        progress.reboot_is_due(running);
+    }
+    progress.ready(now);
+    report(progress, policy)
+}
+
+fn report(progress: Progress, policy: &RequeuePolicy) -> Plan {
+    Plan {
+        actions: vec![Action::Report(progress)],
+        requeue: Some(jittered_interval(policy)),
+    }
 }
 
 /// Plans for `spec.hold`: stages the system on the host once, without activating it.
@@ -189,10 +218,7 @@ fn hold(
     let last = progress.status().last_attempt.as_ref();
     if observed.holder == Holder::This && last.is_some_and(is_staged) {
         progress.awaiting_activation(now);
-        return Plan {
-            actions: vec![Action::Report(progress)],
-            requeue: Some(jittered_interval(policy)),
-        };
+        return report(progress, policy);
     }
     attempt(observed, machine, desired, progress, policy, now)
 }
@@ -248,9 +274,13 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &D
 
 /// Returns whether the desired state was confirmed on the host and no activation has started since.
 fn is_up_to_date(status: &NixosConfigurationStatus, desired: &Desired) -> bool {
+    has_applied(status, desired) && condition::is_true(&status.conditions, ACTIVATED)
+}
+
+/// Returns whether the desired state is the one that was last confirmed on the host.
+fn has_applied(status: &NixosConfigurationStatus, desired: &Desired) -> bool {
     status.configuration_hash.as_deref() == Some(desired.configuration_hash.as_str())
         && status.applied_commit.as_deref() == Some(desired.commit.as_str())
-        && condition::is_true(&status.conditions, ACTIVATED)
 }
 
 /// Plans an attempt, or a requeue if the backoff has not expired.
@@ -276,9 +306,13 @@ fn attempt(
     if observed.holder != Holder::This {
         actions.push(Action::Claim(machine.clone()));
     }
+    let permission = Permission::of(&observed.configuration);
+    let mut desired = desired.clone();
+    desired.request.may_reboot &= matches!(permission, Permission::Any | Permission::Turn);
     actions.push(Action::Apply(Box::new(Apply {
         machine: machine.clone(),
-        desired: desired.clone(),
+        desired,
+        permission,
         progress,
         started_at,
         failures,
@@ -332,6 +366,8 @@ fn next_attempt(
             failures,
             resumed_from: last.step,
         },
+        // A failed activation is no reason to delay the staging of the same system.
+        (Some(_), ..) if desired.request.hold && last.step >= Some(Step::Activate) => new,
         (Some(Outcome::Failed | Outcome::RolledBack), _, Some(finished_at)) => {
             if condition::is_true(&status.conditions, STALLED) {
                 return NextAttempt::AfterChange;

@@ -13,6 +13,9 @@ use super::super::files::Files;
 use super::super::progress::{Applied, Failure};
 use super::*;
 
+#[path = "plan/turn_tests.rs"]
+mod turns;
+
 const POLICY: RequeuePolicy = RequeuePolicy {
     interval: Duration::from_secs(120),
     backoff: Backoff::RECONCILE,

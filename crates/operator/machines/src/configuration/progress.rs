@@ -1,7 +1,9 @@
 //! Status transitions of a configuration during an attempt. Performs no I/O.
 
+mod drift;
 mod steps;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -155,11 +157,23 @@ impl Progress {
         self.status.host_files.dedup();
     }
 
+    /// Records the free space, in bytes by directory, that the next attempt waits for.
+    pub(super) fn await_space(&mut self, space: BTreeMap<String, i64>) {
+        if let Some(attempt) = &mut self.status.last_attempt {
+            attempt.awaited_space = space;
+        }
+    }
+
+    /// Records that the attempt is waiting, with the cause.
+    pub(super) fn waiting(&mut self, message: &str, now: Timestamp) {
+        let reason = ConfigurationReason::InProgress;
+        self.set(READY, ConditionStatus::False, reason, message, now);
+    }
+
     /// Records that the attempt is waiting for a MachineOperation to finish.
     pub(super) fn waiting_for_operation(&mut self, operation: &str, now: Timestamp) {
         let message = format!("waiting for MachineOperation {operation} to finish");
-        let reason = ConfigurationReason::InProgress;
-        self.set(READY, ConditionStatus::False, reason, &message, now);
+        self.waiting(&message, now);
     }
 
     /// Records that the attempt is waiting for the host to finish booting.
@@ -308,6 +322,7 @@ impl Progress {
 
     /// Sets the conditions for a host that is up to date.
     pub(super) fn ready(&mut self, now: Timestamp) {
+        self.status.staged = None;
         for kind in STEPS {
             self.set(kind, ConditionStatus::True, success_reason(kind), "", now);
         }
@@ -329,13 +344,6 @@ impl Progress {
         let reason = ConfigurationReason::Applied;
         self.set(STALLED, ConditionStatus::False, reason, "", now);
         self.set(READY, ConditionStatus::True, reason, &message, now);
-    }
-
-    /// Records that the host no longer runs the applied system.
-    pub(super) fn drifted(&mut self, message: &str, now: Timestamp) {
-        let reason = ConfigurationReason::Drifted;
-        self.set(ACTIVATED, ConditionStatus::False, reason, message, now);
-        self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
     /// Records that the host has rebooted into the applied system and kernel.

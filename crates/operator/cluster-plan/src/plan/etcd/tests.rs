@@ -31,6 +31,7 @@ fn inspect(world: &mut World, machine: &str, etcd: LocalEtcd) {
         distribution: Some(Distribution::K3s),
         api_server: ApiServer::Ready,
         etcd,
+        ..Inspection::default()
     };
     world
         .observed

@@ -228,6 +228,12 @@ impl fmt::Display for Blocked {
     }
 }
 
+/// A sentence about the machines that have drifted; `None` if there are none.
+pub fn describe_drift(names: &[MachineName]) -> Option<String> {
+    let verb = if names.len() == 1 { "has" } else { "have" };
+    (!names.is_empty()).then(|| format!("{} {verb} drifted from the applied system", list(names)))
+}
+
 fn list(names: &[MachineName]) -> String {
     let shown: Vec<&str> = names.iter().take(SHOWN).map(MachineName::as_str).collect();
     match names.len().saturating_sub(SHOWN) {

@@ -177,7 +177,8 @@ impl RolloutNode<'_> {
             self.machine.host.is_available && error != Some(ApplyError::Unreachable);
         match self.stage {
             Stage::Outdated => true,
-            Stage::Staging => self.machine.is_alive() || can_be_staged,
+            // During an outage, a machine that has lost power still has the Ready Node of the last response.
+            Stage::Staging => self.machine.is_alive() && self.machine.is_fresh || can_be_staged,
             _ => false,
         }
     }
@@ -205,10 +206,16 @@ impl<'a> ClusterState<'a> {
             let votes = input
                 .peer_of(machine)
                 .is_some_and(|it| it.is_up && !it.is_learner);
+            // In a long outage, a stopped member is recognized by its data, so that a fix can reach it.
+            let has_data = matches!(
+                machine.host.etcd,
+                LocalEtcd::Down(_) | LocalEtcd::Running(_)
+            );
+            let is_member = votes || has_data && input.workload.is_long_unreachable(input.now);
             let stage = match machine.configuration {
                 // A healthy etcd voter that has lost its configuration is not treated as a new machine: a first
                 // configuration is activated at once, which would restart etcd without the disruption check.
-                ConfigurationState::Absent if votes => Stage::Outdated,
+                ConfigurationState::Absent if is_member => Stage::Outdated,
                 _ => stage::of(machine, input.attempt),
             };
             // A node that stays down after its reboot no longer counts as rebooting, so it can be repaired.

@@ -11,7 +11,7 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_distribution::Distribution;
 
-use crate::action::Action;
+use crate::action::{Action, NodeRemoval};
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -79,7 +79,7 @@ fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
         .distribution
         .is_some_and(Distribution::removes_member_with_node);
     let error = if has_node && leaves_with_node {
-        delete_node(planner, machine);
+        delete_node(planner, machine, NodeRemoval::Leaving);
         None
     } else {
         membership::remove(planner, peer)
@@ -90,12 +90,12 @@ fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
 
 fn delete_node_early(planner: &mut Planner<'_>, leaving: &Leaving) {
     if leaving.machine.role == Role::ControlPlane || !leaving.is_claimed {
-        delete_node(planner, &leaving.machine);
+        delete_node(planner, &leaving.machine, NodeRemoval::Leaving);
     }
 }
 
 /// Deletes the Node of a machine, if it has one and the workload cluster is reachable.
-pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState) {
+pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState, cause: NodeRemoval) {
     let node = machine
         .observed_node
         .as_ref()
@@ -105,6 +105,7 @@ pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState) {
             machine: machine.machine.clone(),
             node: node.name.clone(),
             uid: node.uid.clone(),
+            cause,
         };
         planner.push(machine, Move::Act(deletion));
     }

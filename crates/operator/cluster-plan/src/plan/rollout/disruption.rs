@@ -7,7 +7,8 @@
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
-use nico_distribution::{ApiServer, LocalEtcd};
+use nico_api::nixos_configuration::Step;
+use nico_distribution::{ApiServer, LocalEtcd, Service};
 use nico_etcd::{Effect, Quorum};
 
 use crate::observed::Workload;
@@ -41,6 +42,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
             let unstaged = unless_empty(unstaged, Blocker::OthersNotStaged);
             unstaged
                 .into_iter()
+                .chain(earlier_installation(cluster, machine))
                 .chain(restart(cluster, machine))
                 .collect()
         }
@@ -69,7 +71,7 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
     if own.is_some_and(|node| node.active == Some(Change::Reboot)) {
         blockers.push(after(Change::Reboot)(vec![machine.machine.clone()]));
     }
-    if machine.is_alive() {
+    if machine.is_alive() || has_recovered_unseen(machine) {
         blockers.extend(cluster.input.uncertainty());
     }
     if machine.role == Role::Worker {
@@ -92,6 +94,37 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
         false => blockers.extend(unhealthy_control_plane(cluster, machine)),
     }
     blockers
+}
+
+/// Whether the host reports that Kubernetes runs, although the last response before an outage showed
+/// the machine as down. The outage may then be a partition between the operator and the endpoint.
+fn has_recovered_unseen(machine: &MachineState) -> bool {
+    let runs = match machine.role {
+        Role::ControlPlane => machine.host.api_server == ApiServer::Ready,
+        Role::Worker => machine.host.service == Service::Running,
+    };
+    runs && !machine.is_fresh && machine.annotations.changing_since.is_none()
+}
+
+/// Blocks the activation on a reinstalled host while its old Node or etcd member exists. The cluster
+/// would refuse the host, and the activation would destroy the evidence that the old data is gone.
+pub(super) fn earlier_installation(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+) -> Option<Blocker> {
+    let input = cluster.input;
+    if input.is_reachable() && machine.disk.may_be_new {
+        let cause = "it has a new /etc/machine-id, and its host has not been checked for the cluster's data";
+        return Some(Blocker::StateUnknown(cause.to_owned()));
+    }
+    let has_quorum = input.etcd.is_some_and(|etcd| etcd.quorum().holds());
+    // Without a quorum nothing can be removed, and the activation may be the only way to a new one.
+    if machine.disk.is_new && (input.is_reachable() || has_quorum) {
+        return Some(Blocker::NodeRemains);
+    }
+    let own = input.peer_of(machine).filter(|own| own.id.is_some());
+    let has_lost_data = machine.has_drifted && machine.host.etcd == LocalEtcd::NoData;
+    (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains(None))
 }
 
 /// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
@@ -135,14 +168,25 @@ fn budget(limit: &IntOrString, workers: usize) -> usize {
 fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>) -> bool {
     let input = cluster.input;
     let is_outage = matches!(input.workload, Workload::Unreachable { .. });
-    if !is_outage || node.machine.configuration != ConfigurationState::Applied {
+    let is_applied = node.machine.configuration == ConfigurationState::Applied;
+    // A k3s server reports that it has started only once etcd has a quorum, so its activation waits too.
+    let progress = node.machine.progress().filter(|_| !node.machine.is_on_hold);
+    let is_starting = progress.is_some_and(|it| it.step == Some(Step::Activate));
+    if !is_outage || !(is_applied || is_starting) {
         return false;
     }
     match (&node.machine.host.etcd, input.etcd) {
         (LocalEtcd::Running(_), Some(etcd)) => {
-            etcd.is_leaderless && input.workload.is_long_unreachable(input.now)
+            // If too many hosts are unreachable for a quorum, updating the others cannot restore it.
+            let unreachable = input.machines.iter().filter(|it| it.host.error.is_some());
+            let lost = unreachable.filter(|it| input.peer_of(it).is_some_and(|it| !it.is_learner));
+            let voters = etcd.quorum().voters;
+            let healthy = voters - lost.count();
+            Quorum { voters, healthy }.holds()
+                && etcd.is_leaderless
+                && input.workload.is_long_unreachable(input.now)
         }
-        (LocalEtcd::Unknown, _) => node.machine.host.api_server == ApiServer::Unknown,
+        (LocalEtcd::Unknown, _) => is_applied && node.machine.host.api_server == ApiServer::Unknown,
         _ => false,
     }
 }
@@ -201,8 +245,9 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
     let Workload::Reachable(view) = input.workload else {
         return None;
     };
-    if machine.observed_node.is_some() && machine.disk.is_new {
-        return Some(Blocker::NodeRemains);
+    if machine.disk.is_new {
+        // `earlier_installation` blocks an update, and a reboot of an empty host disrupts nothing.
+        return None;
     }
     let rejoins = match machine.host.etcd {
         LocalEtcd::NoData => input.etcd.is_some() || machine.observed_node.is_none(),

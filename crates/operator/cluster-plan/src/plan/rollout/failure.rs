@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::RebootPolicy;
+use nico_distribution::Service;
 use nico_drain::Remaining;
 
 use crate::plan::annotations::Failure;
 use crate::plan::health_check::has_elapsed;
-use crate::plan::readiness::{ApplyError, MachineState};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
+use crate::role::Role;
 
 use super::blocker::Blocker;
 use super::cluster::{RolloutInput, RolloutNode};
@@ -42,6 +44,14 @@ fn of_change(
     };
     let limit = Duration::from(input.strategy.node_ready_timeout) + boot;
     if !has_elapsed(since, limit, input.now) {
+        return None;
+    }
+    // The health of a worker cannot be checked without the API server, and a rollback could undo its fix.
+    let is_unobservable = machine.role == Role::Worker
+        && machine.configuration == ConfigurationState::Applied
+        && machine.host.service != Service::Stopped
+        && input.uncertainty().is_some();
+    if is_unobservable {
         return None;
     }
     // A healthy node may finish its health check after the timeout, because an operator restart can delay

@@ -10,9 +10,10 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
-use nico_distribution::Distribution;
+use nico_distribution::{Distribution, LocalEtcd};
+use nico_etcd::Effect;
 
-use crate::action::Action;
+use crate::action::{Action, NodeRemoval};
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::etcd::Peer;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState, NodeState};
@@ -30,25 +31,26 @@ const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
 /// Plans first configurations, join targets, and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
-    if !planner.cluster.input.paused {
-        let skew = version_skew(&planner.cluster);
-        let next_to_switch = next_to_copy_secrets(&nodes);
-        for node in &nodes {
-            let machine = node.machine;
-            if machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine)) {
-                planner.push(machine, Move::UpdateJoinTarget);
-            }
-            if node.stage != Stage::Joining {
-                continue;
-            }
-            let (step, blocker) = match &skew {
-                Some(skew) if node.has_yet_to_join() => (None, Some(skew.clone())),
-                _ => next(&planner.cluster, machine),
-            };
-            planner.block(machine, Change::Join, blocker);
-            if let Some(step) = step {
-                planner.push(machine, step);
-            }
+    if planner.cluster.input.paused {
+        return;
+    }
+    let skew = version_skew(&planner.cluster);
+    let next_to_switch = next_to_copy_secrets(&nodes);
+    for node in &nodes {
+        let machine = node.machine;
+        if machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine)) {
+            planner.push(machine, Move::UpdateJoinTarget);
+        }
+        if node.stage != Stage::Joining {
+            continue;
+        }
+        let (step, blocker) = match &skew {
+            Some(skew) if node.has_yet_to_join() => (None, Some(skew.clone())),
+            _ => next(&planner.cluster, machine),
+        };
+        planner.block(machine, Change::Join, blocker);
+        if let Some(step) = step {
+            planner.push(machine, step);
         }
     }
     for node in &nodes {
@@ -68,8 +70,12 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
     let was_rolled_back = node.stage == Stage::Joining
         && (was_restaged || has_failed(machine))
         && machine.host.error.is_none();
-    if (machine.disk.is_new || was_rolled_back) && !machine.node_is_ready() {
-        departure::delete_node(planner, machine);
+    let cause = match machine.disk.is_new {
+        true => Some(NodeRemoval::Reinstalled),
+        false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
+    };
+    if let Some(cause) = cause.filter(|_| !machine.node_is_ready() && may_forget(input, machine)) {
+        departure::delete_node(planner, machine, cause);
     }
     let suffix = input
         .distribution
@@ -88,6 +94,19 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
             planner.push(machine, Move::Act(deletion));
         }
     }
+}
+
+/// Whether the machine's Node can be deleted without harm to etcd, which may remove the member with it.
+/// A member whose host still has its data is never removed for a machine that stays.
+fn may_forget(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let Some((own, etcd)) = input.peer_of(machine).zip(input.etcd) else {
+        return true;
+    };
+    let has_data = matches!(
+        machine.host.etcd,
+        LocalEtcd::Down(_) | LocalEtcd::Running(_)
+    );
+    own.is_learner || !has_data && etcd.quorum().removing(own.is_up) == Effect::Kept
 }
 
 /// The next machine whose configuration stops referencing Secrets directly, and references their immutable
@@ -171,8 +190,12 @@ fn has_failed(machine: &MachineState) -> bool {
 /// Blocks a control plane node until it is its turn to join.
 fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    if machine.role == Role::Worker || machine.disk.initializes {
+    if machine.disk.initializes {
         return None;
+    }
+    let earlier = disruption::earlier_installation(cluster, machine);
+    if machine.role == Role::Worker || earlier.is_some() {
+        return earlier;
     }
     let view = match input.workload {
         Workload::Reachable(view) => view,

@@ -15,7 +15,7 @@ pub enum Stage {
     /// The machine's configuration is being deleted.
     Leaving,
     /// The machine's NixosConfiguration does not specify the desired revision, or is missing
-    /// although the machine's Node is Ready.
+    /// although the machine's Node is Ready, or the host does not run it and has to activate it again.
     Outdated,
     /// The desired revision is being staged; the machine still runs the previous one.
     Staging,
@@ -72,6 +72,8 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         .as_ref()
         .and_then(|observed_node| observed_node.drain.as_ref());
     let is_draining = drain.is_some_and(|drain| drain.attempt == attempt);
+    let annotations = &member.annotations;
+    let has_turn = annotations.changing_since.is_some() && annotations.failure.is_none();
     match &member.configuration {
         // The machine has lost its configuration but is still a working node.
         ConfigurationState::Absent if member.node == NodeState::Ready => Stage::Outdated,
@@ -81,6 +83,11 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
             has_recovered: member.is_ready(),
         },
         _ if !member.updated => Stage::Outdated,
+        ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
+        // A failed activation is not retried on the machine. It needs a turn of this rollout.
+        ConfigurationState::Behind(progress) if progress.error.is_failure() && !has_turn => {
+            Stage::Outdated
+        }
         ConfigurationState::Staging(_) => Stage::Staging,
         // The staged system cannot be activated while the host is unavailable.
         ConfigurationState::Staged(_) if !member.host.is_available => Stage::Staging,

@@ -65,7 +65,9 @@ pub(super) fn member(line: &str) -> MachineState {
         }),
         "changing" => ConfigurationState::Behind(progress(ApplyError::None)),
         "not-activated" => ConfigurationState::Behind(progress(ApplyError::NotActivated)),
-        "old" | "activated" | "verified" | "current" | "failed" => ConfigurationState::Applied,
+        "old" | "activated" | "verified" | "current" | "failed" | "drifted" => {
+            ConfigurationState::Applied
+        }
         _ => panic!("{line}"),
     };
     let in_progress = matches!(
@@ -85,10 +87,11 @@ pub(super) fn member(line: &str) -> MachineState {
         },
         configuration,
         updated: !matches!(state, "none" | "new-old" | "old" | "failed"),
+        has_drifted: state == "drifted",
         references_secret_directly: false,
         has_old_token: false,
         runs_desired: false,
-        runs_commit: matches!(state, "current" | "activated" | "verified"),
+        runs_commit: matches!(state, "drifted" | "current" | "activated" | "verified"),
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
             _ => NodeState::Ready,

@@ -52,6 +52,10 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
         return;
     };
     match input.strategy.on_failure {
+        // A failed activation is never retried by itself. The record lets the next rollout retry it.
+        FailurePolicy::Stop if machine.progress().is_some_and(|it| it.error.is_failure()) => {
+            planner.push(machine, Move::RecordFailure(failure));
+        }
         FailurePolicy::Stop => {}
         FailurePolicy::RollBackNode if machine.annotations.previous().is_some() => {
             let blockers = disruption::blockers(&planner.cluster, Disruption::RollBack(machine));

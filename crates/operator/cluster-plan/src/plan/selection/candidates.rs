@@ -22,6 +22,8 @@ pub(super) enum Skipped {
     Missing,
     Unreadable(String),
     BeingDeleted,
+    /// The message of the Machine's `Duplicate` condition.
+    Duplicate(String),
     ReservedByOlderCluster,
     Claimed(String),
     Configured(String),
@@ -88,6 +90,8 @@ pub(super) fn unfit(
         .and_then(|status| status.applied_configuration.clone());
     if machine.metadata.deletion_timestamp.is_some() {
         Some(Skipped::BeingDeleted)
+    } else if let Some(message) = machine.duplicate() {
+        Some(Skipped::Duplicate(message.to_owned()))
     } else if let Some(other) = inventory.observed.configured_by_others.get(name) {
         Some(Skipped::Configured(other.clone()))
     } else if machine.has_configuration() && inventory.get(name).configuration.is_none() {
@@ -136,6 +140,7 @@ impl Skipped {
             Self::Missing => "does not exist".to_owned(),
             Self::Unreadable(error) => format!("cannot be read ({error})"),
             Self::BeingDeleted => "is being deleted".to_owned(),
+            Self::Duplicate(message) => format!("is a duplicate: {message}"),
             Self::ReservedByOlderCluster => "is about to be claimed by an older cluster".to_owned(),
             Self::Claimed(cluster) => format!("is claimed by cluster {cluster}"),
             Self::Configured(name) if name.is_empty() => {
@@ -159,6 +164,7 @@ impl Skipped {
             Self::Missing => "missing",
             Self::Unreadable(_) => "unreadable",
             Self::BeingDeleted => "being deleted",
+            Self::Duplicate(_) => "with the host of another Machine",
             Self::ReservedByOlderCluster
             | Self::Claimed(_)
             | Self::Configured(_)
@@ -175,6 +181,7 @@ impl Skipped {
             Self::Claimed(_) | Self::Configured(_) | Self::OtherRole(_) => {
                 ClusterReason::MachineInUse
             }
+            Self::Duplicate(_) => ClusterReason::DuplicateHost,
             Self::ReservedByOlderCluster => ClusterReason::ClaimContended,
             Self::NotDiscoverable => ClusterReason::MachineNotDiscoverable,
             Self::BeingDeleted | Self::Maintenance | Self::NeedsCleanup => {

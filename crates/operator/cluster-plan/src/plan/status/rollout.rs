@@ -9,7 +9,7 @@ use nico_api::reason::ClusterReason as Reason;
 
 use super::{ConditionState, Report, count};
 use crate::plan::history::{last_status, rollout_so_far};
-use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State};
+use crate::plan::rollout::{Order, RETRY_HINT, RolloutPlan, State, describe_drift};
 
 impl Report<'_> {
     pub(super) fn rolling_out(&self) -> ConditionState {
@@ -76,12 +76,14 @@ impl Report<'_> {
             return last.map(|last| RolloutStatus {
                 current: step.in_progress.iter().map(ToString::to_string).collect(),
                 failed: failed(step),
-                message: Some(rollout_message(step)),
+                message: Some(self.message()),
                 ..last
             });
         };
         let revision = desired_state.revision();
-        let continued = rollout_so_far(self.observed, &revision);
+        // The repair of drift starts a new rollout to the revision of one that has finished.
+        let is_repeated = self.is_changing() && !self.was_rolling_out();
+        let continued = rollout_so_far(self.observed, &revision).filter(|_| !is_repeated);
         if continued.is_none() && !self.is_changing() {
             return last;
         }
@@ -99,8 +101,16 @@ impl Report<'_> {
             started_at: continued
                 .and_then(|last| last.started_at)
                 .or(Some(Time(self.now))),
-            message: Some(rollout_message(step)),
+            message: Some(self.message()),
         })
+    }
+
+    fn message(&self) -> String {
+        let message = rollout_message(&self.assessment.rollout);
+        match describe_drift(&Vec::from_iter(self.drifted().cloned())) {
+            Some(drift) => format!("{drift}; {message}"),
+            None => message,
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::role::Role;
 
 use crate::cluster::Cluster;
+use crate::host::Drift;
 use crate::world::World;
 
 /// Every cluster matches its spec, or reports why it cannot start.
@@ -87,6 +88,8 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         let head = format!("{:040x}", cluster.head);
         if configuration.spec.reference != head
             || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
+            || host.drift != Drift::None
+            || host.is_stranded
             || configuration.spec.hold
             || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
         {
@@ -193,6 +196,7 @@ fn members_match_selectors(
                 && !machine.has_configuration()
                 && !is_configured(machine)
                 && machine.is_discoverable()
+                && machine.duplicate().is_none()
         };
         let mut machines = world.machines.values();
         let free = machines.find(|machine| matches(machine) && is_free(machine));

@@ -79,7 +79,7 @@ impl Decision {
                 .filter(|it| reports_ready(it))
                 .cloned()
                 .collect(),
-            responded: world.is_reachable(number),
+            responded: world.responds(number),
             working: working.cloned().collect(),
             not_ready: cluster
                 .nodes

@@ -12,7 +12,7 @@ use super::World;
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
 use crate::events::{Distribution, Quality};
-use crate::host::{Cause, Data, System};
+use crate::host::{Cause, Data, Drift, System};
 use crate::invariants::{self, Decision, Disruption};
 
 impl World {
@@ -39,6 +39,12 @@ impl World {
             return Err(format!(
                 "{machine} was changed outside of its turn in a rollout"
             ));
+        }
+        if host.drift != Drift::None && !is_first {
+            self.coverage.record(Situation::DriftRepaired);
+        }
+        if host.is_stranded && !self.is_reachable(number) {
+            self.coverage.record(Situation::FixedDuringOutage);
         }
         let commit = system.spec.reference.trim_start_matches('0').to_owned();
         let same_role = |it: &System| it.role == system.role;
@@ -71,6 +77,9 @@ impl World {
             let was_serving = worked && readiness::has_run(configuration);
             host.cause = Cause::Nico { was_serving };
             if !fails {
+                let runs = host.system.as_ref().map(|it| &it.spec.reference);
+                host.is_stranded &= runs == Some(&system.spec.reference);
+                host.drift = Drift::None;
                 host.system = Some(system);
                 host.was_broken_by_update =
                     host.has_bad_revision() && (worked || host.was_broken_by_update);

@@ -47,6 +47,7 @@ impl World {
         }
         for cluster in &mut self.clusters {
             cluster.object.spec.paused = false;
+            cluster.is_partitioned = false;
             cluster.etcd.alarm = None;
             for node in cluster.nodes.values_mut() {
                 node.is_blocked_by_budget = false;
@@ -101,6 +102,8 @@ impl World {
             self.follow_refusals();
             self.remove_forgotten_members();
             self.reinstall_removed_members();
+            self.repair_stranded_leavers();
+            self.delete_rejected_nodes();
             if invariants::of_final_state(self).is_ok() {
                 return Ok(());
             }
@@ -175,6 +178,40 @@ impl World {
             self.commits.push(self.commits[self.clusters[number].head]);
             self.clusters[number].head = self.commits.len() - 1;
             self.log("a user reinstalls a control plane node");
+        }
+    }
+
+    /// Simulates a user who follows the advice to delete the old Node of a worker. NICO cannot tell that
+    /// the disk is new if it was replaced between the start of a repair and its activation.
+    fn delete_rejected_nodes(&mut self) {
+        for cluster in &mut self.clusters {
+            let mut conditions = cluster.object.status.iter().flat_map(|it| &it.conditions);
+            if !conditions.any(|it| {
+                it.reason == ClusterReason::NodeFailed.as_str()
+                    && it.message.contains("delete the Node")
+            }) {
+                continue;
+            }
+            let before = cluster.nodes.len();
+            cluster.nodes.retain(|machine, node| {
+                let host = &self.hosts[machine];
+                host.system.is_none()
+                    || host.is_control_plane()
+                    || host.installation == node.installation
+            });
+            if cluster.nodes.len() < before {
+                self.commits.push(self.commits[cluster.head]);
+                cluster.head = self.commits.len() - 1;
+            }
+        }
+    }
+
+    /// Simulates a user who repairs stranded hosts that get no commit, because their cluster does not
+    /// select them.
+    fn repair_stranded_leavers(&mut self) {
+        for (machine, host) in &mut self.hosts {
+            let cluster = host.system.as_ref().map(|it| &self.clusters[it.cluster]);
+            host.is_stranded &= cluster.is_some_and(|it| it.selects(machine) && !it.is_deleted());
         }
     }
 

@@ -137,6 +137,16 @@ impl World {
                     self.hosts.get_mut(&name).unwrap().reinstall();
                 }
             }
+            Event::Drift(number) => self.switch_by_hand(number),
+            Event::RenewMachineId(number) => self.renew_machine_id(number),
+            Event::Rename(number) => self.rename(number),
+            Event::Strand(number) => self.strand(&self.host_name(number)),
+            Event::StrandControlPlane(number) => {
+                for name in Vec::from_iter(self.cluster(number).etcd.voters().cloned()) {
+                    self.strand(&name);
+                }
+            }
+            Event::TogglePartition(number) => self.cluster(number).is_partitioned ^= true,
             Event::ToggleCordon(number) => self.node(number, |node| {
                 node.is_cordoned_by_user = !node.is_cordoned_by_user;
                 node.unschedulable = node.is_cordoned_by_user;
@@ -196,6 +206,8 @@ impl World {
         for index in 0..self.operations.len() {
             self.set_phase(index, OperationPhase::Failed);
         }
+        // A duplicate is not discoverable until a probe has marked it again, which is not simulated.
+        self.machines.retain(|_, it| it.duplicate().is_none());
         for name in self.machines.keys().cloned().collect::<Vec<_>>() {
             self.change(&name, |machine| machine.status = None);
         }

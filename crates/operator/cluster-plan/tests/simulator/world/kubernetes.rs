@@ -60,6 +60,11 @@ impl World {
         voters.any(|voter| self.api_server_works(number, voter))
     }
 
+    /// Whether the operator gets a response from the endpoint of a cluster.
+    pub(crate) fn responds(&self, number: usize) -> bool {
+        self.is_reachable(number) && !self.clusters[number].is_partitioned
+    }
+
     pub(crate) fn kubelet_works(&self, number: usize, machine: &MachineName) -> bool {
         let host = &self.hosts[machine];
         host.system_of(number).is_some() && host.kubelet_works(self.now)
@@ -146,7 +151,7 @@ impl World {
         }
         let distribution = cluster.shape.distribution;
         let host = &self.hosts[machine];
-        let installation = host.installation;
+        let (installation, machine_id) = (host.installation, host.machine_id);
         let is_control_plane = host.is_control_plane();
         // kubeadm joins only once. Other distributions rejoin when they find that their member was removed.
         let joins = is_control_plane && distribution != Distribution::Kubeadm;
@@ -165,6 +170,7 @@ impl World {
             has_pod: true,
             is_tainted: is_control_plane && cluster.shape.taints_control_planes,
             installation,
+            machine_id,
             ..NodeObject::default()
         };
         cluster.nodes.entry(machine.clone()).or_insert(node);
@@ -185,6 +191,7 @@ impl World {
                         node.renewed_at = now;
                     }
                     node.reports_ready = true;
+                    node.machine_id = host.machine_id;
                     node.minor = Some(system.commit.minor);
                     node.has_pod |= !node.unschedulable;
                 }

@@ -2,20 +2,26 @@
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
+use nico_api::labels::FAILED_ROLLOUT;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::reason::ConfigurationReason as Reason;
 use nico_cluster_plan::plan::configuration::is_same_revision;
+use nico_cluster_plan::plan::drift;
+use nico_cluster_plan::plan::readiness::has_run;
 use serde_json::json;
 
 use super::World;
 use crate::cluster::Cluster;
-use crate::configuration::{has_reason, is_stalled, machine_of, report, role_of};
+use crate::configuration::{
+    has_reason, has_turn, is_activated, is_stalled, machine_of, report, role_of,
+};
 use crate::events::Quality;
-use crate::host::{Cause, System};
+use crate::host::{Cause, Drift, System};
 use crate::invariants::Disruption;
 
-/// The number of failed activations of one generation after which a configuration is stalled.
+/// The number of failed activations of one generation after which a first configuration is stalled.
+/// Later ones are not retried.
 const MAX_FAILURES: u32 = 3;
 
 impl World {
@@ -86,11 +92,25 @@ impl World {
         let Some(token) = cluster.token.delivered_by(spec) else {
             return Ok(Some((Reason::SecretNotFound, false)));
         };
-        let runs_it = host
+        let was_applied = host
             .system_of(number)
             .is_some_and(|it| it.token == token && is_same_revision(&it.spec, spec));
-        if runs_it && has_reason(configuration, Reason::Applied) {
+        let runs_it = was_applied && host.drift == Drift::None;
+        let is_node = has_run(configuration);
+        if host.drift == Drift::Probed && is_activated(configuration) {
+            configuration.status.get_or_insert_default().staged = None;
+            return Ok(Some((Reason::Drifted, false)));
+        }
+        if has_reason(configuration, Reason::Applied) && (runs_it || host.drift != Drift::None) {
             return Ok(None);
+        }
+        let is_staged = configuration.status.iter().any(|it| it.staged.is_some());
+        let is_repair = is_staged
+            && has_turn(configuration)
+            && drift::is_reported(configuration)
+            && !configuration.annotations().contains_key(FAILED_ROLLOUT);
+        if drift::is_reported(configuration) && !spec.hold && !is_repair {
+            return Ok(Some((Reason::Drifted, false)));
         }
         if object.spec.maintenance {
             return Ok(Some((Reason::MachineInMaintenance, false)));
@@ -104,13 +124,18 @@ impl World {
         }
         if spec.hold {
             let status = configuration.status.get_or_insert_default();
-            status.system_path = runs_it.then(String::new);
+            status.system_path = was_applied.then(String::new);
             status.staged = Some(StagedSystem {
                 commit: spec.reference.clone(),
                 system_path: String::new(),
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),
             });
             return Ok(Some((Reason::Staged, false)));
+        }
+        let is_expected = has_turn(configuration) && host.drift == Drift::None;
+        if is_node && !runs_it && !is_expected && !is_repair {
+            configuration.status.get_or_insert_default().staged = None;
+            return Ok(Some((Reason::Drifted, false)));
         }
         let system = System {
             spec: spec.clone(),
@@ -132,7 +157,7 @@ impl World {
             let failures = &mut self.hosts.get_mut(&machine).unwrap().failures;
             let earlier = u32::from(failures.0 == generation) * failures.1;
             *failures = (generation, earlier + 1);
-            return Ok(Some((reason, failures.1 >= MAX_FAILURES)));
+            return Ok(Some((reason, is_node || failures.1 >= MAX_FAILURES)));
         }
         let status = configuration.status.get_or_insert_default();
         status.applied_commit = Some(configuration.spec.reference.clone());
@@ -148,6 +173,7 @@ impl World {
         let configuration = self.clusters[number].configuration_of(machine);
         let status = configuration.and_then(|it| it.status.as_ref());
         status.is_some_and(|status| status.system_path.is_some())
+            && !configuration.is_some_and(drift::is_reported)
     }
 
     fn record_configuration(&mut self, machine: &MachineName, has: bool) {
@@ -156,21 +182,20 @@ impl World {
         });
     }
 
-    /// Records which machines are reachable, and which installation is on their disks.
+    /// Records which machines are reachable, and their systems and machine IDs.
     pub(super) fn probe_machines(&mut self) {
+        for host in self.hosts.values_mut() {
+            if host.drift == Drift::Unnoticed && host.can_be_reached(self.now) {
+                host.drift = Drift::Probed;
+            }
+        }
         let hosts = self.hosts.iter();
         let probes: Vec<(MachineName, bool, usize)> = hosts
-            .map(|(name, host)| {
-                (
-                    name.clone(),
-                    host.can_be_reached(self.now),
-                    host.installation,
-                )
-            })
+            .map(|(name, host)| (name.clone(), host.can_be_reached(self.now), host.machine_id))
             .collect();
-        for (name, is_reachable, installation) in probes {
+        for (name, is_reachable, machine_id) in probes {
             if is_reachable {
-                self.record_installation(&name, installation);
+                self.record_machine_id(&name, machine_id);
             }
             let machine = self.machines.get(&name);
             let status = machine.map(|machine| machine.status.as_ref());
@@ -184,12 +209,12 @@ impl World {
         }
     }
 
-    fn record_installation(&mut self, name: &MachineName, installation: usize) {
-        let fact = json!(installation.to_string());
+    fn record_machine_id(&mut self, name: &MachineName, machine_id: usize) {
+        let fact = machine_id.to_string();
         let is_known = self
             .machines
             .get(name)
-            .is_none_or(|machine| machine.fact("system.machineId") == Some(&fact));
+            .is_none_or(|machine| machine.facts().machine_id() == Some(&fact));
         if !is_known {
             self.change(name, |machine| {
                 let status = machine.status.get_or_insert_default();

@@ -23,7 +23,7 @@ fn a_failed_node_is_rolled_back_and_stops_the_rollout() {
         "w-02 staged ready",
     ]);
     stop.strategy.on_failure = FailurePolicy::Stop;
-    assert_eq!(stop.moves(), NOTHING);
+    assert_eq!(stop.moves(), ["record failure of w-01"]);
     assert!(matches!(stop.step().state, State::Failed { .. }));
 }
 
@@ -47,4 +47,17 @@ fn a_failure_of_another_rollout_does_not_count() {
         .unwrap()
         .attempt = "another".to_owned();
     assert_eq!(case.moves(), ["stage w-01"]);
+}
+
+#[test]
+fn drift_is_staged_like_an_update_unless_the_rollout_is_paused_or_has_failed() {
+    let lines = ["cp-01 drifted ready", "w-01 current ready"];
+    assert_eq!(moves(&lines), ["stage cp-01"]);
+    let mut paused = Case::of(&lines);
+    paused.paused = true;
+    assert_eq!(paused.moves(), NOTHING);
+    assert_eq!(
+        moves(&["cp-01 drifted ready", "w-01 failed ready"]),
+        NOTHING
+    );
 }

@@ -197,3 +197,23 @@ fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
     let current = ["cp-01 current ready", "cp-02 none down", "w-01 none down"];
     assert_eq!(moves(&current), all_join);
 }
+
+#[test]
+fn the_node_of_a_reinstalled_machine_stays_while_paused_or_without_a_quorum() {
+    for (paused, third, expected) in [
+        (false, Healthy, &["delete node of cp-02"][..]),
+        (true, Healthy, &[]),
+        (false, Unhealthy, &[]),
+    ] {
+        let lines = [
+            "cp-01 current ready",
+            "cp-02 current down",
+            "cp-03 current ready",
+        ];
+        let members = [("cp-01", Healthy), ("cp-02", Unhealthy), ("cp-03", third)];
+        let mut case = Case::of(&lines).observed(Distribution::K3s, &members);
+        case.members[1].disk.is_new = true;
+        case.paused = paused;
+        assert_eq!(case.moves(), expected, "{paused} {third:?}");
+    }
+}

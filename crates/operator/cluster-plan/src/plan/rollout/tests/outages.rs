@@ -50,3 +50,40 @@ fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
     case.members[0].annotations.changing_since = Some(at(NOW - 100));
     assert_eq!(case.moves(), ["activate cp-01"]);
 }
+
+#[test]
+fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum() {
+    let moves = |local: LocalEtcd, unreachable: usize| {
+        let members = [
+            ("cp-01", Unhealthy),
+            ("cp-02", Unhealthy),
+            ("cp-03", Unhealthy),
+        ];
+        let lines = [
+            "cp-01 changing down",
+            "cp-02 staged down",
+            "cp-03 staged down",
+        ];
+        let mut case = Case::of(&lines)
+            .observed(Distribution::K3s, &members)
+            .unreachable();
+        if let Workload::Unreachable { since, .. } = &mut case.workload {
+            *since = at(NOW - 60);
+        }
+        case.peers()[0].is_leader = false;
+        case.etcd.as_mut().unwrap().is_leaderless = true;
+        case.members[0].host.etcd = local;
+        case.members[0].configuration = ConfigurationState::Behind(Progress {
+            step: Some(nico_api::nixos_configuration::Step::Activate),
+            ..Progress::default()
+        });
+        for member in case.members.iter_mut().rev().take(unreachable) {
+            member.host.error = Some("no route to host".to_owned());
+        }
+        case.moves()
+    };
+    let running = || LocalEtcd::Running(nico_etcd::Report::default());
+    assert_eq!(moves(running(), 0), ["activate cp-02"]);
+    assert_eq!(moves(running(), 2), NOTHING, "no quorum is possible");
+    assert_eq!(moves(LocalEtcd::Down(String::new()), 0), NOTHING);
+}

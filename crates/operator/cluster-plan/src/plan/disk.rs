@@ -1,0 +1,67 @@
+//! The state of a machine's disk: how it enters the cluster, and whether it has lost the cluster's data.
+
+use nico_api::NixosConfiguration;
+use nico_api::names::MachineName;
+use nico_distribution::LocalEtcd;
+
+use super::cluster_init;
+use super::drift;
+use super::inventory::Inventory;
+use super::readiness::{NodeState, has_run};
+
+/// How a machine is installed, and how it enters the cluster from an empty disk: on its first
+/// installation or after a reinstall.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EmptyDisk {
+    /// Whether the machine would initialize the cluster instead of joining it.
+    pub initializes: bool,
+    /// Whether the machine's configuration needs a new join target: the control plane node through
+    /// which the machine joins the cluster.
+    pub has_old_join_target: bool,
+    /// Whether the machine's first configuration wipes the disk.
+    pub is_wiped: bool,
+    /// Whether the machine has been reinstalled since its Node registered: it has another
+    /// `/etc/machine-id`, and its host reports that the cluster's data is gone.
+    pub is_new: bool,
+    /// Whether the machine may have been reinstalled, but its host has not been inspected for data.
+    pub may_be_new: bool,
+}
+
+/// Determines how a machine would start from an empty disk.
+///
+/// A join target that differs from the desired one is replaced in only two cases: the machine is down,
+/// or the target is the machine itself. In the second case, a reinstall would initialize a second cluster.
+pub(super) fn of(
+    inventory: &Inventory<'_>,
+    machine: &MachineName,
+    desired: Option<&NixosConfiguration>,
+    node: &NodeState,
+) -> EmptyDisk {
+    let view = inventory.get(machine);
+    let server = desired.and_then(cluster_init::join_target);
+    let current = view.configuration.and_then(cluster_init::join_target);
+    let would_initialize = current == Some(machine.as_str());
+    let is_down = matches!(node, NodeState::Missing(_) | NodeState::NotReady(_));
+    let is_another = current.is_some() && server.is_some() && current != server;
+    let runs_own_system = view
+        .configuration
+        .is_some_and(|it| has_run(it) && !drift::is_reported(it));
+    let has_member = inventory
+        .etcd
+        .iter()
+        .any(|it| it.peer_of(machine).is_some());
+    let host = inventory.inspected(machine);
+    // A distribution that NICO does not know leaves no trace that the inspection finds, so an empty host
+    // proves nothing while it runs the applied system.
+    let has_lost_data = host.is_some_and(|host| {
+        host.is_empty() && (!runs_own_system || inventory.distribution.is_some())
+            || host.etcd == LocalEtcd::NoData && has_member
+    });
+    EmptyDisk {
+        initializes: server == Some(machine.as_str()),
+        has_old_join_target: is_another && (would_initialize || is_down),
+        is_wiped: desired.is_some_and(|desired| desired.spec.full_install),
+        is_new: view.has_new_machine_id() && has_lost_data,
+        may_be_new: view.has_new_machine_id() && !runs_own_system && host.is_none(),
+    }
+}

@@ -1,0 +1,34 @@
+//! Reads drift from the status of a NixosConfiguration.
+//!
+//! The configuration controller only reports the drift of a cluster's machine. The rollout repairs it
+//! like any other update: it stages the desired revision, and activates it in the machine's turn.
+
+use kube::ResourceExt;
+use nico_api::labels::CHANGING_SINCE;
+use nico_api::nixos_configuration::conditions::{ACTIVATED, READY};
+use nico_api::reason::ConfigurationReason::Drifted;
+use nico_api::{NixosConfiguration, condition};
+
+/// The description of the drift that was reported for the host, until the activation that repairs it
+/// begins.
+pub fn of(configuration: &NixosConfiguration) -> Option<&str> {
+    let activated = condition::find(&configuration.status.as_ref()?.conditions, ACTIVATED)?;
+    (activated.reason == Drifted.as_str()).then_some(&activated.message)
+}
+
+/// Whether drift was reported for the host.
+pub fn is_reported(configuration: &NixosConfiguration) -> bool {
+    of(configuration).is_some()
+}
+
+/// Whether the host has drifted, and the rollout has not staged or started its repair.
+pub(super) fn awaits_repair(configuration: &NixosConfiguration) -> bool {
+    let status = configuration.status.as_ref();
+    let current = status.filter(|it| it.observed_generation == configuration.metadata.generation);
+    let ready = current.and_then(|status| condition::find(&status.conditions, READY));
+    // During a turn the report may be the one that started it, unless the controller has repeated it.
+    let is_turn = configuration.annotations().contains_key(CHANGING_SINCE);
+    is_reported(configuration)
+        && !configuration.spec.hold
+        && (!is_turn || ready.is_some_and(|ready| ready.reason == Drifted.as_str()))
+}

@@ -1,0 +1,186 @@
+//! Keeps the configuration of a cluster's machine from changing the host outside the machine's turn.
+//!
+//! An activation may restart Kubernetes, so the cluster controller decides when it happens. This
+//! controller reports drift and failed activations, and leaves the repair to the rollout.
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::labels::{
+    CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED,
+};
+use nico_api::names::StorePath;
+use nico_api::nixos_configuration::{Outcome, Step};
+use nico_api::{Machine, NixosConfiguration};
+
+use super::super::desired::Desired;
+use super::super::drift;
+use super::super::observe::Observed;
+use super::super::progress::Progress;
+use super::{
+    Apply, Plan, RequeuePolicy, attempt, has_applied, hold, is_attempt_for, is_up_to_date, report,
+    report_ready, status,
+};
+use crate::claim::Holder;
+use crate::nix::host::HostState;
+
+/// The end of every message about a host that waits for its cluster.
+const LEFT_TO_THE_CLUSTER: &str = "the cluster's rollout repairs it when it is the machine's turn";
+
+/// The changes that an attempt may make to its host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in super::super) enum Permission {
+    /// Any change: the machine is in no cluster, is joining one, or the cluster repairs its drift.
+    Any,
+    /// The step from the applied system to the new one, with restarts. A host that runs neither was
+    /// changed or reinstalled after the cluster decided, so the cluster has to decide again.
+    Turn,
+    /// The step from the applied system to the new one, which the cluster expects to restart
+    /// nothing. The host must not have drifted, and is not rebooted.
+    Nondisruptive,
+    /// No change. The attempt only finds out whether the host already runs the desired system, for
+    /// example after a restore has lost the status.
+    Verify,
+}
+
+impl Permission {
+    pub(super) fn of(configuration: &NixosConfiguration) -> Self {
+        let annotations = configuration.annotations();
+        let nondisruptive = annotations.get(NONDISRUPTIVE_GENERATION);
+        let nondisruptive = nondisruptive.and_then(|generation| generation.parse().ok());
+        let has_drifted = status(configuration).and_then(drift::reported_at).is_some();
+        if !is_running_node(configuration) {
+            Self::Any
+        } else if nondisruptive.is_some() && nondisruptive == configuration.metadata.generation {
+            Self::Nondisruptive
+        } else if !annotations.contains_key(CHANGING_SINCE) {
+            Self::Verify
+        } else if has_drifted && !annotations.contains_key(FAILED_ROLLOUT) {
+            Self::Any
+        } else {
+            Self::Turn
+        }
+    }
+}
+
+/// Returns whether the configuration belongs to a cluster, has been applied before, and is not being
+/// removed.
+pub(super) fn is_running_node(configuration: &NixosConfiguration) -> bool {
+    let has_run = status(configuration).is_some_and(|status| status.applied_commit.is_some())
+        || configuration.annotations().contains_key(RESTORED);
+    configuration.labels().contains_key(CLUSTER)
+        && configuration.metadata.deletion_timestamp.is_none()
+        && has_run
+}
+
+/// Returns whether a cluster's configuration was restored from a backup without its status and its
+/// owner. Only the cluster can tell whether the machine has run it, and records that on adopting it.
+pub(super) fn awaits_adoption(configuration: &NixosConfiguration) -> bool {
+    let mut files = configuration.spec.additional_files.iter();
+    configuration.labels().contains_key(CLUSTER)
+        && files.any(|file| file.path == "cluster.nix")
+        && configuration.owner_references().is_empty()
+        && configuration.status.is_none()
+}
+
+/// Plans for a configuration for which [`is_running_node`] is true.
+pub(super) fn plan(
+    observed: &Observed,
+    machine: &Machine,
+    desired: &Desired,
+    mut progress: Progress,
+    policy: &RequeuePolicy,
+    now: Timestamp,
+) -> Plan {
+    let request = &desired.request;
+    let is_applied = has_applied(progress.status(), desired);
+    // A pending reboot is drift only if the applied spec allows reboots.
+    let may_reboot = request.may_reboot && is_applied;
+    let was_drifted = drift::reported_at(progress.status()).is_some();
+    // After a failed activation the host may run either system, so the facts show no drift.
+    let is_settled = was_drifted || progress.is_activated();
+    match drift::of(progress.status(), machine, request.action, may_reboot) {
+        Some(drift) if is_settled => {
+            progress.drifted(&format!("{drift}; {LEFT_TO_THE_CLUSTER}"), now);
+            if !was_drifted {
+                progress.unstage();
+            }
+        }
+        None if (is_applied || request.hold) && drift::has_ended(progress.status(), machine) => {
+            progress.drift_ended(now);
+        }
+        _ => {}
+    }
+    if request.hold {
+        return hold(observed, machine, desired, progress, policy, now);
+    }
+    if drift::reported_at(progress.status()).is_some() {
+        // A repair starts with a system that was staged after the drift had been reported.
+        let is_turn = Permission::of(&observed.configuration) == Permission::Any
+            && progress.status().staged.is_some();
+        if !is_turn {
+            progress.still_drifted(now);
+            return report(progress, policy);
+        }
+    } else if observed.holder == Holder::This && is_up_to_date(progress.status(), desired) {
+        return report_ready(machine, desired, progress, policy, now);
+    } else if has_failed_to_activate(&progress, desired) {
+        progress.awaiting_rollout(now);
+        return report(progress, policy);
+    }
+    attempt(observed, machine, desired, progress, policy, now)
+}
+
+/// Returns whether the last attempt restarted units on the host and failed. A retry would restart them
+/// again at a time that the cluster has not checked.
+fn has_failed_to_activate(progress: &Progress, desired: &Desired) -> bool {
+    let last = progress.status().last_attempt.as_ref();
+    last.filter(|last| is_attempt_for(last, desired))
+        .is_some_and(|last| match last.outcome {
+            Some(Outcome::RolledBack) => true,
+            Some(Outcome::Failed) => {
+                last.step >= Some(Step::Activate) && progress.has_failed_on_host()
+            }
+            Some(Outcome::Succeeded) | None => false,
+        })
+}
+
+impl Apply {
+    /// Returns whether [`Self::refusal`] has to be checked before the host is changed.
+    pub(in super::super) fn is_restricted(&self) -> bool {
+        self.permission != Permission::Any
+    }
+
+    /// Returns the reason why `system` must not be activated on a host in this state.
+    pub(in super::super) fn refusal(&self, host: &HostState, system: &StorePath) -> Option<String> {
+        let status = self.progress.status();
+        let runs = |system: &StorePath| host.runs(system, self.desired.request.action);
+        let has = |path: Option<&String>, may_await_reboot: bool| {
+            let system = path.and_then(|path| path.parse::<StorePath>().ok());
+            system
+                .is_some_and(|it| runs(&it) || may_await_reboot && host.runs_before(&it).is_some())
+        };
+        let runs_applied = has(
+            status.system_path.as_ref(),
+            status.running_system_path.is_some(),
+        );
+        let is_mid_update = host.record.is_some()
+            || host.has_failed
+            || has(status.staged.as_ref().map(|it| &it.system_path), true);
+        let files = status.additional_files_hash.as_ref();
+        let cause = match self.permission {
+            Permission::Any => return None,
+            Permission::Turn | Permission::Nondisruptive if runs(system) || runs_applied => {
+                return None;
+            }
+            Permission::Turn if is_mid_update => return None,
+            Permission::Verify if runs(system) => {
+                files.filter(|files| **files != self.desired.files_hash)?;
+                "the additional files differ from those that were applied".to_owned()
+            }
+            Permission::Turn | Permission::Nondisruptive | Permission::Verify => {
+                format!("the machine does not run {system}: {}", host.describe())
+            }
+        };
+        Some(format!("{cause}; {LEFT_TO_THE_CLUSTER}"))
+    }
+}
