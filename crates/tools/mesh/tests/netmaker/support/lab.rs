@@ -81,6 +81,7 @@ impl Lab {
             client: self.client.clone(),
             events: Events::new(self.client.clone(), "kaput-not"),
             shutdown,
+            fence: Fence::open(),
             namespace: "default".to_owned(),
         }
     }
