@@ -33,7 +33,18 @@
         else
           "/var/lib/nio/files/join-token";
 
-      configuration = toplevel: { config.system.build = { inherit toplevel; }; };
+      # `fullInstall` needs a disk layout, although these hosts have no disks to partition.
+      diskoScript = derivation {
+        name = "disko";
+        system = platform;
+        builder = "/bin/sh";
+        args = [
+          "-c"
+          "echo '#!/bin/sh' >$out && /bin/chmod 555 $out"
+        ];
+      };
+
+      configuration = toplevel: { config.system.build = { inherit toplevel diskoScript; }; };
 
       member = role: node: {
         name = node.name;

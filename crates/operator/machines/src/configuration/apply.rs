@@ -7,13 +7,16 @@
 //! at most once.
 
 mod activating;
+mod bootability;
 mod building;
 mod confirming;
 mod copying;
+mod evaluating;
 mod installing;
 mod locking;
 mod reporting;
 mod sessions;
+mod space;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::core::PartialObjectMeta;
@@ -33,17 +36,16 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::controller::Reconciler;
 use super::desired::{Purpose, attempt_name};
+use super::execute::verify_owner;
 use super::host_errors;
 use super::install::Installation;
 use super::plan::Apply;
 use super::progress::{Applied, Failure, Progress};
-use super::related;
 use super::step_error::StepError;
-use super::workspace::Workspace;
 use crate::claim;
 use crate::host_lock::HostLock;
+use crate::nix::ProgressSender;
 use crate::nix::host::Cause;
-use crate::nix::{ProgressSender, Provenance, Tree};
 
 /// Retries stop after this many rollbacks, until the commit, the spec or a Secret changes.
 /// Each rollback may have left the host unreachable for the whole confirm timeout.
@@ -58,6 +60,9 @@ pub(super) enum ApplyError {
     /// The attempt was canceled between two steps. A later reconcile may resume it.
     #[error("the attempt was interrupted: {0}")]
     Interrupted(&'static str),
+    /// Nothing was attempted, because the disk that made the last attempt fail is still full.
+    #[error("waiting for disk space")]
+    AwaitingSpace,
     /// The status could not be written.
     #[error("cannot update the status: {0}")]
     Api(#[from] kube::Error),
@@ -89,6 +94,8 @@ enum Delivery {
     Active(StorePath),
     /// The system is staged and has not been activated.
     Staged(StagedSystem),
+    /// The activation has to wait for the machine's turn in its cluster, for this reason.
+    Refused(String),
 }
 
 /// Runs an attempt.
@@ -120,12 +127,18 @@ pub(super) async fn apply(
         stop: reconciler.context.shutdown.child_token(),
         redactor: attempt.desired.files.redactor.clone(),
     };
+    if run.is_disk_still_full().await {
+        return Err(ApplyError::AwaitingSpace);
+    }
     let _watch = run.cancel_when_outdated();
     match run.steps().await {
         Ok(()) => Ok(()),
         Err(StepError::Interrupted(reason)) => Err(ApplyError::Interrupted(reason)),
         Err(StepError::Api(error)) => Err(ApplyError::Api(error)),
-        Err(error) => Err(run.fail(&error).await?),
+        Err(error) => {
+            let error = run.explain_full_operator_disk(error).await;
+            Err(run.fail(&error).await?)
+        }
     }
 }
 
@@ -141,6 +154,10 @@ impl Run<'_> {
                             .record_running_system(self.inspect_host().await?.current);
                     }
                     self.progress.stage(staged, Timestamp::now());
+                    return Ok(self.write().await?);
+                }
+                Delivery::Refused(why) => {
+                    self.progress.refuse(&why, Timestamp::now());
                     return Ok(self.write().await?);
                 }
             },
@@ -187,85 +204,48 @@ impl Run<'_> {
         drop(export);
 
         self.enter(Step::Evaluate).await?;
-        let derivation = self.cancellable(self.evaluate(&workspace)).await?;
+        let evaluated = self.cancellable(self.evaluate(&workspace)).await?;
 
         self.enter(Step::Build).await?;
         let installation = self.installation();
-        let build = self.build(&derivation, &installation, &workspace);
-        let (system, on_host) = self.cancellable(build).await?;
+        let build = self.build(evaluated, &installation, &workspace);
+        let built = self.cancellable(build).await?;
 
         if self.attempt.desired.request.hold {
             self.enter(Step::Copy).await?;
-            let staged = self.stage(&system, on_host, &workspace);
+            let staged = self.stage(&built, &workspace);
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
         self.lock = Some(self.lock_host().await?);
+        if self.attempt.is_restricted()
+            && let Some(why) = self
+                .attempt
+                .refusal(&self.inspect_host().await?, &built.system)
+        {
+            return Ok(Delivery::Refused(why));
+        }
         if installation != Installation::Skip {
             self.enter(Step::Install).await?;
-            self.install(&installation, &workspace).await?;
+            self.install(&installation, &built, &workspace).await?;
         }
         // The installer does not deliver host files, so they need a separate activation.
         let has_files = !self.attempt.desired.files.host.is_empty();
         if installation != Installation::Start || has_files {
-            self.progress
-                .deliver(self.attempt.desired.files.host_paths());
             self.enter(Step::Copy).await?;
-            let copy = self.copy(&system, on_host, &workspace);
-            if let Some(copied) = self.cancellable(copy).await? {
+            if let Some(copied) = self.copy(&built, &workspace).await? {
+                if self.attempt.desired.request.purpose == Purpose::Remove {
+                    let (machine, session) = (&self.attempt.machine, &copied.session);
+                    verify_owner(self.reconciler, self.configuration, machine, session).await?;
+                }
                 self.enter(Step::Activate).await?;
                 if copied.is_booting {
                     self.progress.booting(Timestamp::now());
                     self.write().await?;
                 }
-                self.activate(copied, &system).await?;
+                self.activate(copied, &built.system).await?;
             }
         }
-        Ok(Delivery::Active(system))
-    }
-
-    async fn export(&self) -> Result<std::sync::Arc<crate::git::Export>, StepError> {
-        let desired = &self.attempt.desired;
-        let mirrors = &self.reconciler.observer.mirrors;
-        let mirror = mirrors.get(&desired.request.repository, &desired.credentials)?;
-        Ok(mirror.export(&desired.commit).await?)
-    }
-
-    async fn create_workspace(&self, export: &std::path::Path) -> Result<Workspace, StepError> {
-        let desired = &self.attempt.desired;
-        let directory = &desired.request.directory;
-        let files = desired.files.files.clone();
-        let workspaces = &self.reconciler.workspaces;
-        Ok(workspaces.create(export, directory, files).await?)
-    }
-
-    /// Identifies the source of the tree that is evaluated.
-    fn provenance(&self) -> Provenance {
-        self.attempt.desired.provenance(self.revisions)
-    }
-
-    async fn evaluate(&self, workspace: &Workspace) -> Result<StorePath, StepError> {
-        let request = &self.attempt.desired.request;
-        let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
-        let tree = Tree {
-            root: &root,
-            directory: &request.directory,
-            entry: &entry,
-            provenance: &self.provenance(),
-        };
-        let (nix, cached) = (&self.reconciler.nix, self.reconciler.store.state());
-        let cached = cached.iter().filter_map(|object| object.0.as_ref().ok());
-        let others = related::outputs(self.configuration, &self.attempt.desired, cached);
-        let machine = self.attempt.machine.name_any();
-        let attribute = match request.purpose {
-            Purpose::Install => request.attribute.clone(),
-            Purpose::Remove => {
-                nix.output_for_machine(&tree, &request.attribute, &machine, &self.redactor)
-                    .await?
-            }
-        };
-        Ok(nix
-            .evaluate(&tree, &attribute, &others, &self.redactor)
-            .await?)
+        Ok(Delivery::Active(built.system))
     }
 
     /// Runs a step that can be canceled. Canceling kills its child processes.
@@ -341,7 +321,9 @@ impl Run<'_> {
             },
             is_rolled_back,
         };
+        let awaited = self.awaited_space(error).await;
         self.progress.fail(&failure, Timestamp::now());
+        self.progress.await_space(awaited);
         self.write().await?;
         // Delete the record only if the host runs its previous system. After any other failure, the
         // record must stay on the host so that the running system is not mistaken for a confirmed one.

@@ -3,16 +3,12 @@
 
 use nico_api::reason::ConfigurationReason;
 
+use crate::nix::host::{Cause, Record};
+
 /// Returns the reason for a host problem that appears in `stderr`. Such problems are retried
 /// indefinitely, so the configuration recovers once the host is fixed.
 pub(super) fn classify(stderr: &str) -> Option<ConfigurationReason> {
     const PATTERNS: &[(&str, ConfigurationReason)] = &[
-        ("no space left on device", ConfigurationReason::HostDiskFull),
-        ("disk quota exceeded", ConfigurationReason::HostDiskFull),
-        (
-            "database or disk is full",
-            ConfigurationReason::HostDiskFull,
-        ),
         ("read-only file system", ConfigurationReason::HostReadOnly),
         (
             "remounting /nix/store writable",
@@ -23,8 +19,11 @@ pub(super) fn classify(stderr: &str) -> Option<ConfigurationReason> {
             ConfigurationReason::HostReadOnly,
         ),
         ("readonly database", ConfigurationReason::HostReadOnly),
-        ("sudo:", ConfigurationReason::RootRequired),
+        (nico_ssh::NOT_ROOT, ConfigurationReason::RootRequired),
     ];
+    if is_disk_full(stderr) {
+        return Some(ConfigurationReason::HostDiskFull);
+    }
     let stderr = stderr.to_lowercase();
     let matched = PATTERNS
         .iter()
@@ -32,13 +31,46 @@ pub(super) fn classify(stderr: &str) -> Option<ConfigurationReason> {
     matched.map(|(_, reason)| *reason)
 }
 
+/// Returns whether error output reports a full disk.
+pub(super) fn is_disk_full(stderr: &str) -> bool {
+    const FULL: [&str; 3] = [
+        "no space left on device",
+        "disk quota exceeded",
+        "database or disk is full",
+    ];
+    // Linux returns the same error when inotify watches or the firmware's variables are exhausted.
+    const NO_DISK: [&str; 4] = ["inotify", "watch descriptor", " variable", "efivars"];
+    stderr.to_lowercase().lines().any(|line| {
+        FULL.iter().any(|it| line.contains(it)) && !NO_DISK.iter().any(|it| line.contains(it))
+    })
+}
+
+/// Returns the reason for an activation that failed because a disk is full.
+pub(super) fn full_disk(record: &Record) -> Option<ConfigurationReason> {
+    // Without rollback, `switch-to-configuration switch` installs the boot loader.
+    let is_boot_loader =
+        record.cause == Some(Cause::Boot) || record.output.contains("Failed to install bootloader");
+    is_disk_full(&record.output).then_some(if is_boot_loader {
+        ConfigurationReason::BootPartitionFull
+    } else {
+        ConfigurationReason::HostDiskFull
+    })
+}
+
 /// Returns instructions for fixing a host problem.
 pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
     match reason {
         ConfigurationReason::HostDiskFull => Some(
             "free up disk space on the machine, for example with `nix-collect-garbage \
-             --delete-older-than 30d` as root (`df -h` shows the usage); NICO retries \
-             automatically",
+             --delete-older-than 30d` as root (`df -h` shows the usage); NICO continues \
+             when there is more space",
+        ),
+        ConfigurationReason::BootPartitionFull => Some(
+            "push a lower boot.loader.systemd-boot.configurationLimit or \
+             boot.loader.grub.configurationLimit, or run `nix-env -p /nix/var/nix/profiles/system \
+             --delete-generations +2 && /nix/var/nix/profiles/system/bin/switch-to-configuration \
+             boot` as root on the machine to keep only the last two boot entries; NICO continues \
+             when there is more space",
         ),
         ConfigurationReason::HostReadOnly => Some(
             "use `findmnt -t notmpfs` and `dmesg` on the machine to find out why the file \
@@ -46,8 +78,10 @@ pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
              retries automatically",
         ),
         ConfigurationReason::RootRequired => Some(
-            "allow the user to run sudo without a password (security.sudo.wheelNeedsPassword = \
-             false), or set spec.sshUser of the Machine to root; NICO retries automatically",
+            "allow the user to run sudo or doas without a password \
+             (security.sudo.wheelNeedsPassword = false, or security.doas.enable = true and \
+             security.doas.wheelNeedsPassword = false), or set spec.sshUser of the Machine to \
+             root; NICO retries automatically",
         ),
         _ => None,
     }
@@ -86,7 +120,12 @@ mod tests {
                 "error: setting journal mode: database or disk is full, database or disk is full (in '/nix/var/nix/db/db.sqlite')",
                 Some(HostDiskFull),
             ),
-            ("sudo: a password is required", Some(RootRequired)),
+            (nico_ssh::NOT_ROOT, Some(RootRequired)),
+            ("inotify_add_watch: no space left on device", None),
+            (
+                "Could not prepare Boot variable: No space left on device",
+                None,
+            ),
             ("warning: the unit failed", None),
         ];
         for (stderr, expected) in cases {

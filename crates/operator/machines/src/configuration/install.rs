@@ -7,14 +7,17 @@
 //! are inspected for an earlier installation.
 //!
 //! - `disks`: detects the systems installed on the machine's disks
+//! - `layout`: checks that the system and its disk layout suit the machine
 //! - `occupied`: decides which of those systems must not be erased
 
 pub(super) mod disks;
+pub(super) mod layout;
 pub(super) mod occupied;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use nico_api::labels::{FULL_INSTALLATION_APPLIED, REPEAT_FULL_INSTALL};
+use nico_api::machine::Facts;
 use nico_api::{Machine, NixosConfiguration, NixosConfigurationStatus};
 use serde_json::{Map, Value};
 
@@ -61,6 +64,48 @@ pub(super) enum Refusal {
     /// The machine has no disk.
     #[error("the machine has no disk to install to; check that the disk's driver is loaded")]
     NoDisk,
+    /// The disk layout refers to a disk that does not exist.
+    #[error(
+        "the machine has no disk {device}; correct disko.devices.disk.<name>.device in the flake \
+         (`ls -l /dev/disk/by-id` on the machine lists its disks); no disk was touched"
+    )]
+    NoSuchDisk {
+        /// The path in the disk layout.
+        device: String,
+    },
+    /// A disk that is not part of the layout has a partition with one of the layout's labels.
+    #[error(
+        "/dev/{partition} already has the partition label {label}, but is not on a disk of the \
+         disk layout, so the installation could format or mount it by mistake; set \
+         disko.devices.disk.<name>.name in the flake to get other labels, or relabel or remove \
+         that disk; no disk was touched"
+    )]
+    LabelInUse {
+        /// The device name of the partition.
+        partition: String,
+        /// The label.
+        label: String,
+    },
+    /// The system cannot run on the machine's processor.
+    #[error(
+        "the system is for {platform}, but the machine is {architecture}; set nixpkgs.hostPlatform \
+         = \"{architecture}-linux\" in the flake; no disk was touched"
+    )]
+    OtherPlatform {
+        /// The system's platform.
+        platform: String,
+        /// The machine's architecture.
+        architecture: String,
+    },
+    /// The machine runs no installer, and `nixos-anywhere` cannot start one.
+    #[error(
+        "nixos-anywhere cannot start an installer on a {architecture} machine; boot it from a \
+         NixOS installer"
+    )]
+    NoKexecImage {
+        /// The machine's architecture.
+        architecture: String,
+    },
     /// A disk contains a system that the user has not agreed to erase.
     #[error(transparent)]
     Occupied(#[from] Occupied),
@@ -137,10 +182,8 @@ pub(super) fn format_time(time: &Time) -> String {
 /// # Errors
 /// [`Refusal`].
 pub(super) fn preflight(machine: &Machine, facts: &Map<String, Value>) -> Result<String, Refusal> {
-    let now = |group: &str, name: &str| facts.get(group)?.get(name);
-    let recorded = machine.fact("system.uuid").and_then(Value::as_str);
-    let seen = now("system", "uuid").and_then(Value::as_str);
-    if let (Some(recorded), Some(seen)) = (recorded, seen)
+    let current = Facts::new(Some(facts));
+    if let (Some(recorded), Some(seen)) = (machine.facts().system_uuid(), current.system_uuid())
         && !recorded.eq_ignore_ascii_case(seen)
     {
         return Err(Refusal::OtherMachine {
@@ -148,12 +191,13 @@ pub(super) fn preflight(machine: &Machine, facts: &Map<String, Value>) -> Result
             recorded: recorded.to_owned(),
         });
     }
-    let memory = now("memory", "mb").and_then(Value::as_u64);
+    let memory = current.memory_mb();
     if let Some(has) = memory.filter(|has| *has < MEMORY_MB) {
         return Err(Refusal::TooLittleMemory { has });
     }
-    let disks: Vec<String> = now("storage", "disks")
-        .and_then(Value::as_array)
+    let disks: Vec<String> = facts
+        .get("storage")
+        .and_then(|storage| storage.get("disks")?.as_array())
         .into_iter()
         .flatten()
         .map(describe_disk)

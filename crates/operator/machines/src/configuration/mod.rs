@@ -10,6 +10,7 @@
 //! - `drift`: detects hosts that no longer run the applied system
 //! - `progress`: status transitions during an attempt
 //! - `install`: decides on the one-time full installation
+//! - `full_disk`: decides whether a system fits on a host, and when a full disk has room again
 //! - `host_errors`: recognizes problems of the host itself, such as a full disk
 //! - `related`: finds outputs of the same source tree that other configurations need
 //! - `workspace`: the private directory of an attempt
@@ -22,6 +23,7 @@ mod drift;
 mod execute;
 mod files;
 mod flake_url;
+mod full_disk;
 mod host_errors;
 mod install;
 mod observe;
@@ -36,6 +38,8 @@ pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
 pub use settings::{BuildOn, Settings};
+
+pub use crate::nix::GarbageCollection;
 
 /// A watched NixosConfiguration that may have failed to deserialize.
 pub(crate) type Guarded = kube::core::DeserializeGuard<nico_api::NixosConfiguration>;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use nico_api::labels::{RECONCILE_AT, SKIP_BOOT_CHECK};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::Step;
 use nico_api::reason::ConfigurationReason;
@@ -11,9 +12,11 @@ use nico_runtime::causes::chain;
 use nico_ssh::ConnectError;
 
 use super::delivery::DeliveryError;
+use super::full_disk::Shortage;
 use super::host_errors;
 use super::install::{Refusal, recovery_hint};
 use super::workspace::WorkspaceError;
+use crate::departure::DepartureError;
 use crate::git::MirrorError;
 use crate::nix::NixError;
 use crate::nix::host::{HostError, Record};
@@ -27,6 +30,23 @@ pub(super) enum StepError {
     Workspace(#[from] WorkspaceError),
     #[error(transparent)]
     Nix(#[from] NixError),
+    #[error(
+        "a full installation needs a system that the operator has built, because the machine has \
+         no Nix store yet; give the operator a builder for the machine's platform, or install \
+         NixOS on the machine manually, so that it can build its own systems; no disk was \
+         touched: {0}"
+    )]
+    NoBuilder(NixError),
+    #[error(
+        "the new system could not boot on this host, so it was not activated. Fix the flake and \
+         push. If the check is wrong, annotate Machine {machine} with {SKIP_BOOT_CHECK}=true, then \
+         set the annotation {RECONCILE_AT} to a new value on this object or its cluster.\n{problems}"
+    )]
+    Unbootable { machine: String, problems: String },
+    #[error(transparent)]
+    NoSpace(#[from] Shortage),
+    #[error(transparent)]
+    Departure(#[from] DepartureError),
     #[error("cannot reach the machine: {0}")]
     Connect(#[from] ConnectError),
     #[error(transparent)]
@@ -82,10 +102,17 @@ impl StepError {
             Self::Mirror(error) => error.reason(),
             Self::Workspace(WorkspaceError::Occupied { .. }) => ConfigurationReason::InvalidSpec,
             Self::Workspace(_) => ConfigurationReason::InternalError,
-            Self::Nix(error @ NixError::Copy { .. }) => {
+            Self::Nix(error @ (NixError::Copy { .. } | NixError::Session { .. })) => {
                 host_errors::classify(&chain(error)).unwrap_or(error.reason())
             }
-            Self::Nix(error) => error.reason(),
+            Self::Nix(NixError::RemoteBuild { tail, .. }) if host_errors::is_disk_full(tail) => {
+                ConfigurationReason::HostDiskFull
+            }
+            Self::Nix(error) | Self::NoBuilder(error) => error.reason(),
+            Self::Unbootable { .. } => ConfigurationReason::Unbootable,
+            Self::NoSpace(shortage) => shortage.reason,
+            Self::Departure(error) => host_errors::classify(&chain(error))
+                .unwrap_or(ConfigurationReason::ActivationFailed),
             Self::Connect(_) if step >= Step::Activate => ConfigurationReason::NotConfirmed,
             Self::Connect(_) => ConfigurationReason::MachineNotReachable,
             Self::Host(error) => host_errors::classify(&chain(error)).unwrap_or(match step {
@@ -103,8 +130,11 @@ impl StepError {
             Self::NotRunning { .. } | Self::RebootTimedOut(_) | Self::NoMarker => {
                 ConfigurationReason::NotConfirmed
             }
-            Self::RolledBack(_) => ConfigurationReason::RolledBack,
-            Self::NotActivated(record) => host_errors::classify(&record.output)
+            Self::RolledBack(record) => {
+                host_errors::full_disk(record).unwrap_or(ConfigurationReason::RolledBack)
+            }
+            Self::NotActivated(record) => host_errors::full_disk(record)
+                .or_else(|| host_errors::classify(&record.output))
                 .unwrap_or(ConfigurationReason::ActivationFailed),
             Self::NeedsReboot(_) => ConfigurationReason::ActivationFailed,
             Self::RebootIneffective { .. } => ConfigurationReason::RebootIneffective,
@@ -124,17 +154,22 @@ impl Categorized for StepError {
             | Self::Refused(Refusal::Occupied(_))
             | Self::NotInstalled { .. }
             | Self::Unfinished { .. }
+            | Self::Unbootable { .. }
             | Self::NeedsReboot(_)
             | Self::RebootIneffective { .. } => Category::InvalidInput,
             // These are fixed in other objects or on the machine, which triggers no watch event.
-            Self::Nix(NixError::Agent(_) | NixError::Bridge(_)) | Self::Refused(_) => {
+            Self::Nix(NixError::Agent(_) | NixError::Bridge(_))
+            | Self::Refused(_)
+            | Self::NoSpace(_) => Category::Waiting,
+            Self::Nix(NixError::RemoteBuild { tail, .. }) if host_errors::is_disk_full(tail) => {
                 Category::Waiting
             }
-            Self::Nix(error) => error.category(),
+            Self::Nix(error) | Self::NoBuilder(error) => error.category(),
             Self::Host(error) => error.category(),
             Self::Delivery(error) => error.category(),
             Self::Workspace(_)
             | Self::Preflight(_)
+            | Self::Departure(_)
             | Self::Connect(_)
             | Self::NotRunning { .. }
             | Self::NoMarker

@@ -1,5 +1,7 @@
 //! Performs a full installation with `nixos-anywhere`.
 //!
+//! `nixos-anywhere` is given store paths, so it neither evaluates nor builds anything.
+//!
 //! `nixos-anywhere` disables host key checking with options that cannot be overridden. NICO
 //! therefore puts a wrapper script named `ssh` first in the `PATH` of `nixos-anywhere`. The wrapper
 //! enables checking and calls the real `ssh`. Connections succeed only with the host key seen
@@ -8,22 +10,26 @@
 //! When a login fails, `nixos-anywhere` usually retries forever, so it is killed after several
 //! failures. The temporary key pair that it generates stays in the attempt's workspace.
 
+pub mod layout;
+
 use std::ffi::OsString;
 use std::fs::Permissions;
 use std::ops::ControlFlow;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Instant;
 
-use nico_api::names::FlakeAttribute;
+use nico_api::names::StorePath;
 use nico_process::Redactor;
 use nico_ssh::{Agent, Bridge, Proof, PublicKey, Target, quote};
+use tokio::process::Command;
+use tokio::sync::Semaphore;
 
+use self::layout::Layout;
 use super::destination::{ALIAS, Authentication, JUMP_ALIAS, SshConfig, known_hosts_line, write};
 use super::error::NixError;
-use super::inputs::InputAccess;
 use super::local::{Nix, pass_environment};
-use super::sources::Tree;
 use crate::metrics::configurations::BuildType;
 
 /// The default SSH port, which the installer image always uses.
@@ -43,6 +49,16 @@ const MAX_LOGIN_FAILURES: usize = 5;
 
 /// Path of the marker file that identifies an installation, relative to the root of the new disk.
 pub const MARKER_PATH: &str = "var/lib/nio/installation";
+
+/// The built system that is installed.
+pub struct Payload<'a> {
+    /// The script that erases, partitions and mounts the disks.
+    pub disko_script: &'a StorePath,
+    /// The system.
+    pub system: &'a StorePath,
+    /// The system's settings for the installation.
+    pub layout: &'a Layout,
+}
 
 /// The machine to install.
 pub struct Host<'a> {
@@ -70,8 +86,27 @@ impl Nix {
         })
     }
 
-    /// Erases the disk of `host` and installs `nixosConfigurations.<attribute>` of a flake. Returns
-    /// when the host reboots into the new system. `on_line` receives each output line, redacted.
+    /// Returns the semaphore that limits concurrent installations.
+    pub fn installation_slots(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.installations)
+    }
+
+    /// Returns a command that runs `nixos-anywhere`, which requires its store paths to exist in the
+    /// file system. If the operator's store has another root directory, `nix shell` mounts the store
+    /// at `/nix/store` for this command.
+    fn installer_command(&self, system: &StorePath, home: &Path) -> Result<Command, NixError> {
+        let installer = self.installer()?;
+        if Path::new(system.as_str()).exists() {
+            return Ok(nico_process::command(installer, home));
+        }
+        let mut command = nico_process::command("nix", home);
+        command.args(["--extra-experimental-features", "nix-command", "shell"]);
+        command.args([system.as_str(), "--command"]).arg(installer);
+        Ok(command)
+    }
+
+    /// Erases the disk of `host` and installs a system. Returns when the host reboots into the new
+    /// system. `on_line` receives each output line, redacted.
     ///
     /// The existing host keys are copied to the installed system, although the NixOS configuration
     /// may still replace them.
@@ -81,8 +116,7 @@ impl Nix {
     /// the installation did not start.
     pub async fn full_install(
         &self,
-        tree: &Tree<'_>,
-        attribute: &FlakeAttribute,
+        payload: &Payload<'_>,
         host: &Host<'_>,
         redactor: &Redactor,
         on_line: impl Fn(&str),
@@ -91,7 +125,7 @@ impl Nix {
         // Keep temporary files in the workspace, so that they are removed even if the installer is
         // killed. Nix still uses the operator's configuration and caches.
         let (home, temporary) = private_directories(host).await?;
-        let mut command = nico_process::command(self.installer()?, &home);
+        let mut command = self.installer_command(payload.system, &home)?;
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
@@ -124,10 +158,13 @@ impl Nix {
         };
         let path = checking_path(host, authentication, jump.as_ref()).await?;
         command.env("PATH", path);
-        let flake = tree.flake_url().await?;
-        let access = InputAccess::of(tree.provenance).await?;
-        let redactor = &access.apply_to(&mut command, redactor);
-        command.args(["--flake", &format!("{flake}#{attribute}")]);
+        command.args([
+            "--store-paths",
+            payload.disko_script.as_str(),
+            payload.system.as_str(),
+        ]);
+        // Otherwise the installer starts a test build to find out whether it could build the system.
+        command.args(["--build-on", "local"]);
         command.args(["--target-host", &format!("{}@{ALIAS}", target.user)]);
         if target.port != DEFAULT_PORT {
             command.args(["--ssh-port", &target.port.to_string()]);
@@ -136,6 +173,8 @@ impl Nix {
         command.arg("--extra-files").arg(extra_files(host).await?);
         if !self.settings.substitute_on_destination {
             command.arg("--no-substitute-on-destination");
+        } else if let Some(program) = payload.layout.remote_program() {
+            command.args(["--ssh-store-setting", "remote-program", &program]);
         }
         let started = Instant::now();
         let mut login_failures = 0;

@@ -35,6 +35,8 @@ profile=/nix/var/nix/profiles/system
 running=/run/current-system
 # Keeps the garbage collector from what the host may have to go back to.
 gc_root=/nix/var/nix/gcroots/nio-before
+# Protects a system that was copied or built, until its activation has ended.
+built_root=/nix/var/nix/gcroots/nio-built
 lock=/run/nio/activation
 record=/var/lib/nio/activation/record
 failures=/var/lib/nio/failures
@@ -47,6 +49,7 @@ report() {
   echo "boot=$(boot_id)"
   [ ! -e "$profile" ] || echo "profile=$(readlink -f "$profile")"
   [ ! -e "$running" ] || echo "current=$(readlink -f "$running")"
+  [ ! -e /run/booted-system ] || echo "booted=$(readlink -f /run/booted-system)"
   link=$(readlink "$profile" 2>/dev/null)
   case $link in
   *system-[0-9]*-link)

@@ -6,6 +6,7 @@
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
 //! clean success is kept in a root-only record on the host until the operator has reported it.
 
+pub mod space;
 mod state;
 
 use std::time::Duration;
@@ -55,12 +56,6 @@ pub enum HostError {
         /// The underlying error.
         source: RunError,
     },
-    /// The SSH user cannot use `sudo`.
-    #[error("the SSH user cannot become root on the host: {stderr}")]
-    NotRoot {
-        /// The error output of `sudo`.
-        stderr: String,
-    },
     /// The script exited with an unexpected code.
     #[error("cannot {task} on the host (exit code {status}):\n{tail}")]
     Script {
@@ -89,7 +84,11 @@ impl Categorized for HostError {
     /// All errors are retried, because the problem on the host may be temporary.
     fn category(&self) -> Category {
         match self {
-            Self::Busy | Self::NotRoot { .. } => Category::Waiting,
+            Self::Busy
+            | Self::Session {
+                source: RunError::NotRoot { .. },
+                ..
+            } => Category::Waiting,
             Self::Session { .. }
             | Self::Script { .. }
             | Self::Refused { .. }
@@ -147,6 +146,24 @@ pub async fn inspect(session: &Session) -> Result<HostState, HostError> {
         &redactor,
     )
     .await
+}
+
+/// Reads what the running host needs in order to boot.
+///
+/// # Errors
+/// [`HostError`].
+pub async fn boot_facts(session: &Session) -> Result<nico_boot::Facts, HostError> {
+    let (task, redactor) = ("read the boot requirements", Redactor::default());
+    let stdout = run_script(
+        session,
+        task,
+        nico_boot::SCRIPT,
+        &[],
+        COMMAND_TIMEOUT,
+        &redactor,
+    )
+    .await?;
+    Ok(nico_boot::Facts::parse(&stdout))
 }
 
 /// Activates a system. If the host already has a record of this attempt, only returns the host's
@@ -246,10 +263,22 @@ async fn run_and_parse(
     Ok(state)
 }
 
-/// Runs the script as root and returns its standard output.
+/// Runs the guard script as root and returns its standard output.
 async fn run(
     session: &Session,
     task: &'static str,
+    arguments: &[&str],
+    timeout: Duration,
+    redactor: &Redactor,
+) -> Result<String, HostError> {
+    run_script(session, task, &script(), arguments, timeout, redactor).await
+}
+
+/// Runs a script as root and returns its standard output.
+async fn run_script(
+    session: &Session,
+    task: &'static str,
+    script: &str,
     arguments: &[&str],
     timeout: Duration,
     redactor: &Redactor,
@@ -258,7 +287,7 @@ async fn run(
     let output = session
         .run_as_root(
             &format!("sh -s -- {}", arguments.join(" ")),
-            script().as_bytes(),
+            script.as_bytes(),
             timeout,
         )
         .await
@@ -269,7 +298,6 @@ async fn run(
         STATUS_BUSY => Err(HostError::Busy),
         STATUS_REFUSED => Err(HostError::Refused { tail }),
         STATUS_NOT_STARTED => Err(HostError::NotStarted),
-        _ if tail.contains("sudo:") => Err(HostError::NotRoot { stderr: tail }),
         status => Err(HostError::Script { task, status, tail }),
     }
 }

@@ -80,6 +80,7 @@ acquire() {
 
 release() {
   rm -f "$gc_root"
+  [ "$(readlink "$built_root")" != "${system-}" ] || rm -f "$built_root"
   rm -rf "$lock"
   rmdir "${lock%/*}" 2>/dev/null
 }

@@ -42,14 +42,8 @@ impl Nix {
         let Some(sizes) = self.sizes(path).await else {
             return std::future::pending().await;
         };
-        let paths: String = sizes.keys().map(|path| format!("{path}\n")).collect();
-        let command = format!("sh -c {}", quote(MISSING));
         loop {
-            let result = session
-                .run_as_root(&command, paths.as_bytes(), TIMEOUT)
-                .await;
-            if let Some(result) = result.ok().filter(nico_ssh::Output::success) {
-                let missing = String::from_utf8_lossy(&result.stdout);
+            if let Some(missing) = list_missing(&sizes, session).await {
                 progress_sender.send_replace(transfer.advance(
                     &sizes,
                     &missing,
@@ -59,6 +53,14 @@ impl Nix {
             }
             sleep(INTERVAL).await;
         }
+    }
+
+    /// Returns how many bytes of the closure of `path` the host lacks, or `None` if that cannot be
+    /// measured.
+    pub async fn missing_bytes(&self, path: &StorePath, session: &Session) -> Option<u64> {
+        let sizes = self.sizes(path).await?;
+        let (_, left) = count_missing(&sizes, &list_missing(&sizes, session).await?);
+        Some(left)
     }
 
     async fn sizes(&self, path: &StorePath) -> Option<Sizes> {
@@ -79,6 +81,31 @@ impl Nix {
     }
 }
 
+/// Runs `missing.sh` on the host for the paths of a closure, and returns its output.
+async fn list_missing(sizes: &Sizes, session: &Session) -> Option<String> {
+    let paths: String = sizes.keys().map(|path| format!("{path}\n")).collect();
+    let command = format!("sh -c {}", quote(MISSING));
+    let result = session.run_as_root(&command, paths.as_bytes(), TIMEOUT);
+    let output = result.await.ok().filter(nico_ssh::Output::success)?;
+    Some(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the size of the paths in the output of `missing.sh`, and the part of that size that has
+/// not arrived yet.
+fn count_missing(sizes: &Sizes, missing: &str) -> (u64, u64) {
+    let (mut whole, mut left) = (0, 0);
+    for (path, arrived) in missing.lines().filter_map(|line| line.split_once(' ')) {
+        let size = sizes.get(path).copied().unwrap_or_default();
+        let arrived = arrived
+            .parse::<u64>()
+            .unwrap_or_default()
+            .saturating_mul(1024);
+        whole += size;
+        left += size.saturating_sub(arrived);
+    }
+    (whole, left)
+}
+
 /// Byte counts for the paths that were missing at the first measurement.
 #[derive(Default)]
 struct Transfer {
@@ -90,16 +117,7 @@ impl Transfer {
     /// Updates the counts from the output of `missing.sh`. `after` is the time since the last
     /// update.
     fn advance(&mut self, sizes: &Sizes, missing: &str, after: Duration) -> Option<String> {
-        let (mut whole, mut left) = (0, 0);
-        for (path, arrived) in missing.lines().filter_map(|line| line.split_once(' ')) {
-            let size = sizes.get(path).copied().unwrap_or_default();
-            let arrived = arrived
-                .parse::<u64>()
-                .unwrap_or_default()
-                .saturating_mul(1024);
-            whole += size;
-            left += size.saturating_sub(arrived);
-        }
+        let (whole, left) = count_missing(sizes, missing);
         self.total = self.total.max(whole);
         let done = self.done.max(self.total - left);
         let speed = (done - self.done) as f64 / after.as_secs_f64();

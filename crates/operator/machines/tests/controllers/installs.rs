@@ -389,3 +389,91 @@ async fn a_missing_installer_changes_nothing_and_is_reported_with_a_hint() {
     assert_eq!(status.full_install_started_time, None);
     assert!(!condition::is_true(&status.conditions, STALLED));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
+    let Some(lab) = Lab::start().await else {
+        return;
+    };
+    let _operator = lab.operator();
+    let repository = &lab.cluster.repository;
+    let good = std::fs::read_to_string(repository.path().join("hosts/flake.nix")).unwrap();
+    let script = "config.system.build.diskoScript =";
+    let platform = format!("pkgs.stdenv.hostPlatform.system = \"aarch64-linux\"; {script}");
+    let (invalid, throw) = (
+        "DiskLayoutInvalid",
+        format!("{script} throw \"which disk\"; x ="),
+    );
+    for (from, to, reason, expected) in [
+        (script, "unused =", invalid, "disko"),
+        (script, &throw, invalid, "which disk"),
+        (
+            "printf '#!",
+            "echo too large >&2; exit 1; printf '#!",
+            invalid,
+            "too large",
+        ),
+        (
+            "x86_64-linux",
+            "riscv64-linux",
+            "BuildFailed",
+            "install NixOS on the machine manually",
+        ),
+        (
+            script,
+            &platform,
+            "InstallRefused",
+            "set nixpkgs.hostPlatform",
+        ),
+    ] {
+        repository.write("hosts/flake.nix", &good.replace(from, to));
+        let commit = repository.commit();
+        lab.request_installation().await;
+        let failed = eventually(&lab.cluster.configurations(), "web", |it| {
+            let attempt = it.status.as_ref().and_then(|it| it.last_attempt.as_ref());
+            attempt.is_some_and(|it| it.commit.as_ref() == Some(&commit) && it.outcome.is_some())
+        })
+        .await;
+        let status = failed.status.unwrap();
+        let ready = condition::find(&status.conditions, READY).unwrap();
+        assert_eq!(ready.reason, reason, "{ready:?}");
+        assert!(ready.message.contains(expected), "{ready:?}");
+        assert_eq!(status.full_install_started_time, None);
+    }
+    assert_eq!(lab.runs(), 0);
+
+    // A fix needs no annotation.
+    lab.pause_at("before-disk");
+    repository.write("hosts/flake.nix", &good);
+    repository.commit();
+    lab.reached("before-disk").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_installation_beyond_the_limit_waits_and_says_so() {
+    let Some(mut lab) = Lab::start().await else {
+        return;
+    };
+    block_in_place(|| lab.sandbox.add_hosts(&[("n", 12)]).unwrap());
+    let address = lab.sandbox.network().address(12).to_string();
+    lab.cluster.machine("n", &address).await;
+    let _operator = lab.cluster.operator_with(|settings| {
+        settings.configurations.installer = lab.file("nixos-anywhere");
+        settings.configurations.installations = 1;
+    });
+    lab.pause_at("before-disk");
+    lab.request_installation().await;
+    lab.reached("before-disk").await;
+    let spec = json!({"fullInstall": true});
+    lab.cluster.configuration("second", "n", spec).await;
+    let waiting = eventually(&lab.cluster.configurations(), "second", |it| {
+        it.status.is_some() && message(it, READY).contains("waiting for another full installation")
+    })
+    .await;
+    assert_eq!(waiting.status.unwrap().full_install_started_time, None);
+    assert_eq!(lab.runs(), 1);
+
+    std::fs::remove_file(lab.file("hold")).unwrap();
+    lab.reboot_when_asked().await;
+    assert!(support::eventually_true(|| lab.runs() == 2).await);
+}

@@ -7,7 +7,9 @@
 )]
 
 mod attempts;
+mod boot;
 mod build_on_target;
+mod duplicates;
 mod environment;
 mod holds;
 mod host_files;

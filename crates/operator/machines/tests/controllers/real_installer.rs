@@ -29,8 +29,8 @@ const FLAKE: &str = r#"{
       };
     in {
       nixosConfigurations.web.config = {
-        nix.settings.substituters = [ "https://cache.example" ];
-        nix.settings.trusted-public-keys = [ "cache.example:AAAA" ];
+        nix.settings.substituters = [ "file:///var/cache/binaries" ];
+        nix.settings.trusted-public-keys = [ "cache-1:+/AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" ];
         system.build.diskoScript = derive "disko" ''
           cat ${./disko} > $out
           chmod 555 $out
@@ -54,22 +54,18 @@ while [ "$1" != --system ]; do shift; done
 nix-env --store /mnt --profile /mnt/nix/var/nix/profiles/system --set "$2"
 "#;
 
+const NIX_STORE: &str = r#"#!/bin/sh
+echo "$@" >>/var/log/uploads
+exec /usr/bin/nix-store "$@"
+"#;
+
 const REBOOT: &str = "#!/bin/sh\ntouch /var/reboot\n";
 
 /// Returns whether a prerequisite is missing, and if so reports the test as skipped.
 fn is_skipped() -> bool {
-    let asked = Command::new("sh")
-        .args([
-            "-c",
-            "command -v nixos-anywhere cpio && \
-             nix --extra-experimental-features nix-command config show system",
-        ])
-        .output();
-    let can_run = asked.is_ok_and(|asked| asked.status.success());
+    let can_run = nico_process::find(Path::new("nixos-anywhere")).is_some();
     if !can_run {
-        tools::skip_unpackaged(
-            "this test needs nixos-anywhere, cpio, and a Nix that nixos-anywhere can use",
-        );
+        tools::skip_unpackaged("this test needs nixos-anywhere");
     }
     !can_run
 }
@@ -92,7 +88,13 @@ fn become_installer(disk: &Path) {
     authorize_operator(disk);
     let bin_directory = disk.join("var/programs");
     std::fs::create_dir_all(&bin_directory).unwrap();
-    for (name, script) in [("nixos-install", NIXOS_INSTALL), ("reboot", REBOOT)] {
+    for (name, script) in [
+        ("nixos-install", NIXOS_INSTALL),
+        ("nix-store", NIX_STORE),
+        ("reboot", REBOOT),
+        // nixos-anywhere requires cpio, but uses it only for kexec.
+        ("cpio", "#!/bin/sh\nexit 1\n"),
+    ] {
         let path = bin_directory.join(name);
         std::fs::write(&path, script).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -198,6 +200,14 @@ async fn the_real_nixos_anywhere_installs_a_machine_once() {
         fingerprints(&before),
         "the host key was not kept"
     );
+
+    let upload = lab.on_host("grep root=/mnt /var/log/uploads");
+    for option in [
+        "extra-substituters file:///var/cache/binaries",
+        "public-keys cache-1:+/AA",
+    ] {
+        assert!(upload.contains(option), "{upload}");
+    }
 
     lab.cluster.repository.write("hosts/content", "two ");
     let second = lab.cluster.repository.commit();

@@ -11,6 +11,7 @@ use super::super::delivery;
 use super::super::desired::attempts_prefix;
 use super::super::workspace::Workspace;
 use super::activating::check_record;
+use super::building::Built;
 use super::{Run, StepError};
 use crate::nix::Destination;
 use crate::nix::host::{self, HostState, Record, RecordState};
@@ -25,34 +26,64 @@ pub(super) struct Copied {
 }
 
 impl Run<'_> {
-    /// Copies the system to the host without changing anything else there.
+    /// Copies the system to the host without activating it.
     pub(super) async fn stage(
         &self,
-        system: &StorePath,
-        built_on_host: bool,
+        built: &Built,
         workspace: &Workspace,
     ) -> Result<StagedSystem, StepError> {
-        let (nix, redactor) = (&self.reconciler.nix, &self.redactor);
-        if !built_on_host {
-            let session = self.connect().await?;
-            self.copy_closure(system, &session, workspace).await?;
-            session.close().await;
-        }
+        let (nix, system) = (&self.reconciler.nix, &built.system);
+        let session = self.connect().await?;
+        let state = host::inspect(&session).await?;
+        self.copy_checked(built, &state, &session, workspace)
+            .await?;
+        session.close().await;
         Ok(StagedSystem {
             commit: self.attempt.desired.commit.to_string(),
             system_path: system.to_string(),
-            kubernetes_version: nix.kubernetes_version(system, redactor).await,
+            kubernetes_version: nix.kubernetes_version(system, &self.redactor).await,
         })
     }
 
     /// Copies the system (unless it was built on the host) and the host files. Returns `None` if no
     /// activation is needed.
     pub(super) async fn copy(
-        &self,
-        system: &StorePath,
-        built_on_host: bool,
+        &mut self,
+        built: &Built,
         workspace: &Workspace,
     ) -> Result<Option<Copied>, StepError> {
+        let copy = self.copy_system(built, workspace);
+        let Some((session, state)) = self.cancellable(copy).await? else {
+            return Ok(None);
+        };
+        let desired = &self.attempt.desired.files;
+        // Record the files only now, so that a host that refused the system counts as untouched.
+        if !desired.host.is_empty() {
+            self.progress.deliver(desired.host_paths());
+            self.write().await?;
+        }
+        // If no files are desired, an empty set replaces the host's current files.
+        let files = if desired.host.is_empty() && state.files.is_none() {
+            None
+        } else {
+            let name = self.name();
+            let deliver = delivery::deliver(&session, &name, &desired.host, &self.redactor);
+            Some(self.cancellable(async { Ok(deliver.await?) }).await?)
+        };
+        Ok(Some(Copied {
+            session,
+            files,
+            is_booting: state.is_booting,
+        }))
+    }
+
+    /// Copies the system, and returns the session and the host's state. Returns `None` if no
+    /// activation is needed.
+    async fn copy_system(
+        &self,
+        built: &Built,
+        workspace: &Workspace,
+    ) -> Result<Option<(Session, HostState)>, StepError> {
         let session = self.connect().await?;
         let mut state = host::inspect(&session).await?;
         if let Some(earlier) = state
@@ -75,46 +106,40 @@ impl Run<'_> {
             }
         }
         let is_settled = |record: &Record| record.state == RecordState::Kept;
-        if state.record.as_ref().is_none_or(is_settled) && self.is_done(&state, system) {
+        if state.record.as_ref().is_none_or(is_settled) && self.is_done(&state, &built.system) {
             session.close().await;
             return Ok(None);
         }
-        if !built_on_host {
-            self.copy_closure(system, &session, workspace).await?;
-        }
-        let files = &self.attempt.desired.files.host;
-        // If no files are desired, an empty set replaces the host's current files.
-        let files = if files.is_empty() && state.files.is_none() {
-            None
-        } else {
-            let set = delivery::deliver(&session, &self.name(), files, &self.redactor).await?;
-            Some(set)
-        };
-        Ok(Some(Copied {
-            session,
-            files,
-            is_booting: state.is_booting,
-        }))
+        self.copy_checked(built, &state, &session, workspace)
+            .await?;
+        Ok(Some((session, state)))
     }
 
-    /// Copies the store paths of the system that are missing on the host.
-    async fn copy_closure(
+    /// Copies the store paths of the system that are missing on the host. Fails if the system could
+    /// not boot there, or does not fit into the store or on the boot partition.
+    async fn copy_checked(
         &self,
-        system: &StorePath,
+        built: &Built,
+        state: &HostState,
         session: &Session,
         workspace: &Workspace,
     ) -> Result<(), StepError> {
-        let destination = self.destination(session, workspace).await?;
-        let nix = &self.reconciler.nix;
-        Ok(nix
-            .copy(
-                system,
-                &destination,
-                session,
-                &self.redactor,
-                &self.progress_sender,
-            )
-            .await?)
+        let system = &built.system;
+        let changes_boot_default = self.changes_boot_default(system, state);
+        if changes_boot_default {
+            self.check_bootable(session, built, state).await?;
+        }
+        if !built.is_on_host {
+            self.check_store_space(session, system).await?;
+            let destination = self.destination(session, workspace).await?;
+            let (nix, progress) = (&self.reconciler.nix, &self.progress_sender);
+            nix.copy(system, &destination, session, &self.redactor, progress)
+                .await?;
+        }
+        if changes_boot_default {
+            self.ensure_boot_space(session, system, &built.boot).await?;
+        }
+        Ok(())
     }
 
     /// Prepares the host as an SSH destination for Nix commands.

@@ -1,25 +1,31 @@
 //! The full installation step: installs a machine, or checks the result of an earlier installation.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::machine::Facts;
+use nico_api::nixos_configuration::Step;
 use nico_runtime::category::{Categorized, Category};
 use nico_runtime::events::{Event, EventKind};
 use nico_ssh::{ConnectError, Deadlines, Proof, PublicKey, Session, Target};
 use serde_json::{Map, Value};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::super::install::disks::{self, Disks, Marker};
 use super::super::install::occupied::{self, CheckInput};
 use super::super::install::{self, Installation, Refusal};
 use super::super::workspace::Workspace;
+use super::building::Built;
 use super::sessions::RECONNECT;
 use super::{Run, StepError};
 use crate::claim;
 use crate::facts;
-use crate::nix::anywhere::{self, MARKER_PATH};
-use crate::nix::{NixError, Tree};
+use crate::nix::NixError;
+use crate::nix::anywhere::layout::Layout;
+use crate::nix::anywhere::{self, MARKER_PATH, Payload};
 
 /// Maximum time from the installer's final reboot until the SSH server responds. Servers can spend
 /// many minutes on memory tests.
@@ -59,11 +65,12 @@ impl Run<'_> {
     pub(super) async fn install(
         &mut self,
         installation: &Installation,
+        built: &Built,
         workspace: &Workspace,
     ) -> Result<(), StepError> {
         match installation {
             Installation::Skip => return Ok(()),
-            Installation::Start => self.start_installation(workspace).await?,
+            Installation::Start => self.start_installation(built, workspace).await?,
             Installation::Verify { started_at } => self.verify_installation(started_at).await?,
         }
         let machine = &self.attempt.machine;
@@ -73,10 +80,24 @@ impl Run<'_> {
         Ok(self.write().await?)
     }
 
-    async fn start_installation(&mut self, workspace: &Workspace) -> Result<(), StepError> {
+    async fn start_installation(
+        &mut self,
+        built: &Built,
+        workspace: &Workspace,
+    ) -> Result<(), StepError> {
         // Check all prerequisites before the disk is erased.
         self.reconciler.nix.installer()?;
-        let preflight = self.cancellable(self.preflight()).await?;
+        let Some(disko_script) = &built.disko_script else {
+            let output = self.attempt.desired.request.attribute.to_string();
+            return Err(NixError::NoDiskLayout { output }.into());
+        };
+        let payload = Payload {
+            disko_script,
+            system: &built.system,
+            layout: &built.layout,
+        };
+        let slot = self.wait_for_slot().await?;
+        let preflight = self.cancellable(self.preflight(&built.layout)).await?;
         if self.stop.is_cancelled() {
             return Err(self.interrupted());
         }
@@ -86,8 +107,16 @@ impl Run<'_> {
         self.write().await?;
         self.publish_install_started(&preflight.summary).await;
 
-        let installer = self.run_installer(workspace, &preflight, &started_at);
-        let outcome = match self.reporting(installer).await {
+        let installer = self.run_installer(&payload, workspace, &preflight, &started_at);
+        // Unlike a command over SSH, the installer cannot be paused while another operator may lead.
+        let installer = self.reconciler.context.fence.while_open(installer);
+        let installed = self.reporting(installer).await;
+        let installed = installed.ok_or(StepError::Interrupted(
+            "the operator could not renew its Lease",
+        ))?;
+        // A booting machine puts no load on the operator.
+        drop(slot);
+        let outcome = match installed {
             Ok(()) => self.wait_for_marker(&started_at, BOOT_TIMEOUT, true).await,
             Err(error) => Err(error.into()),
         };
@@ -95,6 +124,24 @@ impl Run<'_> {
             cause: Box::new(cause),
             started_at,
         })
+    }
+
+    /// Waits until fewer installations are running than the limit allows.
+    async fn wait_for_slot(&mut self) -> Result<Option<OwnedSemaphorePermit>, StepError> {
+        let slots = self.reconciler.nix.installation_slots();
+        if let Ok(slot) = Arc::clone(&slots).try_acquire_owned() {
+            return Ok(Some(slot));
+        }
+        let message = format!(
+            "waiting for another full installation to finish (NIO_INSTALL_CONCURRENCY is {})",
+            self.reconciler.settings.installations
+        );
+        self.progress.waiting(&message, Timestamp::now());
+        self.write().await?;
+        let slot = self.cancellable(async { Ok(slots.acquire_owned().await.ok()) });
+        let slot = slot.await?;
+        self.enter(Step::Install).await?;
+        Ok(slot)
     }
 
     async fn verify_installation(&self, started_at: &Time) -> Result<(), StepError> {
@@ -110,7 +157,7 @@ impl Run<'_> {
     }
 
     /// Checks that this is the expected machine and that it meets the installer's requirements.
-    async fn preflight(&self) -> Result<Preflight, StepError> {
+    async fn preflight(&self, layout: &Layout) -> Result<Preflight, StepError> {
         let machine = &self.attempt.machine;
         let access = &self.reconciler.access;
         let session = access.connect(machine, &Deadlines::default()).await?;
@@ -121,7 +168,8 @@ impl Run<'_> {
         let facts = facts::parse(&output.stdout)
             .map_err(|error| StepError::Preflight(error.to_string()))?;
         let mut summary = install::preflight(machine, &facts)?;
-        let seen = inspect_disks(&session).await?;
+        let seen = inspect_disks(&session, layout).await?;
+        install::layout::check(layout, Facts::new(Some(&facts)), &seen)?;
         if let Some(uninspected) = seen.uninspected() {
             summary = format!("{summary}; not inspected: {uninspected}");
         }
@@ -164,18 +212,11 @@ impl Run<'_> {
 
     async fn run_installer(
         &self,
+        payload: &Payload<'_>,
         workspace: &Workspace,
         preflight: &Preflight,
         started_at: &Time,
     ) -> Result<(), NixError> {
-        let request = &self.attempt.desired.request;
-        let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
-        let tree = Tree {
-            root: &root,
-            directory: &request.directory,
-            entry: &entry,
-            provenance: &self.provenance(),
-        };
         let host = anywhere::Host {
             target: &preflight.target,
             host_key: &preflight.host_key,
@@ -197,7 +238,7 @@ impl Run<'_> {
         };
         self.reconciler
             .nix
-            .full_install(&tree, &request.attribute, &host, &redactor, on_line)
+            .full_install(payload, &host, &redactor, on_line)
             .await
     }
 
@@ -276,9 +317,10 @@ impl Run<'_> {
 }
 
 /// Detects the systems that are installed on the machine's disks.
-async fn inspect_disks(session: &Session) -> Result<Disks, StepError> {
+async fn inspect_disks(session: &Session, layout: &Layout) -> Result<Disks, StepError> {
+    let script = disks::script(&layout.devices);
     let output = session
-        .run_as_root(disks::COMMAND, disks::SCRIPT.as_bytes(), DISKS_TIMEOUT)
+        .run_as_root(disks::COMMAND, script.as_bytes(), DISKS_TIMEOUT)
         .await
         .map_err(|error| StepError::Preflight(error.to_string()))?;
     Disks::read(&output.stdout).ok_or_else(|| {

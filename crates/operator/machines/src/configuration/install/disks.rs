@@ -1,18 +1,23 @@
 //! Detects installed systems before disks are erased: provides the script and parses its output.
 //! Disk labels and contents are untrusted input.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
+use nico_ssh::quote;
 
 use super::format_time;
 
-/// The inspection script, to be run with [`COMMAND`].
-pub(in super::super) const SCRIPT: &str = include_str!("disks.sh");
+/// Returns the inspection script, to be run with [`COMMAND`]. The script also finds out which disks
+/// the paths in `devices` refer to.
+pub(in super::super) fn script(devices: &[String]) -> String {
+    let devices = quote(&devices.join("\n"));
+    format!("devices={devices}\n{}", include_str!("disks.sh"))
+}
 
-/// The command that runs [`SCRIPT`] from standard input. It uses a private mount namespace if
+/// The command that runs [`script`] from standard input. It uses a private mount namespace if
 /// possible, so that the script's mounts disappear even if the script is killed.
 pub(in super::super) const COMMAND: &str = "sh -c 'if unshare -m true 2>/dev/null; \
      then exec unshare -m sh -s own; else exec sh -s; fi'";
@@ -92,6 +97,16 @@ pub(super) struct Disk {
     pub(super) systems: BTreeSet<System>,
 }
 
+/// A partition that has a label.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Partition {
+    /// The device name of the disk.
+    pub(super) disk: String,
+    /// The device name of the partition.
+    pub(super) name: String,
+    pub(super) label: String,
+}
+
 /// The result of inspecting a machine's disks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in super::super) struct Disks {
@@ -101,6 +116,10 @@ pub(in super::super) struct Disks {
     pub(super) disks: Vec<Disk>,
     /// The devices that could not be inspected, each with its type.
     pub(super) uninspected: Vec<String>,
+    /// The partitions that have a label.
+    pub(super) partitions: Vec<Partition>,
+    /// The device name of the disk for each requested path that exists.
+    pub(super) devices: BTreeMap<String, String>,
 }
 
 impl Disks {
@@ -109,7 +128,7 @@ impl Disks {
         (!self.uninspected.is_empty()).then(|| self.uninspected.join(", "))
     }
 
-    /// Parses the output of [`SCRIPT`]. Returns `None` if it is truncated.
+    /// Parses the output of [`script`]. Returns `None` if it is truncated.
     pub(in super::super) fn read(output: &[u8]) -> Option<Self> {
         let output = String::from_utf8_lossy(output);
         let mut findings = Self::default();
@@ -142,6 +161,14 @@ impl Disks {
                     findings
                         .uninspected
                         .push(format!("{device} ({})", describe_type(&kind)));
+                }
+                ["partition", disk, name, label] => findings.partitions.push(Partition {
+                    disk: text(disk),
+                    name: text(name),
+                    label: text(label),
+                }),
+                ["device", disk, path] => {
+                    findings.devices.insert((*path).to_owned(), text(disk));
                 }
                 ["end"] => is_complete = true,
                 _ => {}

@@ -4,6 +4,8 @@
 #   mark    DISK  CHANGED  CONTENT          an installation by NICO
 #   system  DISK  SINCE  running|present  NAME
 #   unseen  DISK  DEVICE  TYPE              what could not be looked at
+#   partition  DISK  DEVICE  LABEL
+#   device  DISK  PATH                      for each path in the variable `devices` that exists
 #   end
 #
 # Times are seconds since 1970. Read over stdin by any POSIX shell, as root. File systems that are
@@ -110,11 +112,18 @@ mount_at_tmp() {
 row uptime "$(sed 's/[. ].*//' /proc/uptime)"
 look "$(disk_of /etc)" / running
 
+printf '%s\n' "$devices" | while IFS= read -r path; do
+    device=$(readlink -f "$path")
+    [ ! -b "$device" ] || row device "$(disk_below "${device##*/}")" "$path"
+done
+
 for path in /sys/class/block/*; do
     name=${path##*/}
     case $name in
         loop* | ram* | zram* | sr* | fd*) continue ;;
     esac
+    label=$(sed -n 's/^PARTNAME=//p' "$path/uevent")
+    [ -z "$label" ] || row partition "$(disk_below "$name")" "$name" "$label"
     size=$(cat "$path/size")
     # What is part of LVM, of a RAID or of an encrypted disk is seen as the device above it.
     if [ "${size:-0}" = 0 ] || [ -n "$(ls "$path/holders")" ]; then

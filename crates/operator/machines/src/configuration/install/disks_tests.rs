@@ -25,7 +25,8 @@ fn inspect(shell: &mut Command) -> Disks {
         .spawn()
         .unwrap();
     let mut stdin = child.stdin.take().unwrap();
-    stdin.write_all(SCRIPT.as_bytes()).unwrap();
+    let devices = ["/dev/the disk's link", "/dev/absent"].map(str::to_owned);
+    stdin.write_all(script(&devices).as_bytes()).unwrap();
     drop(stdin);
     let output = child.wait_with_output().unwrap();
     Disks::read(&output.stdout).unwrap_or_else(|| panic!("{output:?}"))
@@ -90,6 +91,9 @@ impl Installer {
             symlink(format!("../../devices/{device}"), link).unwrap();
         }
         fs::write(at("sys/devices/sda/sda1/partition"), "1\n").unwrap();
+        let uevent = "DEVTYPE=partition\nPARTN=1\nPARTNAME=disk-main-root\n";
+        fs::write(at("sys/devices/sda/sda1/uevent"), uevent).unwrap();
+        symlink("sda1", at("dev/the disk's link")).unwrap();
         let copy = "cp -a /dev/null /dev/loop* \"$1\" && cp -a \"$2\" \"$1/sda1\"";
         let shell = [Path::new("-c"), Path::new(copy), Path::new("sh")];
         run("sh", &[&shell[..], &[&at("dev"), &partition.0]].concat());
@@ -150,6 +154,14 @@ fn an_unmounted_disk_is_inspected_without_writing_to_it() {
     let system = disk.systems.first().unwrap();
     assert_eq!(system.name, "NixOS 25.05.1234");
     assert!(!system.runs);
+    let partition = Partition {
+        disk: "sda".to_owned(),
+        name: "sda1".to_owned(),
+        label: "disk-main-root".to_owned(),
+    };
+    assert_eq!(seen.partitions, [partition]);
+    let device = ("/dev/the disk's link".to_owned(), "sda".to_owned());
+    assert_eq!(seen.devices, [device].into());
     assert!(before == installer.image(), "the disk was written to");
 }
 

@@ -12,6 +12,8 @@ pub struct HostState {
     pub profile: Option<StorePath>,
     /// The most recently activated system. Absent if NixOS was never activated on the host.
     pub current: Option<StorePath>,
+    /// The system that the host booted. Absent if the host was not booted into NixOS.
+    pub booted: Option<StorePath>,
     /// Generation number of the system profile.
     pub generation: Option<i64>,
     /// Whether the booted kernel, initrd or kernel modules differ from those of the profile. Absent
@@ -220,6 +222,7 @@ pub(super) fn read(stdout: &str) -> HostState {
         boot: fact("boot").map(str::to_owned),
         profile: fact("profile").and_then(|path| path.parse().ok()),
         current: fact("current").and_then(|path| path.parse().ok()),
+        booted: fact("booted").and_then(|path| path.parse().ok()),
         generation: fact("generation").and_then(|number| number.parse().ok()),
         reboot_required: match fact("reboot") {
             Some("yes") => Some(true),

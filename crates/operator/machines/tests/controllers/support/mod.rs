@@ -19,6 +19,7 @@ use nico_api::{Machine, NixosConfiguration};
 use nico_machines::{Metrics, Settings};
 use nico_runtime::context::Context;
 use nico_runtime::events::Events;
+use nico_runtime::leader::Fence;
 use nico_testbed::ControlPlane;
 use prometheus_client::registry::Registry;
 use serde::de::DeserializeOwned;
@@ -126,6 +127,7 @@ impl Cluster {
         change(&mut settings);
         let shutdown = CancellationToken::new();
         let context = Context {
+            fence: Fence::open(),
             client: self.client.clone(),
             events: Events::new(self.client.clone(), "test"),
             shutdown: shutdown.clone(),
@@ -374,6 +376,15 @@ const FLAKE: &str = r#"{
             echo "$content" > $out/content
           '' ];
           inherit content;
+        };
+        config.system.build.diskoScript = derivation {
+          name = "disko";
+          system = "x86_64-linux";
+          builder = "/bin/sh";
+          args = [ "-c" ''
+            printf '#!/bin/sh\nrm -f /nix/var/nix/profiles/system*\n' > $out
+            /bin/chmod +x $out
+          '' ];
         };
       };
     in {

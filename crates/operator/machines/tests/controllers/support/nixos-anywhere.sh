@@ -7,11 +7,13 @@
 # `impostor` replaces the host key on the way, `hold` names a point at which it stops.
 set -eu
 here=$(dirname "$0")
-flake='' host='' extra=''
+disko='' system='' host='' extra='' build_on=auto settings=compress=true
 port=22
 while [ $# -gt 0 ]; do
   case $1 in
-    --flake) flake=$2; shift ;;
+    --store-paths) disko=$(readlink -f "$2") system=$(readlink -f "$3"); shift 2 ;;
+    --build-on) build_on=$2; shift ;;
+    --ssh-store-setting) settings="$settings&$2=$3"; shift 2 ;;
     --target-host) host=$2; shift ;;
     --ssh-port) port=$2; shift ;;
     --extra-files) extra=$2; shift ;;
@@ -21,12 +23,26 @@ while [ $# -gt 0 ]; do
   shift
 done
 echo "$host" >>"$here/runs"
+case $build_on in
+  auto) cat "$system/system" >/dev/null ;;
+  local | remote) ;;
+  *) echo "aborted: Unknown mode : $build_on" >&2; exit 1 ;;
+esac
+if [ ! -e "$disko" ] || [ ! -e "$system" ]; then
+  echo "aborted: $disko and $system must be existing store-paths" >&2
+  exit 1
+fi
 cat "$(command -v ssh)" >"$here/ssh"
 options="-p $port -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no"
 
 remote() {
   # shellcheck disable=SC2086
   ssh $options "$host" "$@"
+}
+
+upload() {
+  NIX_SSHOPTS=$options nix --extra-experimental-features 'nix-command flakes' copy \
+    --to "ssh://$host?$settings" "$1"
 }
 
 point() {
@@ -44,12 +60,10 @@ until remote true; do sleep 0.1; done
 echo "### Gathering machine facts ###"
 remote true
 point before-disk
-output=${flake%#*}#nixosConfigurations.\"${flake##*#}\".config.system.build.toplevel
-system=$(nix --extra-experimental-features 'nix-command flakes' build --no-link --json "$output" |
-  sed 's/.*"out":"\([^"]*\)".*/\1/')
+upload "$disko"
 
 echo "### Formatting hard drive with disko ###"
-remote 'rm -f /nix/var/nix/profiles/system*'
+remote "$disko"
 point after-disk
 if [ -e "$here/fail" ]; then
   echo "no space left on /dev/vda" >&2
@@ -68,8 +82,7 @@ if [ -e "$here/impostor" ]; then
 fi
 
 echo "### Uploading the system closure ###"
-NIX_SSHOPTS=$options nix --extra-experimental-features 'nix-command flakes' copy \
-  --no-check-sigs --to "ssh://$host" "$system"
+upload "$system"
 tar -C "$extra" -cpf- . | remote 'tar -C / -xf- --no-same-owner'
 
 echo "### Installing NixOS ###"

@@ -1,0 +1,58 @@
+//! Exports the source tree of an attempt and evaluates its flake output.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use kube::ResourceExt;
+
+use super::super::desired::Purpose;
+use super::super::install::Installation;
+use super::super::related;
+use super::super::workspace::Workspace;
+use super::{Run, StepError};
+use crate::git::Export;
+use crate::nix::{Evaluated, Tree};
+
+impl Run<'_> {
+    pub(super) async fn export(&self) -> Result<Arc<Export>, StepError> {
+        let desired = &self.attempt.desired;
+        let mirrors = &self.reconciler.observer.mirrors;
+        let mirror = mirrors.get(&desired.request.repository, &desired.credentials)?;
+        Ok(mirror.export(&desired.commit).await?)
+    }
+
+    pub(super) async fn create_workspace(&self, export: &Path) -> Result<Workspace, StepError> {
+        let desired = &self.attempt.desired;
+        let directory = &desired.request.directory;
+        let files = desired.files.files.clone();
+        let workspaces = &self.reconciler.workspaces;
+        Ok(workspaces.create(export, directory, files).await?)
+    }
+
+    /// Evaluates the system, and its disk layout if the machine is about to be installed.
+    pub(super) async fn evaluate(&self, workspace: &Workspace) -> Result<Evaluated, StepError> {
+        let request = &self.attempt.desired.request;
+        let (root, entry) = (workspace.tree(), workspace.path().join("entry"));
+        let tree = Tree {
+            root: &root,
+            directory: &request.directory,
+            entry: &entry,
+            provenance: &self.attempt.desired.provenance(self.revisions),
+        };
+        let (nix, cached) = (&self.reconciler.nix, self.reconciler.store.state());
+        let cached = cached.iter().filter_map(|object| object.0.as_ref().ok());
+        let others = related::outputs(self.configuration, &self.attempt.desired, cached);
+        let machine = self.attempt.machine.name_any();
+        let attribute = match request.purpose {
+            Purpose::Install => request.attribute.clone(),
+            Purpose::Remove => {
+                nix.output_for_machine(&tree, &request.attribute, &machine, &self.redactor)
+                    .await?
+            }
+        };
+        let disk_layout = self.installation() == Installation::Start;
+        Ok(nix
+            .evaluate(&tree, &attribute, disk_layout, &others, &self.redactor)
+            .await?)
+    }
+}

@@ -1,0 +1,84 @@
+//! The settings of a NixOS system that matter for its installation.
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// A Nix function from a NixOS system to the JSON form of its [`Layout`].
+pub const FUNCTION: &str = include_str!("layout.nix");
+
+/// The platform, disks and binary caches of a system. Unknown values are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Layout {
+    /// The platform that the system runs on, such as `aarch64-linux`.
+    pub platform: Option<String>,
+    /// The paths of the disks in the disko configuration.
+    pub devices: Vec<String>,
+    /// The labels by which disko formats and mounts partitions.
+    pub labels: Vec<String>,
+    /// The value of `nix.settings.substituters`.
+    pub substituters: Vec<String>,
+    /// The value of `nix.settings.trusted-public-keys`.
+    pub trusted_public_keys: Vec<String>,
+}
+
+impl Layout {
+    /// Reads the result of [`FUNCTION`].
+    pub fn read(value: &Value) -> Self {
+        Self::deserialize(value).unwrap_or_default()
+    }
+
+    /// Returns the `remote-program` store setting, URL-encoded, that lets the installer download
+    /// from the system's substituters. `nixos-anywhere` configures them only if it is given a flake.
+    ///
+    /// The installer's shell interprets the setting, and it appears in process arguments. Values
+    /// with special characters, including URLs with credentials, are therefore left out. The
+    /// operator uploads whatever the installer cannot download.
+    pub(super) fn remote_program(&self) -> Option<String> {
+        let is_plain = |value: &&String| {
+            let is_allowed = |it: char| it.is_ascii_alphanumeric() || ":/._-+=?".contains(it);
+            !value.is_empty() && value.chars().all(is_allowed)
+        };
+        let options = [
+            ("extra-substituters", &self.substituters),
+            ("extra-trusted-public-keys", &self.trusted_public_keys),
+        ];
+        let mut words = vec!["nix-store"];
+        for (name, values) in options {
+            for value in values.iter().filter(is_plain) {
+                words.extend(["--option", name, value]);
+            }
+        }
+        let encode = |it: char| match it {
+            ' ' | '+' | '=' | '?' => format!("%{:02X}", u32::from(it)),
+            _ => it.to_string(),
+        };
+        (words.len() > 1).then(|| words.join(" ").chars().map(encode).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_plain_substituters_are_passed_to_the_installer() {
+        let layout = Layout::read(&json!({
+            "substituters": [
+                "https://cache.example?priority=10",
+                "https://user:secret@private.example",
+                "s3://bucket?region=a&profile=b",
+                "$(reboot)",
+            ],
+            "trustedPublicKeys": ["cache.example-1:a+b/c="],
+        }));
+        assert_eq!(
+            layout.remote_program().unwrap(),
+            "nix-store%20--option%20extra-substituters%20https://cache.example%3Fpriority%3D10\
+             %20--option%20extra-trusted-public-keys%20cache.example-1:a%2Bb/c%3D"
+        );
+        assert_eq!(Layout::read(&Value::Null).remote_program(), None);
+    }
+}
