@@ -2,7 +2,8 @@
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
+use rustix::termios::{QueueSelector, tcflush};
 
 /// Whether the person says yes.
 pub(crate) fn is_meant(question: &str) -> anyhow::Result<bool> {
@@ -15,6 +16,8 @@ pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
     if !io::stdin().is_terminal() {
         bail!("cannot ask for confirmation without a terminal; use --yes");
     }
+    // What was typed before the question is no answer to it.
+    tcflush(io::stdin(), QueueSelector::IFlush).context("cannot discard earlier input")?;
     let mut output = io::stdout().lock();
     write!(output, "{question} ")?;
     output.flush()?;

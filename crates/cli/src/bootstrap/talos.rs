@@ -113,6 +113,7 @@ async fn form(
     let kubernetes = Kubernetes::new(through_talos());
     // Configurations of running nodes are not touched, so they need no dry run.
     let mut observer = Observer::new(repository, dialer, &[], kubernetes, Goal::Plan).await;
+    observer.assume_running_versions().await?;
     let mut machines = Machines {
         progress,
         cluster: observer.observe().await,

@@ -89,15 +89,7 @@ impl Source {
         request: &mut Request,
     ) -> anyhow::Result<Observer> {
         let repository = self.repository()?;
-        for name in &mut request.nodes {
-            *name = declared(&repository, name).with_context(|| {
-                let names = Vec::from_iter(repository.nodes.iter().map(|it| it.name.as_str()));
-                format!(
-                    "the repository has no node {name}; its nodes are {}",
-                    names.join(", ")
-                )
-            })?;
-        }
+        resolve_names(&repository, &mut request.nodes)?;
         for name in &mut request.accepted {
             *name = declared(&repository, name).unwrap_or_else(|| name.clone());
         }
@@ -116,7 +108,10 @@ impl Source {
             },
         };
         let kubernetes = Kubernetes::new(access);
-        Ok(Observer::new(repository, dialer, &endpoints, kubernetes, request.goal).await)
+        let mut observer =
+            Observer::new(repository, dialer, &endpoints, kubernetes, request.goal).await;
+        observer.assume_running_versions().await?;
+        Ok(observer)
     }
 
     pub(super) fn has_talosconfig(&self) -> bool {
@@ -137,6 +132,20 @@ pub(crate) fn dialer_of(repository: &Repository) -> Option<anyhow::Result<Dialer
 /// The Kubernetes API, by the kubeconfig that Talos gives.
 pub(crate) fn through_talos() -> Access {
     Access::ThroughTalos(|config| connection::client(config).map_err(|error| format!("{error:#}")))
+}
+
+/// Spells the nodes that a person has named as the repository does.
+pub(super) fn resolve_names(repository: &Repository, typed: &mut [String]) -> anyhow::Result<()> {
+    for name in typed {
+        *name = declared(repository, name).with_context(|| {
+            let names = Vec::from_iter(repository.nodes.iter().map(|it| it.name.as_str()));
+            format!(
+                "the repository has no node {name}; its nodes are {}",
+                names.join(", ")
+            )
+        })?;
+    }
+    Ok(())
 }
 
 /// The name of the node that a person calls by its name, in any case, or by its address.

@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod preflight;
 mod reading;
+mod render;
 mod writing;
 
 use std::process::ExitCode;
@@ -30,7 +31,8 @@ pub(crate) struct Arguments {
 enum Command {
     /// Show the status of each node.
     ///
-    /// Lists versions, extensions, boot stage, etcd membership, staged changes and unmet conditions.
+    /// Lists versions, extensions, boot stage, etcd membership, staged changes, interrupted operations and unmet
+    /// conditions.
     Status(reading::Status),
     /// Show disks and network interfaces as `nodes` entries for talconfig.yaml.
     ///
@@ -38,6 +40,11 @@ enum Command {
     Inventory(reading::Inventory),
     /// Compare the repository with the nodes without changing anything.
     Plan(reading::Plan),
+    /// Write the machine configurations to files without contacting a node.
+    ///
+    /// Use the files to compare the result with that of talhelper or topf, or to run `talosctl validate` in CI.
+    /// They contain the cluster's secrets. Exits with code 1 if Talos would reject a configuration.
+    Render(render::Render),
     /// Apply machine configurations and install nodes in maintenance mode.
     ///
     /// Network changes are applied in try mode first. A change that requires a reboot is staged, and the node is
@@ -130,6 +137,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Status(status) => return status.run().await,
         Command::Inventory(inventory) => return inventory.run().await,
         Command::Plan(plan) => return plan.run().await,
+        Command::Render(render) => return render.run(),
         Command::Apply {
             bootstrap,
             selection,

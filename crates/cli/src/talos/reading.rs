@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use anyhow::ensure;
 use clap::Args;
 use futures::future::join_all;
+use nico_talos::kubernetes::{Access, Kubernetes};
 use nico_talos::report::{self, inventory, status};
 use nico_talos_api::{Address, Dialer, discover};
 use nico_talos_plan::Request;
@@ -12,7 +13,7 @@ use nico_talos_plan::cluster::Node;
 use nico_talos_repository::Repository;
 use nico_terminal::tree::{Line, Span};
 
-use super::access::{Login, Source};
+use super::access::{Login, Source, through_talos};
 use super::writing::{Accepting, Selection};
 use crate::NOT_THERE_YET;
 use crate::connection::Api;
@@ -59,7 +60,11 @@ impl Status {
         let login = self.source.login(repository.as_ref())?;
         let names = declared(repository.as_ref());
         let addresses = addresses(&login, &names)?;
-        let mut status = status::Status::read(&login.dialer, &addresses, &names).await;
+        let kubernetes = Kubernetes::new(match login.dialer.is_admin() {
+            true => through_talos(),
+            false => Access::Missing("this requires the role os:admin".to_owned()),
+        });
+        let mut status = status::Status::read(&login.dialer, &addresses, &names, kubernetes).await;
         let is = |node: &status::NodeStatus, typed: &String| {
             let mut names = node.name.iter().chain([&node.address]);
             names.any(|name| name.eq_ignore_ascii_case(typed))

@@ -39,6 +39,12 @@ pub(super) struct Accepting {
     /// Allow removing this extension, which the repository's image no longer includes.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     drop_extension: Vec<String>,
+    /// Allow an upgrade that loses the kernel arguments in `machine.install.extraKernelArgs`.
+    #[arg(long)]
+    drop_kernel_args: bool,
+    /// Allow changing the CNI, or the Pod or Service subnets, of a running cluster.
+    #[arg(long)]
+    change_cluster_network: bool,
 }
 
 /// For commands that drain and reboot.
@@ -109,6 +115,8 @@ impl Accepting {
         Request {
             accepted: self.accept.clone(),
             dropped_extensions: self.drop_extension.clone(),
+            drops_kernel_arguments: self.drop_kernel_args,
+            changes_cluster_network: self.change_cluster_network,
             ..request
         }
     }

@@ -147,5 +147,10 @@ fn causes(error: &Cause) -> impl Iterator<Item = &Cause> {
 
 /// The innermost cause, which is the one that says something.
 pub(crate) fn last_cause(error: &Cause) -> String {
-    causes(error).last().unwrap_or(error).to_string()
+    let text = causes(error).last().unwrap_or(error).to_string();
+    // For a node that reboots, rustls has a long text with a link to its manual.
+    match text.contains("without sending TLS close_notify") {
+        true => "the node closed the connection".to_owned(),
+        false => text,
+    }
 }

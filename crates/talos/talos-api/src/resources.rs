@@ -87,6 +87,15 @@ impl MachineStatus {
     }
 }
 
+/// How a machine has booted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SecurityState {
+    /// Whether the firmware enforces SecureBoot.
+    pub secure_boot: bool,
+    /// Whether it has booted a unified kernel image, which contains the kernel arguments.
+    pub booted_with_uki: bool,
+}
+
 /// The additions to the image that runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Extensions {

@@ -95,6 +95,15 @@ impl Installer {
         parts.any(|part| part.ends_with("installer-secureboot"))
     }
 
+    /// The platform that an Image Factory built it for, such as `metal`; none if its name has none.
+    pub fn platform(&self) -> Option<&str> {
+        self.schematic()?;
+        let name = self.repository().rsplit('/').nth(1)?;
+        name.strip_suffix("-secureboot")
+            .unwrap_or(name)
+            .strip_suffix("-installer")
+    }
+
     /// The registry and the name, without tag and digest.
     pub fn repository(&self) -> &str {
         Reference::of(&self.0).repository

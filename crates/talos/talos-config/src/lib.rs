@@ -3,6 +3,7 @@
 //! [`generate()`] makes the [`Configuration`] of a node from an [`Input`] with the cluster's
 //! [`Secrets`]. Each [`Patch`] changes it as `talosctl` would, and every value keeps its [`Origin`].
 //! [`compare()`] lists each [`Difference`] to the configuration that a node runs, with its [`Effect`].
+//! [`edits()`] lists each [`Edit`] of its text.
 //! [`Version`], [`compatibility`], [`Installer`] and [`Schematic`] say what a node is to run.
 //! [`yaml`] is the tree in which all of them are kept.
 
@@ -22,7 +23,7 @@ mod secrets;
 mod selector;
 mod version;
 
-pub use compare::{Difference, Effect, compare, reboot_reasons};
+pub use compare::{Difference, Edit, Effect, compare, edits, reboot_reasons};
 pub use configuration::{Configuration, InstallDisk};
 pub use generate::{Cni, Input, generate};
 pub use image::{Installer, InstallerError};

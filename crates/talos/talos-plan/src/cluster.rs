@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use nico_drain::DrainedPod;
 use nico_etcd::{Alarm, MemberId, Report};
-use nico_talos_config::{Component, Difference, Effect, Installer, Role, Version};
+use nico_talos_config::{Component, Edit, Effect, Installer, Role, Version};
 
 use crate::note::Note;
 
@@ -83,6 +83,12 @@ pub struct Host {
     pub extensions: Vec<String>,
     /// Manufacturer and product.
     pub hardware: String,
+    /// The platform, such as `metal`; empty if it is not known.
+    pub platform: String,
+    /// Whether it has booted with SecureBoot; `None` if it does not tell.
+    pub secure_boot: Option<bool>,
+    /// Whether its kernel arguments are part of its image, as they are unless it boots with GRUB.
+    pub boots_uki: bool,
     /// Changes with each boot. `None` without the role `os:admin`.
     pub boot_id: Option<String>,
     /// Talos' stage: `booting`, `running`, `rebooting`, …
@@ -165,8 +171,14 @@ pub struct Member {
 /// The configuration of a node beside the repository's, with the versions of Kubernetes left as they are.
 #[derive(Clone, Debug, Default)]
 pub struct Drift {
-    /// From the active configuration to the repository's.
-    pub differences: Vec<Difference>,
+    /// Everything that `apply` would change in the active configuration; empty if nothing is due.
+    pub edits: Vec<Edit>,
+    /// Whether links move between `machine.network.interfaces` and link documents.
+    pub changes_link_form: bool,
+    /// What the edits do to its network beyond what they say, one sentence each.
+    pub network_notes: Vec<String>,
+    /// The names of the kernel arguments in its active configuration.
+    pub kernel_arguments: Vec<String>,
     /// The configuration of the next boot, where that is not the active one.
     pub next_boot: Option<NextBoot>,
     /// The host name that the repository would give it, if that is another one.
@@ -175,7 +187,7 @@ pub struct Drift {
     pub needs_reboot: bool,
     /// Why the repository's configuration is not valid for it.
     pub errors: Vec<String>,
-    /// Documents that only a newer Talos knows.
+    /// Documents that only a newer Talos knows. With any, nothing can be applied.
     pub postponed: Vec<String>,
     /// Flags, feature gates and admission plugins that the repository's Kubernetes no longer has.
     pub removed: Vec<String>,
@@ -231,6 +243,12 @@ impl Cluster {
     pub fn members(&self) -> &[Member] {
         let view = self.control_planes().find_map(Node::etcd);
         view.map_or(&[], |view| &view.members)
+    }
+
+    /// Whether a node is drained before its reboot. The only control plane takes Kubernetes down
+    /// with it, so its Pods have nowhere to go.
+    pub fn drains(&self, node: &Node) -> bool {
+        !node.is_control_plane() || self.control_planes().count() > 1
     }
 
     /// Whether every control plane answers, and none has data of etcd.
@@ -377,7 +395,7 @@ impl Drift {
 
     /// Whether a difference has this effect.
     pub fn has(&self, effect: Effect) -> bool {
-        self.differences.iter().any(|one| one.effect == effect)
+        self.edits.iter().any(|it| it.difference.effect == effect)
     }
 }
 

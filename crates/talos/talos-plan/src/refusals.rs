@@ -1,5 +1,8 @@
 //! Changes that are refused before anything begins.
 
+mod boot;
+mod sending;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -124,7 +127,9 @@ fn of_node(cluster: &Cluster, request: &Request, node: &Node) -> Vec<String> {
     match &node.machine {
         Machine::Configured(host) if goal.follows_repository() => {
             reasons.extend(of_image(cluster, request, node, host));
+            reasons.extend(boot::of_upgrade(request, node, host));
             reasons.extend(of_configuration(cluster, request, node, host));
+            reasons.extend(sending::of_apply(cluster, request, node, host));
         }
         Machine::Configured(host) if is_concerned => {
             reasons.extend(of_repair(cluster, request, node, host));

@@ -43,6 +43,10 @@ pub struct Request {
     pub accepts_outage: bool,
     /// Extensions that may go.
     pub dropped_extensions: Vec<String>,
+    /// Whether an upgrade may lose the kernel arguments of a configuration.
+    pub drops_kernel_arguments: bool,
+    /// Whether the CNI or the subnets of a running cluster may change.
+    pub changes_cluster_network: bool,
     /// Whether etcd is bootstrapped where there is none.
     pub bootstrap: bool,
     /// Whether that etcd begins with a snapshot.

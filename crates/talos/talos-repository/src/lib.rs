@@ -1,8 +1,8 @@
 //! The Talos cluster that a repository declares: talhelper, topf, SOPS.
 //!
 //! [`Repository::read`] reads `talconfig.yaml` or `topf.yaml`, and [`Repository::configuration`] generates from it
-//! what the tool would. [`Repository::rendered`] takes finished machine configurations instead. A field or a
-//! template that is not understood is an error. Secrets are decrypted in memory, and only
+//! what the tool would. [`Repository::rendered`] takes finished machine configurations instead. A field that the
+//! tool would ignore is a warning, and anything else that is not understood is an error. Secrets are decrypted in memory, and only
 //! [`Repository::create_secrets`] writes a file.
 //!
 //! | Module | Job |
@@ -13,7 +13,7 @@
 //! | `lag` | comparison with the inputs of the cluster template |
 //! | `secrets_file`, `bundle`, `private_key` | the cluster's secrets: their file, and new ones |
 //! | `encryption` | encryption for the recipients of that file |
-//! | `yaml`, `template` | checked access to YAML, Go templates |
+//! | `yaml`, `unknown`, `template` | checked access to YAML, ignored fields, Go templates |
 
 mod bundle;
 mod encryption;
@@ -30,6 +30,7 @@ mod talhelper;
 mod talosconfig;
 mod template;
 mod topf;
+mod unknown;
 mod yaml;
 
 pub use bundle::{ServiceAccountKey, generate_secrets};

@@ -1,8 +1,12 @@
 //! The machines that a repository declares, and what they have in common.
 
-use nico_talos_config::{Configuration, InstallDisk, Installer, Origin, Role, Schematic, Version};
+use nico_talos_config::{
+    Configuration, InstallDisk, Installer, Origin, Role, Schematic, Version, compatibility,
+};
 
 use crate::error::Error;
+use crate::files::Files;
+use crate::yaml::{Checked as _, Yaml};
 
 /// What all nodes have in common.
 pub(crate) struct Cluster {
@@ -11,6 +15,40 @@ pub(crate) struct Cluster {
     pub(crate) endpoint: String,
     pub(crate) talos: Version,
     pub(crate) kubernetes: Version,
+    /// Whether the file leaves out the version of Talos, and that of Kubernetes.
+    pub(crate) unpinned: [bool; 2],
+}
+
+/// talhelper 3.1's version of Talos for a file that names none.
+const DEFAULT_TALOS: Version = Version::new(1, 13, 9);
+
+impl Cluster {
+    /// Reads the top of `talconfig.yaml` or `topf.yaml`, in which the field `endpoint` has the URL.
+    pub(crate) fn read(file: &Yaml, endpoint: &str, files: &mut Files) -> Result<Self, Error> {
+        let mut version = |key, default| {
+            if file.field(key).is_some() {
+                return file.version(key);
+            }
+            files.warn(format!(
+                "{}: `{key}` is missing, so the version that the nodes run is used, or else {default}",
+                file.place().file
+            ));
+            Ok(default)
+        };
+        let talos = version("talosVersion", DEFAULT_TALOS)?;
+        // As in `talosctl gen config`, the default is the newest that this Talos supports.
+        let supported =
+            compatibility::kubernetes(talos).or(compatibility::kubernetes(DEFAULT_TALOS));
+        let newest = supported.map_or(0, |it| it.end().minor);
+        let kubernetes = version("kubernetesVersion", Version::new(1, newest, 0))?;
+        Ok(Self {
+            name: file.required("clusterName")?.as_text()?.to_owned(),
+            endpoint: file.required(endpoint)?.as_text()?.to_owned(),
+            talos,
+            kubernetes,
+            unpinned: ["talosVersion", "kubernetesVersion"].map(|key| file.field(key).is_none()),
+        })
+    }
 }
 
 /// A machine that the repository declares. Installer, disk and network cards are those of its configuration
@@ -43,7 +81,7 @@ pub struct Node {
 pub enum Disk {
     /// A device, such as `/dev/sda`.
     Path(String),
-    /// The disk with this serial number, which no other machine has.
+    /// The disk with this serial number.
     Serial(String),
     /// A selection by size, model or pattern, in words.
     Other(String),

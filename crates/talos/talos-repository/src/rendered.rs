@@ -94,6 +94,7 @@ impl Rendered {
         };
         let cluster = Cluster {
             name,
+            unpinned: [false; 2],
             endpoint: leading.endpoint().unwrap_or_default(),
             talos: newest("Talos", talos.flatten().collect(), files).ok_or_else(missing)?,
             kubernetes: newest("Kubernetes", kubernetes.flatten().collect(), files)

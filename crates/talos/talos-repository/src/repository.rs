@@ -10,7 +10,7 @@ use nico_talos_config::{Configuration, Secrets, Version};
 use crate::encryption::Encryption;
 use crate::error::Error;
 use crate::files::Files;
-use crate::node::Node;
+use crate::node::{Cluster, Node};
 use crate::rendered::Rendered;
 use crate::secrets_file::{self, SecretsFile};
 use crate::talhelper::Talhelper;
@@ -132,7 +132,7 @@ impl Repository {
     fn new(mut files: Files, source: Source) -> Result<Self, Error> {
         let (cluster, entries) = match &source {
             Source::Talhelper(talhelper) => (&talhelper.cluster, talhelper.nodes()?),
-            Source::Topf(topf) => (&topf.cluster, topf.nodes()?),
+            Source::Topf(topf) => (&topf.cluster, topf.nodes(&mut files)?),
             Source::Rendered(rendered) => (&rendered.cluster, rendered.nodes()),
         };
         let nodes: Vec<Node> = entries.iter().map(|(node, _)| node.clone()).collect();
@@ -172,6 +172,55 @@ impl Repository {
         if let Some(name) = self.missing_secrets() {
             return Err(Error::SecretsToCome(name));
         }
+        self.generate(node, running)
+    }
+
+    /// As [`Self::configuration`], but with placeholders if the cluster has no secrets yet. It tells what
+    /// a node will get, and must not be sent to one.
+    ///
+    /// # Errors
+    /// The others of [`Self::configuration`].
+    pub fn preview(&self, node: &Node, running: Version) -> Result<Configuration, Error> {
+        self.generate(node, running)
+    }
+
+    /// Whether the repository leaves out the version of Talos or of Kubernetes.
+    pub fn has_unpinned_version(&self) -> bool {
+        match &self.source {
+            Source::Talhelper(talhelper) => talhelper.cluster.unpinned.contains(&true),
+            Source::Topf(topf) => topf.cluster.unpinned.contains(&true),
+            Source::Rendered(_) => false,
+        }
+    }
+
+    /// Takes the versions that the cluster runs for those that the repository leaves out.
+    ///
+    /// # Errors
+    /// If the configuration of a node cannot be generated for them.
+    pub fn assume_versions(&mut self, talos: Version, kubernetes: Version) -> Result<(), Error> {
+        let mut files = self.files(&Keys::default());
+        let assume = |cluster: &mut Cluster| {
+            let versions = [
+                (&mut cluster.talos, talos),
+                (&mut cluster.kubernetes, kubernetes),
+            ];
+            for ((version, running), is_unpinned) in versions.into_iter().zip(cluster.unpinned) {
+                if is_unpinned {
+                    *version = running;
+                }
+            }
+            (cluster.talos, cluster.kubernetes)
+        };
+        ((self.talos, self.kubernetes), self.entries) = match &mut self.source {
+            Source::Talhelper(talhelper) => (assume(&mut talhelper.cluster), talhelper.nodes()?),
+            Source::Topf(topf) => (assume(&mut topf.cluster), topf.nodes(&mut files)?),
+            Source::Rendered(_) => return Ok(()),
+        };
+        self.nodes = self.entries.iter().map(|(node, _)| node.clone()).collect();
+        Ok(())
+    }
+
+    fn generate(&self, node: &Node, running: Version) -> Result<Configuration, Error> {
         let (_, index) = self
             .entries
             .iter()

@@ -48,16 +48,18 @@ pub async fn read(client: &Client, is_admin: bool) -> Result<Reading, String> {
         false => Ok(None),
     };
     let before = boot_id().await?;
-    let (version, role, status, extensions, hostname, node_name, system) = tokio::try_join!(
-        client.version(),
-        client.machine_type(),
-        client.machine_status(),
-        client.extensions(),
-        optional(client.hostname()),
-        optional(client.node_name()),
-        client.system_information(),
-    )
-    .map_err(reason)?;
+    let (version, role, status, extensions, hostname, node_name, system, security) =
+        tokio::try_join!(
+            client.version(),
+            client.machine_type(),
+            client.machine_status(),
+            client.extensions(),
+            optional(client.hostname()),
+            optional(client.node_name()),
+            client.system_information(),
+            optional(client.security_state()),
+        )
+        .map_err(reason)?;
     let role = match role {
         MachineType::ControlPlane => Role::ControlPlane,
         MachineType::Worker => Role::Worker,
@@ -84,6 +86,9 @@ pub async fn read(client: &Client, is_admin: bool) -> Result<Reading, String> {
             schematic: extensions.schematic,
             extensions: extensions.installed.into_iter().map(|it| it.name).collect(),
             hardware: hardware.unwrap_or_default(),
+            platform: version.platform,
+            secure_boot: security.map(|it| it.secure_boot),
+            boots_uki: security.is_some_and(|it| it.booted_with_uki),
             boot_id: before,
             stage: status.stage.to_string(),
             unmet: unmet(&status),

@@ -1,5 +1,6 @@
 //! The loop of a command that writes: observe, decide, execute, under the Lease.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use nico_runtime::leader::Timing;
@@ -53,7 +54,27 @@ impl Runner<'_> {
     /// If it stops before the goal. The same command goes on from there.
     pub async fn run(&mut self, request: Request, shown: Plan) -> Result<(), Stopped> {
         let mut lease = Lease::new(identity(), Timing::default());
-        let ended = self.drive(&mut Run::new(request, shown), &mut lease).await;
+        let mut run = Run::new(request, shown);
+        let tell = RefCell::new(&mut *self.tell);
+        // The run itself notices an interrupt only between two calls, which can take minutes.
+        let acknowledge = async {
+            self.interrupt.cancelled().await;
+            tell.borrow_mut()(
+                "interrupted: stopping after the current node; press Ctrl-C again to stop immediately",
+            );
+            std::future::pending().await
+        };
+        let mut runner = Runner {
+            observer: &mut *self.observer,
+            backups: self.backups,
+            interrupt: self.interrupt.clone(),
+            tell: &mut |text| tell.borrow_mut()(text),
+        };
+        let ended = tokio::select! {
+            biased;
+            never = acknowledge => never,
+            ended = runner.drive(&mut run, &mut lease) => ended,
+        };
         lease.release().await;
         let Err(stop) = ended else {
             return Ok(());
@@ -67,7 +88,7 @@ impl Runner<'_> {
 
     async fn drive(&mut self, run: &mut Run, lease: &mut Lease) -> Result<(), Stop> {
         let (started, mut pause, mut told) = (Instant::now(), PAUSES.0, String::new());
-        let (mut failures, mut is_ending) = (0, false);
+        let mut failures = 0;
         loop {
             let cluster = self.observer.observe().await;
             // What was seen without the Lease may be another operator's doing, and is looked at again.
@@ -88,13 +109,8 @@ impl Runner<'_> {
                 }
                 continue;
             }
-            if self.interrupt.is_cancelled() && !is_ending {
-                is_ending = true;
+            if self.interrupt.is_cancelled() {
                 run.interrupt();
-                (self.tell)(
-                    "interrupted: stopping after the current node; press Ctrl-C again to stop \
-                     immediately",
-                );
             }
             match run.next(&cluster, started.elapsed()) {
                 Next::Done => return Ok(()),
@@ -132,7 +148,7 @@ impl Runner<'_> {
             if self.is_news(&action.call) {
                 (self.tell)(&short_ids(&format!("{}: {}", action.node, action.call)));
             }
-            let result = execute::perform(self.observer, self.backups, action).await;
+            let result = execute::perform(self.observer, self.backups, run.request(), action).await;
             let outcome = result
                 .as_ref()
                 .map_or_else(execute::Error::outcome, |_| Outcome::Done);

@@ -1,6 +1,7 @@
 //! `upgrade-k8s`.
 
 use k8s_openapi::api::apps::v1::DaemonSet;
+use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use nico_sandbox::talos::{Defect, Options, Point};
 use nico_testbed::eventually;
@@ -8,12 +9,22 @@ use nico_testbed::eventually;
 use super::lab::{DEADLINE, Lab};
 
 const UPGRADE: &str = "upgrade-k8s --yes";
+const INVENTORY: &str = "talos-bootstrap-manifests-inventory";
 
 /// t#6796: talosctl hung when the virtual IP moved.
 #[tokio::test]
 async fn components_are_upgraded_in_order_without_the_virtual_ip_also_after_a_kill() {
     let lab = Lab::new("1.13", 3, 1).await;
     lab.talos.want(None, Some("v1.36.1")).unwrap();
+    let maps: Api<ConfigMap> = Api::namespaced(lab.talos.client(), "kube-system");
+    let inventory =
+        serde_json::json!({"metadata": {"name": INVENTORY}, "data": {"default_old__Service": ""}});
+    maps.create(
+        &Default::default(),
+        &serde_json::from_value(inventory).unwrap(),
+    )
+    .await
+    .unwrap();
     let holder = lab.talos.vip_holder().unwrap();
     let applying = lab
         .talos
@@ -30,7 +41,10 @@ async fn components_are_upgraded_in_order_without_the_virtual_ip_also_after_a_ki
     lab.talos.power_on(&holder);
     let ended = second.end().await;
     let steps = ended
-        .has(0, &[])
+        .has(
+            0,
+            &["Service default/old is no longer a bootstrap manifest"],
+        )
         .output
         .lines()
         .filter_map(|it| it.split_once(": upgrade "));
@@ -46,6 +60,11 @@ async fn components_are_upgraded_in_order_without_the_virtual_ip_also_after_a_ki
             "v1.36.1"
         );
     }
+    let listed = maps.get(INVENTORY).await.unwrap().data.unwrap();
+    assert!(
+        listed.contains_key("kube-system_kube-proxy_apps_DaemonSet"),
+        "{listed:?}"
+    );
     let sets: Api<DaemonSet> = Api::namespaced(lab.talos.client(), "kube-system");
     let pod = sets
         .get("kube-proxy")
@@ -79,7 +98,8 @@ async fn all_images_are_pulled_before_anything_changes() {
     );
     lab.nico(UPGRADE)
         .await
-        .has(1, &["worker-1: cannot pull kubelet"]);
+        .has(1, &["worker-1: cannot pull kubelet"])
+        .lacks("cannot pull the image at");
     assert_eq!(lab.calls("ApplyConfiguration"), [""; 0]);
 }
 

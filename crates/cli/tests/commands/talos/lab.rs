@@ -11,7 +11,7 @@ use kube::{Api, ResourceExt};
 use nico_sandbox::talos::{Cluster, Options};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 
 pub(super) const DEADLINE: Duration = Duration::from_secs(60);
@@ -74,6 +74,22 @@ impl Lab {
         );
     }
 
+    /// Replaces the repository by one for topf that has only `cp-1`, with these patches.
+    pub(super) fn use_topf(&self, version: &str, patches: &str) {
+        let _ = fs::remove_file(self.path("talos/talconfig.yaml"));
+        let (vip, address) = (self.talos.vip(), self.talos.address("cp-1"));
+        self.write(
+            "talos/topf.yaml",
+            &format!(
+                "clusterName: sandbox\nclusterEndpoint: https://{vip}:6443\ntalosVersion: {version}\n\
+                 kubernetesVersion: v1.35.4\nsecretsPath: talsecret.yaml\n\
+                 nodes: [{{host: cp-1, ip: {address}, role: control-plane}}]\n"
+            ),
+        );
+        let name = "{apiVersion: v1alpha1, kind: HostnameConfig, auto: 'off', hostname: cp-1}";
+        self.write("talos/all/all.yaml", &format!("{name}\n---\n{patches}"));
+    }
+
     pub(super) fn want_talos(&self, version: &str) {
         self.talos.want(Some(version), None).unwrap();
     }
@@ -90,13 +106,30 @@ impl Lab {
         if arguments.contains("--yes") {
             command.args(["--settle", "300ms"]);
         }
+        self.run(command.stdin(Stdio::null()))
+    }
+
+    /// Starts `nico talos ARGUMENTS` on a terminal on which a line has been typed already.
+    pub(super) async fn start_after_typing(&self, line: &str, arguments: &str) -> Running {
+        let shell = format!(
+            "read -r start; exec '{}' talos {arguments}",
+            env!("CARGO_BIN_EXE_nico")
+        );
+        let mut command = Command::new("script");
+        let mut running = self.run(
+            command
+                .args(["-qec", &shell, "/dev/null"])
+                .stdin(Stdio::piped()),
+        );
+        running.type_line(&format!("\n{line}")).await;
+        running
+    }
+
+    fn run(&self, command: &mut Command) -> Running {
         command.current_dir(self.folder.path()).env_clear();
         command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.env("HOME", self.path("home")).env("COLUMNS", "400");
-        command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.kill_on_drop(true).spawn().unwrap();
         Running {
             output: BufReader::new(child.stdout.take().unwrap()),
@@ -173,6 +206,28 @@ impl Running {
             let read = self.output.read_line(&mut self.text).await.unwrap();
             assert!(read > 0, "it ended without {text:?}:\n{}", self.text);
         }
+    }
+
+    /// Reads its output up to a question, which does not end its line.
+    pub(super) async fn until_question(&mut self) {
+        let mut read = Vec::new();
+        while !read.ends_with(b"[y/N]") {
+            let count = self.output.read_until(b']', &mut read).await.unwrap();
+            assert!(
+                count > 0,
+                "it ended without a question:\n{}",
+                String::from_utf8_lossy(&read)
+            );
+        }
+        self.text += &String::from_utf8_lossy(&read);
+    }
+
+    pub(super) async fn type_line(&mut self, line: &str) {
+        let input = self.child.stdin.as_mut().unwrap();
+        input
+            .write_all(format!("{line}\n").as_bytes())
+            .await
+            .unwrap();
     }
 
     pub(super) fn interrupt(&self) {

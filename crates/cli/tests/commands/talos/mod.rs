@@ -9,5 +9,7 @@ mod formation;
 mod kubernetes;
 mod lab;
 mod reading;
+mod render;
 mod reset;
+mod safety;
 mod upgrade;

@@ -123,6 +123,13 @@ async fn a_command_that_is_killed_after_an_installation_is_followed_by_a_reboot_
         hold.reached().await;
         lab.kill(first).await;
         hold.release();
+        lab.nico("status").await.has(
+            3,
+            &[
+                "`nico talos upgrade` was interrupted",
+                "The Node is cordoned",
+            ],
+        );
         lab.nico("upgrade --yes")
             .await
             .has(0, &["finish `nico talos upgrade` with v1.14.1"]);

@@ -264,6 +264,12 @@ impl Cluster {
         });
     }
 
+    /// Lets the images of a node age, as if this much time had passed. Talos removes an unused one
+    /// after an hour.
+    pub fn age_images(&self, node: &str, age: std::time::Duration) {
+        self.change(node, |world, it| world.collect_images(it, age));
+    }
+
     /// Takes a defect away.
     pub fn cure(&self, node: &str, defect: &Defect) {
         self.change(node, |world, index| world.cure(index, defect));

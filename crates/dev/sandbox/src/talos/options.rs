@@ -25,6 +25,12 @@ pub struct Options {
     pub workers: usize,
     /// The id of the schematic that the nodes run.
     pub schematic: String,
+    /// The platform of the nodes, such as `metal` or `nocloud`.
+    pub platform: String,
+    /// The firmware of the nodes boots only images that are signed for SecureBoot.
+    pub secure_boot: bool,
+    /// The nodes boot with GRUB, and not from a unified kernel image.
+    pub grub: bool,
     /// Further schematics that the image factory knows: ids with the names of their extensions.
     pub schematics: Vec<(String, Vec<String>)>,
     /// Further patches for all nodes, as YAML. They become `talos/patches/extra-1.yaml`, ….
@@ -49,6 +55,9 @@ impl Default for Options {
             control_planes: 3,
             workers: 2,
             schematic: PLAIN_SCHEMATIC.to_owned(),
+            platform: "metal".to_owned(),
+            secure_boot: false,
+            grub: false,
             schematics: Vec::new(),
             patches: Vec::new(),
             maintenance: false,

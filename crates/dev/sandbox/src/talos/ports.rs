@@ -81,6 +81,9 @@ impl Ports {
     fn wanted(&self, world: &World) -> Vec<(SocketAddr, Behind)> {
         let mut wanted = Vec::new();
         for (index, machine) in world.machines.iter().enumerate() {
+            if machine.is_cut_off() {
+                continue;
+            }
             if let Some(api) = machine.api() {
                 let behind = Behind::Talos(index, api.serial);
                 wanted.push(((machine.address, TALOS_PORT).into(), behind));
@@ -93,7 +96,8 @@ impl Ports {
         let vip = SocketAddr::from((self.vip, KUBERNETES_PORT));
         let is_declared = |holder: &usize| {
             let configuration = world.machines[*holder].active();
-            configuration.is_some_and(|it| it.has_vip(&self.vip.to_string()))
+            !world.machines[*holder].is_cut_off()
+                && configuration.is_some_and(|it| it.has_vip(&self.vip.to_string()))
         };
         let holder = world.vip_holder.filter(is_declared);
         wanted.extend(holder.map(|it| (vip, Behind::Kubernetes(it))));

@@ -64,6 +64,8 @@ pub(super) struct Declaration {
     pub talos: Version,
     pub kubernetes: Version,
     pub schematic: String,
+    /// The installer image, without its tag.
+    pub installer: String,
     pub patches: Vec<String>,
 }
 
@@ -141,7 +143,7 @@ impl Declaration {
     }
 
     fn talconfig(&self) -> String {
-        let (vip, schematic) = (self.vip, &self.schematic);
+        let (vip, installer) = (self.vip, &self.installer);
         let mut lines = vec![
             format!("clusterName: {NAME}"),
             "talosVersion: \"${talosVersion}\"".to_owned(),
@@ -156,7 +158,7 @@ impl Declaration {
                 format!("    ipAddress: {address}"),
                 format!("    controlPlane: {}", node.is_control_plane),
                 "    installDisk: /dev/sda".to_owned(),
-                format!("    talosImageURL: factory.talos.dev/metal-installer/{schematic}"),
+                format!("    talosImageURL: {installer}"),
                 "    networkInterfaces:".to_owned(),
                 "      - deviceSelector:".to_owned(),
                 format!("          hardwareAddr: \"{}\"", mac_address(address, 1)),

@@ -149,11 +149,20 @@ fn declare(options: &Options, host: &dyn Fn(usize) -> Ipv4Addr) -> Result<Declar
     };
     let control_planes = (1..=options.control_planes).map(|number| node("cp", 10, number));
     let workers = (1..=options.workers).map(|number| node("worker", 20, number));
+    let variant = if options.secure_boot {
+        "-secureboot"
+    } else {
+        ""
+    };
     Ok(Declaration {
         nodes: control_planes.chain(workers).collect(),
         vip: host(10),
         talos,
         kubernetes,
+        installer: format!(
+            "factory.talos.dev/{}-installer{variant}/{schematic}",
+            options.platform
+        ),
         schematic,
         patches: options.patches.clone(),
     })
@@ -169,12 +178,15 @@ fn world(options: &Options, declaration: &Declaration) -> Result<World, StartErr
         (STORAGE_SCHEMATIC.to_owned(), storage),
     ]);
     registry.schematics.extend(options.schematics.clone());
-    let (schematic, tag) = (&declaration.schematic, declaration.talos.tag());
-    let image = format!("factory.talos.dev/metal-installer/{schematic}:{tag}");
+    let image = format!("{}:{}", declaration.installer, declaration.talos.tag());
     let media = registry.installer(&image);
     let media =
         media.ok_or_else(|| StartError::Options(format!("the image {image} does not exist")))?;
-    let machine = |node: &Declared| Machine::new(node.name.clone(), node.address, media.clone());
+    let machine = |node: &Declared| Machine {
+        has_secure_boot: options.secure_boot,
+        has_grub: options.grub,
+        ..Machine::new(node.name.clone(), node.address, media.clone())
+    };
     let machines = declaration.nodes.iter().map(machine).collect();
     Ok(World::new(
         machines,

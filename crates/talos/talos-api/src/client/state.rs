@@ -9,7 +9,7 @@ use crate::error::{Error, ErrorKind, Failure};
 use crate::messages::{GetRequest, ListRequest, MachineConfigSpec, ResourceResponse, Spec, paths};
 use crate::resources::{
     Configuration, ControlPlaneImages, Diagnostic, Disk, Extensions, Hostname, Link, MachineStatus,
-    MachineType, Member, SystemInformation, Volume,
+    MachineType, Member, SecurityState, SystemInformation, Volume,
 };
 use crate::yaml;
 
@@ -28,6 +28,16 @@ impl Client {
         let (action, kind) = ("read the version", "Versions.runtime.talos.dev");
         let version = self.field(action, ("runtime", kind), "version", "version");
         version.await
+    }
+
+    /// How the machine has booted.
+    pub async fn security_state(&self) -> Result<SecurityState, Error> {
+        let (action, kind) = ("read the security state", "SecurityStates.talos.dev");
+        let spec = self.get(action, ("runtime", kind), "securitystate").await?;
+        Ok(SecurityState {
+            secure_boot: spec["secureBoot"] == true,
+            booted_with_uki: spec["bootedWithUKI"] == true,
+        })
     }
 
     /// The system extensions that run, and the schematic of the image.
@@ -148,7 +158,7 @@ impl Client {
     /// The versions of the resources that configure kube-apiserver, kube-controller-manager and
     /// kube-scheduler. A mirror Pod has the one that it runs in `talos.dev/config-version`.
     pub async fn control_plane_revisions(&self) -> Result<[Option<String>; 3], Error> {
-        let revision = async |kind: &str, id: &str| {
+        let version = async |kind: &str, id: &str| {
             let request = GetRequest {
                 namespace: "controlplane".to_owned(),
                 r#type: format!("{kind}.kubernetes.talos.dev"),
@@ -161,6 +171,11 @@ impl Client {
             };
             let failed = self.failed("read the control plane configuration");
             optional(read.await.map_err(failed)).map(Option::flatten)
+        };
+        // From Talos 1.14, the Pods are made from a second resource.
+        let revision = async |kind, id| match version(kind, &format!("final-{id}")).await? {
+            None => version(kind, id).await,
+            found => Ok(found),
         };
         let revisions = tokio::try_join!(
             revision("APIServerConfigs", "kube-apiserver"),

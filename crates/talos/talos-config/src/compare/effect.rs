@@ -7,7 +7,7 @@ use crate::role::Component;
 use crate::version::Version;
 use crate::yaml::Node;
 
-/// What a change takes, from the least to the most.
+/// What a change takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Effect {
@@ -23,6 +23,12 @@ pub enum Effect {
     Kubernetes,
     /// It is a key or a token of the cluster: the node would not belong to it any more.
     ClusterSecrets,
+    /// It changes the CNI, or the subnets of Pods or Services, on which running Pods depend.
+    ClusterNetwork,
+    /// It is stored, and the installer reads it during the next upgrade.
+    NextUpgrade,
+    /// It says the same thing in another way, such as a field that moves to its own document.
+    Spelling,
 }
 
 const CLUSTER_SECRETS: &[&str] = &[
@@ -45,6 +51,19 @@ const NETWORK: &[&str] = &[
     "machine.network",
     "ResolverConfig.nameservers",
     "ResolverConfig.searchDomains",
+];
+
+const CLUSTER_NETWORK: &[&str] = &[
+    "cluster.network.cni.name",
+    "KubeNetworkConfig.podSubnets",
+    "KubeNetworkConfig.serviceSubnets",
+];
+
+/// The fields of `machine.install` that also matter on an installed node.
+pub(super) const READ_BY_UPGRADES: &[&str] = &[
+    "machine.install.extraKernelArgs",
+    "machine.install.grubUseUKICmdline",
+    "machine.install.legacyBIOSSupport",
 ];
 
 /// The fields that `CanApplyImmediate` lets change, up to Talos 1.13. Each of them has been on
@@ -96,6 +115,10 @@ pub(super) fn of(path: &Path, from: Option<&Node>, to: Option<&Node>, talos: Ver
     };
     if is_cluster_secret(path) && !keeps_keys(path, from, to) {
         Effect::ClusterSecrets
+    } else if path.is(CLUSTER_NETWORK) {
+        Effect::ClusterNetwork
+    } else if path.is(READ_BY_UPGRADES) {
+        Effect::NextUpgrade
     } else if path.is_within(&["machine.install", "UnattendedInstallConfig"]) {
         Effect::Install
     } else if (path.kind() == "machine" && !path.is_within(WITHOUT_REBOOT))

@@ -3,7 +3,9 @@
 //! Each side becomes one [`tree`], in which [`translate`] and [`links`] move what can be said in two
 //! ways to one place. [`form`] takes it apart into values without their defaults, and these are
 //! compared. [`effect`] says what a change takes, [`reboot`] what Talos itself makes of it.
+//! [`edits()`] compares the configurations as they are written, which is what a plan shows.
 
+mod edits;
 mod effect;
 mod form;
 mod links;
@@ -27,6 +29,7 @@ use crate::yaml::{self, Node, Value};
 use form::{Form, Leaf};
 use tree::PRESENCE;
 
+pub use edits::{Edit, edits};
 pub use effect::Effect;
 pub use reboot::reboot_reasons;
 
@@ -64,6 +67,7 @@ impl fmt::Display for Difference {
 
 /// What would change on a node with this Talos, ordered by path. Defaults, empty values, the order
 /// of keys and documents, and whether an old field or its document says it make no difference.
+/// The exception is a move between interfaces and link documents, which Talos treats differently.
 pub fn compare(running: &Configuration, wanted: &Configuration, talos: Version) -> Vec<Difference> {
     let before = Form::of(running, talos, &links::written_aliases(wanted));
     let after = Form::of(wanted, talos, &before.aliases);
@@ -87,6 +91,17 @@ pub fn compare(running: &Configuration, wanted: &Configuration, talos: Version) 
         if !change.is_of_presence() || !has_fields() {
             differences.extend(change.differences(talos));
         }
+    }
+    if running.changes_link_form(wanted) {
+        let form = |it: &Configuration| Some(format!("{} in the list", it.interfaces().len()));
+        differences.push(Difference {
+            path: "machine.network.interfaces".to_owned(),
+            from: form(running),
+            to: form(wanted),
+            is_secret: false,
+            origin: None,
+            effect: Effect::Network,
+        });
     }
     differences.sort_by(|left, right| left.path.cmp(&right.path));
     differences.dedup();
@@ -188,12 +203,7 @@ impl Change<'_> {
     }
 
     fn origin(&self, label: &str) -> Option<Origin> {
-        let deletion = self.wanted.deletions.iter().rev().find(|(deleted, _)| {
-            label
-                .strip_prefix(deleted.as_str())
-                .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
-        });
-        let deletion = deletion.map(|(_, origin)| origin.clone());
+        let deletion = self.wanted.deletion_of(label);
         let Some(to) = self.to else {
             return deletion;
         };
@@ -211,7 +221,20 @@ impl Change<'_> {
     }
 }
 
+/// Whether a label is another one, or names a part of it.
+fn is_within(label: &str, whole: &str) -> bool {
+    let rest = label.strip_prefix(whole);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
+}
+
 impl Configuration {
+    /// The patch that has deleted the value with this label.
+    fn deletion_of(&self, label: &str) -> Option<Origin> {
+        let mut deletions = self.deletions.iter().rev();
+        let found = deletions.find(|(deleted, _)| is_within(label, deleted));
+        found.map(|(_, origin)| origin.clone())
+    }
+
     /// The SHA-256 of the form in which it is compared, in hexadecimal. It covers the secrets.
     pub fn digest(&self) -> String {
         let form = Form::of(self, LATEST, &[]);

@@ -66,16 +66,21 @@ pub(super) fn presence(source: &Node) -> Node {
     }
 }
 
-fn label(node: &mut Node, text: &str) {
+/// Gives each value the path by which people know it.
+pub(super) fn label(node: &mut Node, text: &str) {
     node.label = Some(text.into());
     for (key, value) in node.fields_mut() {
         label(value, &labelled(text, key));
     }
     for (index, item) in node.items_mut().iter_mut().enumerate() {
-        let identifier = IDENTIFIERS.iter().find_map(|field| item.text_at(field));
-        let identifier = identifier.map_or_else(|| index.to_string(), str::to_owned);
+        let identifier = identifier(item).map_or_else(|| index.to_string(), str::to_owned);
         label(item, &format!("{text}[{identifier}]"));
     }
+}
+
+/// The text that tells an item of a list from the others.
+pub(super) fn identifier(item: &Node) -> Option<&str> {
+    IDENTIFIERS.iter().find_map(|field| item.text_at(field))
 }
 
 /// Puts a value into an empty place, or its fields beside those that are there. Gives back what

@@ -15,7 +15,7 @@ use crate::yaml::{Node, Value};
 use crate::{secrets, selector};
 
 /// Documents that may give a link addresses.
-const LINKS: &str = "LinkConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig";
+pub(super) const LINKS: &str = "LinkConfig BondConfig BridgeConfig VLANConfig DummyLinkConfig WireguardConfig VRFConfig VethConfig";
 
 /// The disk that Talos is installed on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -257,10 +257,8 @@ impl Configuration {
 
     /// The interfaces of the `v1alpha1` document, each followed by its VLANs.
     fn devices(&self) -> Vec<&Node> {
-        let devices = self
-            .at("machine.network.interfaces")
-            .map_or(&[][..], Node::items);
-        let used = devices
+        let used = self
+            .interfaces()
             .iter()
             .filter(|device| !device.at("ignore").is_some_and(Node::is_true));
         used.flat_map(|device| std::iter::once(device).chain(device.items_at("vlans")))

@@ -4,6 +4,8 @@
 //! and comparisons have modules of their own.
 
 mod fields;
+mod install;
+pub(crate) mod network;
 mod validate;
 
 use std::fmt;
@@ -26,6 +28,8 @@ pub struct Configuration {
     pub(crate) deletions: Vec<(String, Origin)>,
     /// Texts that make every value secret that contains one.
     pub(crate) secret_texts: Vec<String>,
+    /// The kinds of documents that patches delete, but that only a newer Talos generates.
+    pub(crate) skipped_deletions: Vec<String>,
 }
 
 impl Configuration {
@@ -35,6 +39,7 @@ impl Configuration {
             documents,
             deletions: Vec::new(),
             secret_texts: Vec::new(),
+            skipped_deletions: Vec::new(),
         }
     }
 
@@ -96,15 +101,21 @@ impl Configuration {
     }
 
     /// The configuration without the documents that only a newer Talos knows, and their names.
-    /// A kind that is not known here stays: the node will judge it.
+    /// These include documents that a patch deletes. A kind that is not known here stays: the node
+    /// will judge it. If there is any name, the rest has defaults that nobody asked for, and must
+    /// not be sent to a node.
     pub fn known_to(&self, talos: Version) -> (Self, Vec<String>) {
-        let is_known = |document: &Document| {
-            schema::since(document.kind()).is_none_or(|minor| talos.is_from(minor))
-        };
-        let newer = self.documents.iter().filter(|document| !is_known(document));
+        let is_known = |kind: &str| schema::since(kind).is_none_or(|minor| talos.is_from(minor));
+        let newer = self.documents.iter().filter(|it| !is_known(it.kind()));
+        let mut newer = Vec::from_iter(newer.map(|it| self.redacted(&it.name())));
+        for kind in &self.skipped_deletions {
+            if !is_known(kind) && !newer.contains(kind) {
+                newer.push(kind.clone());
+            }
+        }
         let mut known = self.clone();
-        known.documents.retain(is_known);
-        (known, newer.map(Document::name).collect())
+        known.documents.retain(|it| is_known(it.kind()));
+        (known, newer)
     }
 
     /// The roots of the documents of a kind.
@@ -140,7 +151,7 @@ impl Configuration {
     }
 
     /// A path or a message without the texts that were marked as secret.
-    pub(crate) fn redacted(&self, text: &str) -> String {
+    pub fn redacted(&self, text: &str) -> String {
         redact(text, &self.secret_texts)
     }
 

@@ -15,8 +15,12 @@ pub(super) fn refusal(
     operations: &[Operation],
     origin: &Origin,
 ) -> Error {
-    let problem = "Talos does not accept JSON patches for multi-document configurations, which all \
-         configurations are since Talos 1.12";
+    let other = configuration.documents.iter().find(|it| !it.is_legacy());
+    let problem = format!(
+        "Talos does not accept JSON patches for multi-document configurations, and this one also \
+         has a {} document",
+        other.map_or("second", Document::kind)
+    );
     let before = configuration
         .all(crate::document::LEGACY)
         .next()

@@ -84,6 +84,17 @@ fn merge(left: &mut Node, right: &Node, path: &Path, outer: Shape) -> Result<(),
     }
     match (&mut left.value, &right.value) {
         (Value::Map(_), _) => fields(left, right, path, schema::shape(outer, path))?,
+        (Value::List(items), Value::List(added)) if path.is(&["ImageVerificationConfig.rules"]) => {
+            // A rule replaces the last one for the same image that was there before this patch.
+            let earlier = items.len();
+            for rule in added {
+                let is_same = |other: &Node| other.text_at("image") == rule.text_at("image");
+                match items[..earlier].iter().rposition(is_same) {
+                    Some(index) => items[index] = rule.clone(),
+                    None => items.push(rule.clone()),
+                }
+            }
+        }
         (Value::List(items), Value::List(added)) => {
             for item in added {
                 let key = schema::merge_key(path);

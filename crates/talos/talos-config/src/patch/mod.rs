@@ -142,7 +142,11 @@ impl Step {
                 }
                 Some(index) => deletion.apply(&mut configuration.documents[index])?,
                 // A patch for Talos 1.14 finds none of its documents while the node runs an older one.
-                None if is_older_form(configuration, self.document.kind()) => {}
+                None if is_older_form(configuration, self.document.kind()) => {
+                    configuration
+                        .skipped_deletions
+                        .push(self.document.kind().to_owned());
+                }
                 None => {
                     return Err(self
                         .document

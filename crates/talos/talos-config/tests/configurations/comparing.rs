@@ -19,7 +19,7 @@ const CHANGES: &[(u32, &str, &str, &str, Effect)] = &[
     (12, "cluster: {allowSchedulingOnControlPlanes: true}", "", "cluster.allowSchedulingOnControlPlanes: true -> false", Effect::Immediate),
     (12, "", "cluster: {discovery: {enabled: false}}", "cluster.discovery.enabled: true -> false", Effect::Immediate),
     (12, "", "cluster: {discovery: {registries: {kubernetes: {disabled: false}}}}", "cluster.discovery.registries.kubernetes.disabled: true -> false", Effect::Immediate),
-    (12, "", "cluster: {network: {cni: {name: none}}}", "cluster.network.cni.name: flannel -> none", Effect::Immediate),
+    (12, "", "cluster: {network: {cni: {name: none}}}", "cluster.network.cni.name: flannel -> none", Effect::ClusterNetwork),
     (12, "", "machine: {kernel: {modules: [{name: zfs}]}}", "machine.kernel.modules[zfs]: (not set) -> present", Effect::Immediate),
     (12, "", "cluster: {etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a: (not set) -> b", Effect::Immediate),
     (14, "", "cluster: {etcd: {extraArgs: {a: b}}}", "cluster.etcd.extraArgs.a: (not set) -> b", Effect::Reboot),

@@ -1,8 +1,10 @@
 //! The same thing in two spellings, in an old field and in its document.
 
-use nico_talos_config::{Cni, Configuration, Input, Role, compare, generate, reboot_reasons};
+use nico_talos_config::{
+    Cni, Configuration, Effect, Input, Role, compare, edits, generate, reboot_reasons,
+};
 
-use crate::fixtures::{control_plane, input, patched, running, talos};
+use crate::fixtures::{control_plane, input, patch, patched, running, talos};
 
 /// Pairs that mean the same. Every `7` in the second is a value that counts.
 const SAME: &[(&str, &str)] = &[
@@ -87,14 +89,19 @@ fn paths(running: &Configuration, wanted: &Configuration, minor: u32) -> Vec<Str
 fn the_spelling_makes_no_difference_and_every_value_does() {
     for (old, new) in SAME {
         let (before, after) = (control_plane(11, old), control_plane(13, new));
-        assert_eq!(compare(&before, &after, talos(14)), [], "{old}");
-        assert_eq!(compare(&after, &before, talos(14)), [], "{old}");
+        // Links keep their values in the move, but Talos treats the two forms differently.
+        let moved = Vec::from_iter(
+            old.contains("interfaces")
+                .then_some("machine.network.interfaces"),
+        );
+        assert_eq!(paths(&before, &after, 14), moved, "{old}");
+        assert_eq!(paths(&after, &before, 14), moved, "{old}");
         assert_eq!(before.digest(), after.digest(), "{old}");
         for (index, _) in new.match_indices('7') {
             let changed = format!("{}8{}", &new[..index], &new[index + 1..]);
             assert_ne!(
-                compare(&before, &control_plane(13, &changed), talos(14)),
-                [],
+                paths(&before, &control_plane(13, &changed), 14),
+                moved,
                 "{changed}"
             );
         }
@@ -125,8 +132,8 @@ fn a_selector_takes_the_name_that_its_alias_has_and_its_place_in_the_list_does_n
         12,
         "{kind: LinkAliasConfig, name: lan, selector: {match: link.driver == 'a'}}\n---\n{kind: LinkConfig, name: lan, mtu: 1}",
     );
-    assert_eq!(paths(&old(first), &new, 12), [""; 0]);
-    assert_eq!(paths(&new, &old(first), 12), [""; 0]);
+    assert_eq!(paths(&old(first), &new, 12), ["machine.network.interfaces"]);
+    assert_eq!(paths(&new, &old(first), 12), ["machine.network.interfaces"]);
 }
 
 /// The options of a typical repository.
@@ -202,4 +209,47 @@ fn retired_fields_are_kept_where_their_going_would_cost_a_reboot() {
         (kept.digest(), kept.validate(talos(12))),
         (wanted.digest(), vec![])
     );
+}
+
+#[test]
+fn a_secret_is_also_hidden_in_the_place_that_it_moves_from() {
+    let old = running(&control_plane(
+        13,
+        "machine: {time: {servers: [hunter2.example]}}",
+    ));
+    let mut new = control_plane(13, "");
+    new.patch(&patch("{kind: TimeSyncConfig, ntp: {servers: [hunter2.example]}}").secret())
+        .unwrap();
+    let edits = edits(&old, &new, talos(13));
+    assert!(
+        edits.len() == 2 && !format!("{edits:?}").contains("hunter2"),
+        "{edits:?}"
+    );
+}
+
+#[test]
+fn a_change_of_the_cni_or_the_subnets_is_recognized_in_every_form() {
+    let cni = |name: &str| format!("cluster: {{network: {{cni: {{name: {name}}}}}}}");
+    let services = "{kind: KubeNetworkConfig, serviceSubnets: [10.43.0.0/16]}";
+    let no_flannel = "{kind: KubeFlannelCNIConfig, $patch: delete}";
+    for (old, minor, new, changes) in [
+        (cni("none"), 13, "", true),
+        (cni("none"), 13, &cni("custom"), true),
+        (cni("flannel"), 13, "", false),
+        (cni("none"), 14, "", true),
+        (cni("none"), 14, no_flannel, false),
+        (String::new(), 14, no_flannel, true),
+        (String::new(), 14, services, true),
+        (String::new(), 14, "", false),
+    ] {
+        let edits = edits(
+            &control_plane(13, &old),
+            &control_plane(minor, new),
+            talos(minor),
+        );
+        let found = edits
+            .iter()
+            .any(|it| it.difference.effect == Effect::ClusterNetwork);
+        assert_eq!(found, changes, "{old} to {new}");
+    }
 }

@@ -360,3 +360,49 @@ fn a_json_value_is_a_patch_like_its_text() {
         assert_ne!(configuration, control_plane(11, ""));
     }
 }
+
+#[test]
+fn later_patches_replace_what_talos_replaces() {
+    for (head, first, second, expected) in [
+        (
+            "ImageVerificationConfig, rules",
+            "[{image: a, skip: true}, {image: b}]",
+            "[{image: a, deny: true}, {image: c}]",
+            "[{image: a, deny: true}, {image: b}, {image: c}]",
+        ),
+        (
+            "KubeStaticPodConfig, name: a, pod",
+            "{a: [1], b: 1}",
+            "{a: [2]}",
+            "{a: [2]}",
+        ),
+        (
+            "CRIBaseRuntimeSpecConfig, overrides",
+            "{a: [1], b: 1}",
+            "{a: [2]}",
+            "{a: [2]}",
+        ),
+        ("BGPInstanceConfig, name: a, advertise", "[a]", "[b]", "[b]"),
+        (
+            "BGPInstanceConfig, name: a, importRoutes",
+            "[{a: a}]",
+            "[{b: b}]",
+            "[{b: b}]",
+        ),
+        (
+            "BGPInstanceConfig, name: a, neighbors",
+            "[{a: a}]",
+            "[{b: b}]",
+            "[{b: b}]",
+        ),
+    ] {
+        let [first, second, expected] =
+            [first, second, expected].map(|it| format!("{{kind: {head}: {it}}}"));
+        let merged = patched(control_plane(14, &first), &second);
+        assert_eq!(
+            merged.documents(),
+            control_plane(14, &expected).documents(),
+            "{head}"
+        );
+    }
+}

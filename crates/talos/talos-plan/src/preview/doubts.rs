@@ -1,5 +1,7 @@
 //! Doubts and remarks about a plan as a whole.
 
+use std::collections::BTreeMap;
+
 use nico_talos_config::Role;
 
 use super::plan::{Kind, NodePlan, Plan, Way};
@@ -85,6 +87,7 @@ pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<
             object.name
         ));
     }
+    let mut postponed: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     let hosts = cluster.nodes.iter().filter_map(|it| Some((it, it.host()?)));
     for (node, host) in hosts.filter(|_| request.goal.follows_repository()) {
         let name = &node.name;
@@ -111,11 +114,20 @@ pub(super) fn remarks(cluster: &Cluster, request: &Request, plan: &Plan) -> Vec<
                 "{name} will join as {new}; its old Node is not deleted."
             ));
         }
-        if !drift.postponed.is_empty() {
-            let documents = drift.postponed.join(", ");
-            remarks.push(format!("Applied only after the upgrade: {documents}."));
+        if !drift.postponed.is_empty() && request.goal != Goal::Apply && !node.is_upgraded() {
+            postponed
+                .entry(drift.postponed.join(", "))
+                .or_default()
+                .push(name);
         }
     }
+    remarks.extend(postponed.iter().map(|(documents, nodes)| {
+        format!(
+            "The configuration of {} is compared and applied only after the upgrade, because the \
+             running Talos does not know {documents}.",
+            nodes.join(", ")
+        )
+    }));
     remarks.sort();
     remarks.dedup();
     remarks

@@ -9,6 +9,7 @@ mod plan;
 mod steps;
 
 pub use plan::{Kind, NodePlan, Plan, Step, Versions, Way};
+pub(crate) use steps::{describe_edit, describe_installation};
 
 use crate::cluster::{Cluster, Node};
 use crate::refusals::{self, Refusal};

@@ -43,8 +43,12 @@ pub struct NodePlan {
     pub role: Role,
     /// Whether it leads etcd.
     pub is_leader: bool,
+    /// Whether it is drained before a reboot.
+    pub is_drained: bool,
     /// Its steps.
     pub steps: Vec<Step>,
+    /// Consequences of the steps that their values do not show.
+    pub notes: Vec<String>,
 }
 
 /// One change.
@@ -88,6 +92,8 @@ pub enum Kind {
 pub enum Way {
     /// It is stored, and changes nothing on an installed node.
     NoEffect,
+    /// It is stored, and takes effect with the next upgrade.
+    NextUpgrade,
     /// No reboot.
     NoReboot,
     /// Try mode, then for good.
@@ -119,6 +125,16 @@ impl Plan {
         self.nodes.iter().find(|it| it.name == node)?.way(kind)
     }
 
+    /// Whether a node has a step of that kind with exactly this change.
+    pub(crate) fn shows(&self, node: &str, kind: Kind, change: &str) -> bool {
+        let mut steps = self
+            .nodes
+            .iter()
+            .filter(|it| it.name == node)
+            .flat_map(|it| &it.steps);
+        steps.any(|step| step.kind == kind && step.change == change)
+    }
+
     fn steps(&self) -> impl Iterator<Item = &Step> {
         self.nodes.iter().flat_map(|node| &node.steps)
     }
@@ -143,7 +159,10 @@ impl Versions {
 impl Way {
     /// The way of a whole configuration; `None` when the node has it for good.
     pub fn of(drift: &Drift) -> Option<Self> {
-        let ways = drift.differences.iter().map(|it| Self::of_one(drift, it));
+        let ways = drift
+            .edits
+            .iter()
+            .map(|it| Self::of_one(drift, &it.difference));
         ways.chain(drift.next_boot.map(|_| Self::NoReboot)).max()
     }
 
@@ -153,15 +172,19 @@ impl Way {
             Effect::Install => Self::NoEffect,
             Effect::Reboot | Effect::ClusterSecrets => Self::Reboot,
             _ if drift.needs_reboot && !drift.has(Effect::Reboot) => Self::Reboot,
+            Effect::Spelling => Self::NoEffect,
+            Effect::NextUpgrade => Self::NextUpgrade,
+            // A configuration is staged as a whole, and then no part of it is tried.
+            Effect::Network if drift.has(Effect::Reboot) => Self::Reboot,
             Effect::Network => Self::Try,
-            Effect::Immediate | Effect::Kubernetes => Self::NoReboot,
+            Effect::Immediate | Effect::Kubernetes | Effect::ClusterNetwork => Self::NoReboot,
         }
     }
 
     /// What it does to its node.
     pub fn disruption(self) -> Disruption {
         match self {
-            Self::NoEffect | Self::NoReboot => Disruption::Services,
+            Self::NoEffect | Self::NextUpgrade | Self::NoReboot => Disruption::Services,
             Self::Try | Self::Reboot | Self::Wipe => Disruption::Node,
         }
     }

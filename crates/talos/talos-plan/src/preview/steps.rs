@@ -1,6 +1,6 @@
 //! The steps of each node, and the order of the nodes.
 
-use nico_talos_config::Role;
+use nico_talos_config::{Edit, Role};
 
 use super::plan::{Kind, NodePlan, Step, Way};
 use crate::cluster::{Cluster, Drift, Machine, NextBoot, Node};
@@ -12,11 +12,19 @@ use crate::request::{Goal, Request};
 /// Unfinished work; then one worker as a trial, the control planes with the leader last, the other
 /// workers. Kubernetes and installations begin with the control planes, resets with the workers.
 pub(super) fn in_order(cluster: &Cluster, request: &Request) -> Vec<NodePlan> {
-    let planned = cluster.nodes.iter().map(|node| NodePlan {
-        name: node.name.clone(),
-        role: node.role,
-        is_leader: node.is_leader(),
-        steps: steps(cluster, request, node),
+    let planned = cluster.nodes.iter().map(|node| {
+        let steps = steps(cluster, request, node);
+        let drift = node
+            .drift()
+            .filter(|_| steps.iter().any(|it| it.kind == Kind::Config));
+        NodePlan {
+            name: node.name.clone(),
+            role: node.role,
+            is_leader: node.is_leader(),
+            is_drained: cluster.drains(node),
+            notes: drift.map(|it| it.network_notes.clone()).unwrap_or_default(),
+            steps,
+        }
     });
     let mut nodes = Vec::from_iter(planned.filter(|node| !node.steps.is_empty()));
     let has = |node: &NodePlan, kind| node.way(kind).is_some();
@@ -50,7 +58,7 @@ fn steps(cluster: &Cluster, request: &Request, node: &Node) -> Vec<Step> {
     if let Machine::Maintenance { disk: Ok(disk) } = &node.machine
         && goal.covers(Goal::Apply)
     {
-        let change = format!("Talos {} on {disk}", node.version);
+        let change = describe_installation(node, disk);
         steps.push(step(Kind::Install, change, Way::Wipe));
     }
     steps.extend(bootstrap(cluster, request, node));
@@ -58,14 +66,10 @@ fn steps(cluster: &Cluster, request: &Request, node: &Node) -> Vec<Step> {
         return steps;
     }
     let is_taken = |by| goal.covers(by) && !is_left_out(cluster, request, node);
-    let upgrade = upgrade(node).filter(|_| is_taken(Goal::Upgrade));
-    let upgrades = upgrade.is_some();
-    steps.extend(upgrade);
+    steps.extend(upgrade(node).filter(|_| is_taken(Goal::Upgrade)));
     let configures = goal.covers(Goal::Apply) && !request.keeps_configurations;
     if let Some(drift) = node.drift().filter(|_| configures) {
-        let is_told =
-            |step: &Step| upgrades && step.way == Way::NoEffect && step.change.contains("image: ");
-        steps.extend(configuration(drift).filter(|step| !is_told(step)));
+        steps.extend(configuration(drift));
     }
     if is_taken(Goal::UpgradeKubernetes) {
         steps.extend(kubernetes(cluster, goal, node));
@@ -158,22 +162,28 @@ fn repair(request: &Request, node: &Node) -> Option<Step> {
     Some(step(kind, change.to_owned(), way))
 }
 
+pub(crate) fn describe_installation(node: &Node, disk: &str) -> String {
+    format!("Talos {} on {disk}", node.version)
+}
+
+pub(crate) fn describe_edit(edit: &Edit) -> String {
+    let difference = &edit.difference;
+    let [from, to] = [&difference.from, &difference.to].map(|it| it.as_deref().unwrap_or("none"));
+    let cause = if edit.is_implied { "as a result, " } else { "" };
+    match difference.is_secret {
+        true => format!("{cause}{} differs", difference.path),
+        false => format!("{cause}{}: {from} -> {to}", difference.path),
+    }
+}
+
 fn configuration(drift: &Drift) -> impl Iterator<Item = Step> {
-    let differences = drift.differences.iter().map(|difference| {
-        let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
-        let change = match difference.is_secret {
-            true => format!("{} differs", difference.path),
-            false => format!(
-                "{}: {} -> {}",
-                difference.path,
-                value(&difference.from),
-                value(&difference.to)
-            ),
-        };
-        Step {
-            origin: difference.origin.as_ref().map(ToString::to_string),
-            ..step(Kind::Config, change, Way::of_one(drift, difference))
-        }
+    let differences = drift.edits.iter().map(|edit| Step {
+        origin: edit.difference.origin.as_ref().map(ToString::to_string),
+        ..step(
+            Kind::Config,
+            describe_edit(edit),
+            Way::of_one(drift, &edit.difference),
+        )
     });
     let replaced = (drift.next_boot == Some(NextBoot::Other)).then(|| {
         let change = "replaces another configuration that is staged for the next boot";

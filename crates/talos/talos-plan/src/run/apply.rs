@@ -6,7 +6,7 @@ use crate::action::{Call, Mode};
 use crate::cluster::{Drift, Host, Node, STATIC_PODS};
 use crate::gate;
 use crate::note::Work;
-use crate::preview::{Kind, Way};
+use crate::preview::{Kind, Way, describe_edit};
 use crate::request::TRY_TIMEOUT;
 
 impl Turn<'_> {
@@ -49,7 +49,8 @@ impl Turn<'_> {
                 false => Ok(()),
             };
         };
-        if way > shown.max(Way::NoReboot) {
+        let is_shown = |edit| self.shown.shows(name, Kind::Config, &describe_edit(edit));
+        if way > shown.max(Way::NoReboot) || !drift.edits.iter().all(is_shown) {
             return self.fail(
                 node,
                 "its configuration has changed since the plan was shown",
@@ -76,7 +77,7 @@ impl Turn<'_> {
         }
         self.pass_gate(node, way.disruption())?;
         let mode = match way {
-            Way::NoEffect | Way::NoReboot => Mode::NoReboot,
+            Way::NoEffect | Way::NextUpgrade | Way::NoReboot => Mode::NoReboot,
             Way::Try => Mode::Try,
             _ if drift.is_staged() => return self.take_in_hand(node, host, Work::Apply),
             _ => Mode::Staged,

@@ -5,7 +5,7 @@ use super::turn::{Flow, Turn};
 use crate::action::Call;
 use crate::cluster::{Etcd, Machine, Node};
 use crate::gate::not_voting;
-use crate::preview::Kind;
+use crate::preview::{Kind, describe_installation};
 
 impl Turn<'_> {
     pub(super) fn form(&mut self) -> Flow {
@@ -31,10 +31,19 @@ impl Turn<'_> {
     fn install_first(&mut self, node: &Node) -> Flow {
         let name = &node.name;
         let trouble = match &node.machine {
-            Machine::Maintenance { .. } => {
+            Machine::Maintenance { disk } => {
                 if self.memory.has_sent(name, |it| *it == Call::Configure) {
                     let reason = format!("{name} is starting its installation");
                     self.await_effect(self.request.patience.ready, &reason)?;
+                } else if let Ok(disk) = disk
+                    && !self
+                        .shown
+                        .shows(name, Kind::Install, &describe_installation(node, disk))
+                {
+                    return self.fail(
+                        node,
+                        format!("since the plan was shown, its disk has changed to {disk}"),
+                    );
                 }
                 self.begin()?;
                 return self.act(node, [Call::Configure]);

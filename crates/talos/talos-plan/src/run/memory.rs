@@ -23,6 +23,8 @@ pub(super) struct Memory {
     timers: BTreeMap<(String, Topic), Duration>,
     /// The calls that were taken, or may have been.
     history: Vec<(Action, Outcome)>,
+    /// The last action, if it succeeded and nothing was waited for since.
+    pub(super) latest: Option<Action>,
     /// An action that has failed for good, and why.
     pub(super) failure: Option<(Action, String)>,
 }
@@ -32,6 +34,7 @@ pub(super) const ATTEMPTS: usize = 4;
 
 impl Memory {
     pub(super) fn record(&mut self, action: &Action, outcome: Outcome) {
+        self.latest = (outcome == Outcome::Done).then(|| action.clone());
         if let Outcome::Failed(why) = &outcome {
             self.failure = Some((action.clone(), why.clone()));
         }

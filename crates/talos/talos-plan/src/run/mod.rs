@@ -42,6 +42,11 @@ impl Run {
         }
     }
 
+    /// The command.
+    pub fn request(&self) -> &Request {
+        &self.request
+    }
+
     /// Lets it end after the node in hand.
     pub fn interrupt(&mut self) {
         self.is_interrupted = true;
@@ -69,7 +74,12 @@ impl Run {
                 is_late,
                 ..turn.stop(reason)
             }),
-            Err(next) => next,
+            Err(next) => {
+                if matches!(next, Next::Wait { .. }) {
+                    self.memory.latest = None;
+                }
+                next
+            }
         }
     }
 }

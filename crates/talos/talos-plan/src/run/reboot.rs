@@ -45,7 +45,7 @@ impl Turn<'_> {
             version: host.version.to_string(),
             schematic: host.schematic().to_owned(),
             cordoned: earlier.is_some_and(|it| it.cordoned)
-                || (self.is_drained(node) && !object.is_unschedulable),
+                || (self.cluster.drains(node) && !object.is_unschedulable),
             installation: None,
             rebooting: false,
             unready_flux: match earlier {
@@ -87,10 +87,15 @@ impl Turn<'_> {
         self.drain(node, note)?;
         if note.work == Work::Upgrade && note.installation.is_none() {
             let image = node.installer.to_string();
-            self.once(node, Call::PullInstaller(image.clone()))?;
+            let pull = Call::PullInstaller(image.clone());
             if host.has_lifecycle_service() {
+                // Talos removes an unused image after about an hour, and this call pulls nothing.
+                if self.memory.latest != Some(action(node, pull.clone())) {
+                    return self.act(node, [pull]);
+                }
                 return self.install(node, note, &image);
             }
+            self.once(node, pull)?;
         }
         if node.is_leader() && self.cluster.members().len() > 1 {
             self.once(node, Call::ForfeitLeadership)?;
@@ -117,15 +122,10 @@ impl Turn<'_> {
         )
     }
 
-    /// The only control plane takes Kubernetes down with it: its Pods have nowhere to go.
-    fn is_drained(&self, node: &Node) -> bool {
-        !node.is_control_plane() || self.cluster.control_planes().count() > 1
-    }
-
     fn drain(&mut self, node: &Node, note: &Note) -> Flow {
         // Nobody would end the Pods of a Node that is not Ready.
         let object = node.object.as_ref().filter(|object| object.is_ready);
-        let Some(object) = object.filter(|_| self.is_drained(node)) else {
+        let Some(object) = object.filter(|_| self.cluster.drains(node)) else {
             return Ok(());
         };
         if !object.is_unschedulable {

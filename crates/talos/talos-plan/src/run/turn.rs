@@ -49,7 +49,14 @@ impl<'a> Turn<'a> {
     }
 
     pub(super) fn check_attempts(&self, node: &Node, call: &Call) -> Flow {
-        let earlier = self.memory.calls(&node.name).filter(|it| it.0 == call);
+        // A pull is repeated on purpose, so only those without an answer count.
+        let counts = |outcome: &Outcome| {
+            *outcome != Outcome::Done || !matches!(call, Call::PullInstaller(_))
+        };
+        let earlier = self
+            .memory
+            .calls(&node.name)
+            .filter(|it| it.0 == call && counts(it.1));
         match earlier.skip(ATTEMPTS - 1).last() {
             None => Ok(()),
             Some((_, Outcome::Unknown(why))) => self.fail(node, format!("cannot {call}: {why}")),

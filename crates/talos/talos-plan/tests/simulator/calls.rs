@@ -32,6 +32,10 @@ pub const KINDS: [&str; 20] = [
     "SyncManifests",
 ];
 
+/// The seconds for which a node keeps an unused image. A real node keeps it for an hour, and takes
+/// that much longer for everything else.
+const IMAGE_LIFE: u64 = 120;
+
 fn unknown(why: &str) -> Outcome {
     Outcome::Unknown(why.to_owned())
 }
@@ -69,13 +73,20 @@ impl World {
                 }
             }
             Call::DeleteNode => machine.object = None,
-            Call::PullInstaller(_)
-            | Call::PullComponent(_)
-            | Call::Snapshot
-            | Call::SyncManifests => {}
+            Call::PullInstaller(image) => {
+                machine.pulled = Some((Image::parse(image), now + IMAGE_LIFE))
+            }
+            Call::PullComponent(_) | Call::Snapshot | Call::SyncManifests => {}
             Call::Install(_) if !machine.has_lifecycle_service() => return failed("unimplemented"),
             Call::Install(_) if machine.installer.is_some() => {
                 return failed("another upgrade runs");
+            }
+            Call::Install(image)
+                if machine
+                    .pulled
+                    .is_none_or(|(it, until)| it != Image::parse(image) || until < now) =>
+            {
+                return failed("installer image not found in containerd store");
             }
             Call::Install(image) => {
                 machine.slots[1 - machine.default] = None;

@@ -222,7 +222,7 @@ fn a_repository_with_a_mistake_is_refused() {
     }
     check(|| Case::new(3, Goal::Plan, &[]), Case::refusals, &[
         (|it| _ = it.want("1.14.2", 1).want_kubernetes("1.34.1"), ""),
-        (|it| it.drift(W1).differences.push(difference("machine.ca", Effect::ClusterSecrets)), "w1: the repository's secrets differ"),
+        (|it| it.drift(W1).edits.push(difference("machine.ca", Effect::ClusterSecrets)), "w1: the repository's secrets differ"),
         (|it| it.cluster.nodes[W1].machine = Machine::Foreign, "w1: it is not in maintenance mode, and is configured with secrets that differ"),
         (|it| _ = it.want("1.12.9", 0), "the repository's Talos 1.12.9 is older than the running 1.13.0"),
         (|it| _ = it.want_kubernetes("1.32.9"), "the repository's Kubernetes 1.32.9 is older than the running 1.33.0"),
@@ -233,8 +233,19 @@ fn a_repository_with_a_mistake_is_refused() {
         (|it| _ = it.want("1.14.0", 0).host(W1).components.insert(Component::Kubelet, version("1.31.0")), "upgrade Kubernetes before Talos"),
         (lose_extension, "w1: the new image is missing extensions that the node runs: iscsi-tools ("),
         (|it| { lose_extension(it); it.request.dropped_extensions.push("iscsi-tools".into()); }, ""),
+        (|it| it.want("1.13.1", 0).host(W1).platform = "nocloud".into(), "w1: the new image is for the platform metal, but the node runs on nocloud"),
+        (|it| it.want("1.13.1", 0).host(W1).secure_boot = Some(true), "w1: the new image is not for SecureBoot"),
+        (|it| it.host(W1).secure_boot = Some(true), ""),
+        (|it| it.want("1.13.1", 0).drift(W1).kernel_arguments.push("nomodeset".into()), ""),
+        (|it| { it.want("1.13.1", 0).drift(W1).kernel_arguments.push("nomodeset".into()); it.host(W1).boots_uki = false; }, "extraKernelArgs (nomodeset)"),
+        (|it| it.drift(C1).edits.push(difference("cluster.network.podSubnets", Effect::ClusterNetwork)), "--change-cluster-network"),
+        (|it| { it.drift(C1).edits.push(difference("cluster.network.podSubnets", Effect::ClusterNetwork)); it.request.changes_cluster_network = true; }, ""),
+        (|it| it.drift(W1).postponed.push("SysctlConfig".into()), "raise the Talos version"),
+        (|it| it.want("1.14.0", 0).drift(W1).postponed.push("SysctlConfig".into()), ""),
+        (|it| it.ask(Goal::Apply, &[]).want("1.14.0", 0).drift(W1).postponed.push("SysctlConfig".into()), "; run `nico talos upgrade` first"),
+        (|it| { it.drift(W1).changes_link_form = true; it.drift(W1).edits.push(difference("machine.files", Effect::Reboot)); }, "must be tried first"),
         (|it| it.cluster.nodes[W2].name = "W1".into(), "w1 and W1 have the same name"),
-        (|it| it.cluster.nodes[W1..].iter_mut().for_each(|node| node.identifiers.push("disk S1".into())), "w1 and w2 have the same disk S1"),
+        (|it| it.cluster.nodes[W1..].iter_mut().for_each(|node| node.identifiers.push("address a".into())), "w1 and w2 have the same address a"),
         (|it| it.drift(C2).new_hostname = Some("new".into()), "c2: cannot rename a control plane node"),
         (|it| it.drift(W1).new_hostname = Some("new".into()), ""),
         (|it| it.host(W1).role = Role::ControlPlane, "w1: its role differs"),
@@ -248,7 +259,7 @@ fn a_repository_with_a_mistake_is_refused() {
 #[rustfmt::skip]
 fn a_command_is_refused_where_another_has_to_come_first() {
     fn without_api(case: &mut Case) {
-        case.ask(Goal::Apply, &[]).drift(C1).differences.push(difference("cluster.apiServer", Effect::Immediate));
+        case.ask(Goal::Apply, &[]).drift(C1).edits.push(difference("cluster.apiServer", Effect::Immediate));
         case.cluster.api_error = Some("refused".into());
     }
     check(|| Case::new(3, Goal::Upgrade, &[]), Case::refusals, &[

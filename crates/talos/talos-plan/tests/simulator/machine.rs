@@ -153,6 +153,8 @@ pub struct Machine {
     /// Whether it is not well yet after a reboot that we asked for.
     pub is_down_by_us: bool,
     pub installations: usize,
+    /// The installer that was pulled, and when Talos removes it again.
+    pub pulled: Option<(Image, u64)>,
 }
 
 impl Machine {

@@ -1,7 +1,7 @@
 //! The world as an operator observes it.
 
 use nico_drain::DrainedPod;
-use nico_talos_config::{Component, Difference, Effect, Role};
+use nico_talos_config::{Component, Difference, Edit, Effect, Role};
 use nico_talos_plan::cluster::{
     self, Cluster, Drift, Etcd, EtcdView, Host, NextBoot, Node, NodeObject,
 };
@@ -9,14 +9,18 @@ use nico_talos_plan::cluster::{
 use crate::machine::{Config, Kind, Machine, Object};
 use crate::world::{Repository, World};
 
-pub fn difference(path: &str, effect: Effect) -> Difference {
-    Difference {
+pub fn difference(path: &str, effect: Effect) -> Edit {
+    let difference = Difference {
         path: path.to_owned(),
         from: None,
         to: None,
         is_secret: false,
         origin: None,
         effect,
+    };
+    Edit {
+        difference,
+        is_implied: false,
     }
 }
 
@@ -92,6 +96,9 @@ impl World {
             schematic: Some(machine.image().schematic_id()),
             extensions: Vec::new(),
             hardware: machine.hardware.to_string(),
+            platform: "metal".to_owned(),
+            secure_boot: Some(false),
+            boots_uki: true,
             boot_id: Some(machine.boot.to_string()),
             stage: stage.to_owned(),
             unmet: Vec::from_iter((!is_ready).then(|| "services".to_owned())),
@@ -194,7 +201,7 @@ fn drift(machine: &Machine, wanted: Config) -> Drift {
     ];
     let differing = values.into_iter().filter(|it| it.0);
     Drift {
-        differences: differing
+        edits: differing
             .map(|(_, path, effect)| difference(path, effect))
             .collect(),
         next_boot: (machine.persistent != active).then_some(match machine.persistent == wanted {

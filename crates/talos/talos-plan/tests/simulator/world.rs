@@ -94,6 +94,7 @@ impl World {
             struck: 0,
             is_down_by_us: false,
             installations: 0,
+            pulled: None,
         };
         let member = |node| Member {
             id: node as u64 + 1,

@@ -23,9 +23,7 @@ const LISTS: [(&str, &str, &str); 3] = [
 pub(super) fn of_node(node: &Yaml) -> Result<Vec<Yaml>, Error> {
     let mut documents = Vec::new();
     if let Some(firewall) = node.field("ingressFirewall") {
-        let action = firewall
-            .only("defaultAction rules")?
-            .required("defaultAction")?;
+        let action = firewall.required("defaultAction")?;
         documents.push(document(
             "NetworkDefaultActionConfig",
             action,
@@ -48,7 +46,7 @@ pub(super) fn of_node(node: &Yaml) -> Result<Vec<Yaml>, Error> {
 }
 
 fn of_item(kind: &str, item: &Yaml, known: &str) -> Result<Yaml, Error> {
-    item.only(known)?.required("name")?;
+    item.required("name")?;
     let fields = known.split(' ').map(|key| (key, item.field(key).cloned()));
     Ok(document(kind, item, fields.collect()))
 }

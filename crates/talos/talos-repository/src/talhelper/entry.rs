@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 
 /// The fields of a node alone.
-const OWN: &str = "hostname ipAddress controlPlane installDisk installDiskSelector ignoreHostname \
+pub(super) const OWN: &str = "hostname ipAddress controlPlane installDisk installDiskSelector ignoreHostname \
     overridePatches overrideExtraManifests overrideMachineCertSANs";
 
 /// The fields of a node or of its group. Those in the last line have no part in a machine configuration.
@@ -25,7 +25,7 @@ const JOINED: [(&str, &str, bool); 3] = [
 
 /// The role of a node, and its fields with those of its group. A field of the node replaces the group's as a whole.
 pub(super) fn complete(node: &Yaml, file: &Yaml) -> Result<(Role, Yaml), Error> {
-    node.only(&format!("{OWN} {SHARED}"))?;
+    node.as_fields()?;
     let (role, group) = match node.flag("controlPlane")? {
         true => (Role::ControlPlane, file.field("controlPlane")),
         false => (Role::Worker, file.field("worker")),
@@ -33,6 +33,7 @@ pub(super) fn complete(node: &Yaml, file: &Yaml) -> Result<(Role, Yaml), Error> 
     let Some(group) = group else {
         return Ok((role, node.clone()));
     };
+    group.as_fields()?;
     let mut fields = Vec::new();
     for name in OWN.split_whitespace().chain(SHARED.split_whitespace()) {
         let value = match JOINED.iter().find(|(list, ..)| *list == name) {

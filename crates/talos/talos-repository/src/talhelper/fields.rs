@@ -3,7 +3,6 @@
 use nico_talos_config::{Cni, Configuration, Input, Role, Secrets, Version};
 use serde_json::json;
 
-use super::links;
 use crate::error::Error;
 use crate::node::Cluster;
 use crate::template::{self, Context};
@@ -29,7 +28,7 @@ pub(super) fn input(
     input.allow_scheduling_on_control_planes =
         file.flag("allowSchedulingOnControlPlanes")? || file.flag("allowSchedulingOnMasters")?;
     if let Some(cni) = file.field("cniConfig") {
-        let name = cni.only("name urls flannel")?.required("name")?;
+        let name = cni.required("name")?;
         input.cni = Some(match name.as_text()? {
             "flannel" => Cni::Flannel,
             "none" => Cni::None,
@@ -73,13 +72,8 @@ pub(super) fn of_node(node: &Yaml, has_documents: bool) -> Result<Vec<Yaml>, Err
         ("certSANs", "machine.certSANs"),
     ];
     let mut parts = Vec::new();
-    if let Some(selector) = node.field("installDiskSelector") {
-        selector.only("size name model serial modalias uuid wwid type busPath")?;
-    }
+
     if !has_documents {
-        node.list("networkInterfaces")?
-            .iter()
-            .try_for_each(links::check)?;
         lists.push(("nameservers", "machine.network.nameservers"));
         lists.push(("networkInterfaces", "machine.network.interfaces"));
         if !node.flag("ignoreHostname")? {

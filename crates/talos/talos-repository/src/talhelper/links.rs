@@ -4,12 +4,13 @@
 use std::net::{IpAddr, SocketAddr};
 
 use crate::error::Error;
+use crate::files::Files;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 
-const DEVICE: &str = "interface deviceSelector addresses routes mtu dhcp dhcpOptions vip vlans bond bridge wireguard";
+pub(super) const DEVICE: &str = "interface deviceSelector addresses routes mtu dhcp dhcpOptions vip vlans bond bridge wireguard";
 
 /// Fields of an interface that have no part in talhelper's documents.
-const OLD_FORM_ONLY: &str = "cidr ignore dummy bridgePort";
+pub(super) const OLD_FORM_ONLY: &str = "cidr ignore dummy bridgePort";
 
 /// Fields of a selector, and what they match.
 const SELECTORS: [(&str, &str); 5] = [
@@ -49,21 +50,27 @@ fn named(kind: &str, name: &str, at: &Yaml, mut fields: Fields<'_>) -> Yaml {
     document(kind, at, fields)
 }
 
-/// Checks the fields of an interface that stays in the document `v1alpha1`.
-pub(super) fn check(device: &Yaml) -> Result<(), Error> {
-    device.only(&format!("{DEVICE} {OLD_FORM_ONLY}")).map(drop)
+/// Warns of the fields that talhelper leaves out of its documents. `ignore` is not among them: a card
+/// without a document is left alone.
+pub(super) fn warn_of_ignored_fields(devices: &[Yaml], files: &mut Files) {
+    let links = devices
+        .iter()
+        .flat_map(|device| device.items_at("vlans").iter().chain([device]));
+    for link in links {
+        for key in OLD_FORM_ONLY.split(' ').filter(|key| *key != "ignore") {
+            if let Some(value) = link.field(key).filter(|value| !value.is_false()) {
+                files.warn(format!(
+                    "{}: talhelper ignores `{key}` for Talos 1.12 and later",
+                    value.place()
+                ));
+            }
+        }
+    }
 }
 
 pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
     let mut taken: Vec<String> = Vec::new();
     for device in devices {
-        check(device)?;
-        let is_used = |key: &&str| device.field(key).is_some_and(|value| !value.is_false());
-        if let Some(key) = OLD_FORM_ONLY.split(' ').find(is_used) {
-            return Err(device
-                .required(key)?
-                .unsupported(format!("the field `{key}` for Talos 1.12 and later")));
-        }
         taken.extend(device.text_of("interface")?.map(str::to_owned));
     }
     let mut documents = Vec::new();
@@ -92,9 +99,7 @@ pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
         }
         documents.extend(services(&name, device)?);
         for vlan in device.list("vlans")? {
-            let id = vlan
-                .only("vlanId addresses routes mtu dhcp dhcpOptions vip")?
-                .required("vlanId")?;
+            let id = vlan.required("vlanId")?;
             let own = format!("{name}.{}", id.as_text()?);
             let mut fields = vec![
                 ("vlanID", Some(id.clone())),
@@ -182,9 +187,7 @@ fn addressing(link: &Yaml) -> Result<Fields<'static>, Error> {
     }
     let mut routes = Vec::new();
     for route in link.list("routes")? {
-        let network = route
-            .only("network gateway source metric mtu")?
-            .field("network");
+        let network = route.field("network");
         let network = network.map(prefix).transpose()?;
         routes.push(route.with_fields(vec![
             (

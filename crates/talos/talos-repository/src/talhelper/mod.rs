@@ -6,6 +6,7 @@
 mod documents;
 mod entry;
 mod fields;
+mod known;
 mod links;
 mod patches;
 mod variables;
@@ -21,13 +22,10 @@ use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::{self, SecretsFile};
 use crate::template::{self, Context};
+use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use patches::Source;
 use variables::Variables;
-
-const FIELDS: &str = "clusterName talosVersion kubernetesVersion endpoint domain allowSchedulingOnMasters \
-    allowSchedulingOnControlPlanes additionalMachineCertSans additionalApiServerCertSans inlineManifests \
-    clusterPodNets clusterSvcNets cniConfig patches nodes imageFactory controlPlane worker";
 
 const SECRETS: [&str; 4] = [
     "talsecret.sops.yaml",
@@ -64,7 +62,6 @@ struct Entry {
     role: Role,
     fields: Yaml,
     schematic: Option<Schematic>,
-    installer: Yaml,
     patches: Vec<Source>,
     manifests: Vec<Source>,
 }
@@ -91,19 +88,8 @@ impl Talhelper {
         mut hidden: Vec<String>,
     ) -> Result<Self, Error> {
         let mut file = yaml::single(yaml::parse(text, name)?, name)?;
-        file.only(FIELDS)?;
-        for group in ["controlPlane", "worker"]
-            .iter()
-            .filter_map(|group| file.field(group))
-        {
-            group.only(entry::SHARED)?;
-        }
-        let cluster = Cluster {
-            name: file.required("clusterName")?.as_text()?.to_owned(),
-            endpoint: file.required("endpoint")?.as_text()?.to_owned(),
-            talos: file.version("talosVersion")?,
-            kubernetes: file.version("kubernetesVersion")?,
-        };
+        unknown::remove(&mut file, text, known::fields, files);
+        let cluster = Cluster::read(&file, "endpoint", files)?;
         let mut read_contents = |owner: &mut Yaml, list: &str, key: &str, files: &Files| {
             let items = owner.list(list)?.iter();
             let items =
@@ -124,9 +110,12 @@ impl Talhelper {
                 .field("schematic")
                 .map(|schematic| Schematic::from_documents(vec![schematic.clone()]));
             let schematic = schematic.transpose()?;
+            if cluster.talos.series() >= NETWORK_DOCUMENTS {
+                links::warn_of_ignored_fields(fields.list("networkInterfaces")?, files);
+            }
             entries.push(Entry {
                 role,
-                installer: installer(&file, &fields, schematic.as_ref(), cluster.talos)?,
+
                 schematic,
                 patches: sources(&fields, "patches", files)?,
                 manifests: sources(&fields, "extraManifests", files)?,
@@ -235,7 +224,13 @@ impl Talhelper {
                 .iter()
                 .map(|key| key.under("cluster.aescbcEncryptionSecret")),
         );
-        parts.push(entry.installer.under("machine.install.image"));
+        let image = installer(
+            &self.file,
+            &entry.fields,
+            entry.schematic.as_ref(),
+            self.cluster.talos,
+        )?;
+        parts.push(image.under("machine.install.image"));
         parts.extend(fields::of_node(&entry.fields, has_documents)?);
         apply(&mut configuration, &parts)?;
 
@@ -310,10 +305,9 @@ fn installer(
 ) -> Result<Yaml, Error> {
     let nothing = node.with(Value::Null);
     let machine = node.field("machineSpec").unwrap_or(&nothing);
-    machine.only("mode arch secureboot useUKI bootMethod imageSuffix")?;
+    machine.as_fields()?;
     let factory = file.field("imageFactory").unwrap_or(&nothing);
-    factory
-        .only("registryURL schematicEndpoint protocol installerURLTmpl ISOURLTmpl ImageURLTmpl")?;
+    factory.as_fields()?;
     if let Some(field) = node.field("talosImageURL") {
         let image = field.as_text()?;
         if image

@@ -14,6 +14,8 @@ pub(super) enum Source {
     Inline(Yaml),
     /// A file's name and text.
     Plain(String, String),
+    /// The documents of a file that is named without `@`. Talos reads it, without templates or variables.
+    Literal(Vec<Yaml>),
     Decrypted(Vec<Yaml>),
 }
 
@@ -25,6 +27,15 @@ impl Source {
                 "a patch must be a string: use `- |-` followed by its text, or `- \"@path\"`",
             )
         })?;
+        // The rule of Talos' `LoadPatches`: the text of a patch has a space or a line end, or is JSON.
+        let is_name =
+            !text.is_empty() && !text.contains([' ', '\n']) && !text.starts_with(['@', '[', '{']);
+        if is_name && !is_path {
+            return Ok(match referenced(item, text, files)? {
+                (name, Content::Plain(text)) => Self::Literal(yaml::parse(&text, &name)?),
+                (_, Content::Decrypted(decrypted)) => Self::Decrypted(decrypted.documents),
+            });
+        }
         let Some(path) = text.strip_prefix('@').or(is_path.then_some(text)) else {
             if is_empty(text) {
                 files.warn(format!("{}: the patch is empty", item.place()));
@@ -52,6 +63,7 @@ impl Source {
         let (text, start, variables) = match self {
             Self::Inline(item) => (item.as_text()?, item.place(), None),
             Self::Plain(name, text) => (text.as_str(), Origin::new(name, 1), variables),
+            Self::Literal(documents) => return Ok(Patch::from_documents(documents.clone())?),
             Self::Decrypted(documents) => {
                 let mut documents = documents.clone();
                 for document in &mut documents {

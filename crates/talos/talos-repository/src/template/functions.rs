@@ -1,12 +1,50 @@
-//! The functions of Go's templates and of sprig that are understood.
+//! The functions of Go's templates and of sprig.
+//!
+//! Left out are those that use the clock, random numbers or the network: with them, every plan would
+//! show a change. So are the functions for dates, certificates and encryption.
+
+mod collections;
+mod format;
+mod numbers;
+mod texts;
+mod versions;
 
 use std::collections::BTreeMap;
 
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value::{self, Array, Bool, Null, Number, Object, String as Text};
 
-/// The widest indentation.
-const MAX_INDENT: u64 = 1000;
+pub(super) use format::printed;
+
+/// The beginning of the error of `fail`, which its message follows.
+pub(super) const FAILS: &str = "fail: ";
+
+/// The most items or repetitions that a function makes.
+const MAX_COUNT: usize = 100_000;
+
+/// The name of a function without `must`. Every failure is an error here, so the two are the same.
+fn plain_name(name: &str) -> String {
+    match name
+        .strip_prefix("must")
+        .and_then(|rest| rest.split_at_checked(1))
+    {
+        Some((first, rest)) => first.to_lowercase() + rest,
+        None => name.to_owned(),
+    }
+}
+
+/// Whether a function also stores its result in its first argument.
+pub(super) fn changes_argument(name: &str) -> bool {
+    matches!(
+        plain_name(name).as_str(),
+        "set" | "unset" | "merge" | "mergeOverwrite"
+    )
+}
+
+/// Whether a function only picks or arranges values, so that it makes no new text from a secret.
+pub(super) fn only_selects(name: &str) -> bool {
+    let names = "index get dig pluck pick omit set unset merge mergeOverwrite dict keys values deepCopy kindOf typeOf";
+    names.split(' ').any(|it| it == plain_name(name))
+}
 
 /// Calls a function. An error is the construct that is not understood; it has no value in it.
 pub(super) fn call(
@@ -15,6 +53,7 @@ pub(super) fn call(
     environment: &BTreeMap<String, String>,
 ) -> Result<Value, String> {
     let unknown = || format!("the function `{name}` with these arguments");
+    let name = &*plain_name(name);
     Ok(match (name, arguments) {
         ("and" | "or", [.., last]) => last.clone(),
         ("not" | "empty", [value]) => Bool(!is_true(value)),
@@ -51,85 +90,57 @@ pub(super) fn call(
                 });
             found.ok_or_else(unknown)?.clone()
         }
-        ("hasKey", [Object(fields), Text(key)]) => Bool(fields.contains_key(key)),
-        ("has", [item, Array(items)]) => Bool(items.contains(item)),
-        ("list", items) => items.into(),
-        ("first", [Array(items)]) => items.first().cloned().unwrap_or_default(),
-        ("last", [Array(items)]) => items.last().cloned().unwrap_or_default(),
-        ("contains", [Text(part), Text(text)]) => Bool(text.contains(part)),
-        ("hasPrefix", [Text(part), Text(text)]) => Bool(text.starts_with(part)),
-        ("hasSuffix", [Text(part), Text(text)]) => Bool(text.ends_with(part)),
-        ("splitList", [Text(at), Text(text)]) if !at.is_empty() => text.split(at).collect(),
+        ("default", [default]) => default.clone(),
+        ("coalesce", values) => values
+            .iter()
+            .find(|it| is_true(it))
+            .cloned()
+            .unwrap_or_default(),
+        ("all", values) => Bool(values.iter().all(is_true)),
+        ("any", values) => Bool(values.iter().any(is_true)),
+        ("deepEqual", [one, other]) => Bool(one == other),
+        ("deepCopy", [value]) => value.clone(),
+        ("kindOf", [value]) => types(value)[0].into(),
+        ("typeOf", [value]) => types(value)[1].into(),
+        ("kindIs", [kind, value]) => Bool(kind == types(value)[0]),
+        ("typeIs" | "typeIsLike", [name, value]) => Bool(name == types(value)[1]),
+        ("fail", [Text(message)]) => return Err(format!("{FAILS}{message}")),
         ("env", [Text(name)]) => Text(environment.get(name).cloned().unwrap_or_default()),
-        _ => Text(text_function(name, arguments)?.ok_or_else(unknown)?),
+        ("expandenv", [Text(text)]) => Text(texts::expand(text, environment).ok_or_else(unknown)?),
+        _ => {
+            let groups = [
+                format::call,
+                texts::call,
+                numbers::call,
+                collections::call,
+                versions::call,
+            ];
+            groups
+                .iter()
+                .find_map(|call| call(name, arguments))
+                .ok_or_else(unknown)?
+        }
     })
 }
 
-fn text_function(name: &str, arguments: &[Value]) -> Result<Option<String>, String> {
-    Ok(Some(match (name, arguments) {
-        ("print" | "toString", [value]) => printed(value)?,
-        ("printf", [Text(format), values @ ..]) => return formatted(format, values),
-        ("quote", [value]) => Text(printed(value)?).to_string(),
-        ("squote", [value]) => format!("'{}'", printed(value)?),
-        ("toJson", [value]) => {
-            let mut sorted = value.clone();
-            sorted.sort_all_objects();
-            let json = sorted.to_string().replace('&', "\\u0026");
-            json.replace('<', "\\u003c").replace('>', "\\u003e")
-        }
-        ("join", [Text(between), Array(items)]) => {
-            let texts: Result<Vec<_>, _> = items.iter().map(printed).collect();
-            texts?.join(between)
-        }
-        ("upper", [Text(text)]) => text.to_uppercase(),
-        ("lower", [Text(text)]) => text.to_lowercase(),
-        ("trim", [Text(text)]) => text.trim().to_owned(),
-        ("trimPrefix", [Text(part), Text(text)]) => {
-            text.strip_prefix(part).unwrap_or(text).to_owned()
-        }
-        ("trimSuffix", [Text(part), Text(text)]) => {
-            text.strip_suffix(part).unwrap_or(text).to_owned()
-        }
-        ("replace", [Text(old), Text(new), Text(text)]) => text.replace(old, new),
-        ("b64enc", [Text(text)]) => BASE64_STANDARD.encode(text),
-        ("indent" | "nindent", [Number(width), Text(text)]) => {
-            let Some(width) = width.as_u64().filter(|width| *width <= MAX_INDENT) else {
-                return Ok(None);
-            };
-            let start = format!("\n{}", " ".repeat(width as usize));
-            let indented = format!("\n{text}").replace('\n', &start);
-            indented[usize::from(name == "indent")..].to_owned()
-        }
-        _ => return Ok(None),
-    }))
+/// The kind and the type that a value has in Go.
+fn types(value: &Value) -> [&'static str; 2] {
+    match value {
+        Null => ["invalid", "<nil>"],
+        Bool(_) => ["bool"; 2],
+        Number(number) if number.is_f64() => ["float64"; 2],
+        Number(_) => ["int"; 2],
+        Text(_) => ["string"; 2],
+        Array(_) => ["slice", "[]interface {}"],
+        Object(_) => ["map", "map[string]interface {}"],
+    }
 }
 
-/// `printf` with `%s`, `%d`, `%v`, `%q` and `%%`.
-fn formatted(format: &str, values: &[Value]) -> Result<Option<String>, String> {
-    let mut values = values.iter();
-    let mut result = String::new();
-    let mut letters = format.chars();
-    while let Some(letter) = letters.next() {
-        if letter != '%' {
-            result.push(letter);
-            continue;
-        }
-        let verb = letters.next();
-        let value = values.as_slice().first();
-        result += &match (verb, value) {
-            (Some('%'), _) => {
-                result.push('%');
-                continue;
-            }
-            (Some('s'), Some(Text(text))) => text.clone(),
-            (Some('d'), Some(Number(number))) if !number.is_f64() => number.to_string(),
-            (Some('q'), Some(text @ Text(_))) => text.to_string(),
-            (Some('v'), Some(value)) => printed(value)?,
-            _ => return Ok(None),
-        };
-        values.next();
-    }
-    Ok(values.next().is_none().then_some(result))
+/// A number of items or repetitions.
+fn count(value: &Value) -> Option<usize> {
+    usize::try_from(value.as_u64()?)
+        .ok()
+        .filter(|it| *it <= MAX_COUNT)
 }
 
 /// Go compares only values of one kind, and anything with `nil`.
@@ -154,28 +165,16 @@ pub(super) fn is_true(value: &Value) -> bool {
     }
 }
 
-/// The text of a value in the output.
-pub(super) fn printed(value: &Value) -> Result<String, String> {
-    match value {
-        Text(text) => Ok(text.clone()),
-        Number(number) if number.is_f64() => Ok(number.as_f64().unwrap_or_default().to_string()),
-        Number(_) | Bool(_) => Ok(value.to_string()),
-        Null => Err("printing a value that is not set".to_owned()),
-        Array(_) | Object(_) => Err("printing a list or a mapping without `toJson`".to_owned()),
-    }
-}
-
-/// The indices and items of a list, or the keys and values of a mapping in the order of the keys.
-pub(super) fn entries(value: &Value) -> Result<Vec<(Value, &Value)>, String> {
-    match value {
-        Array(items) => Ok((0_u64..).map(Value::from).zip(items).collect()),
-        Object(fields) => {
-            let sorted: BTreeMap<_, _> = fields.iter().collect();
-            let entries = sorted.into_iter();
-            Ok(entries
-                .map(|(key, value)| (Text(key.clone()), value))
-                .collect())
+/// The indices and items of a list, the keys and values of a mapping in the order of the keys, or the
+/// numbers below a number.
+pub(super) fn entries(value: &Value) -> Result<Vec<(Value, Value)>, String> {
+    match (value, count(value)) {
+        (Array(items), _) => Ok((0_u64..).map(Value::from).zip(items.clone()).collect()),
+        (Object(fields), _) => {
+            let sorted = BTreeMap::from_iter(fields.clone()).into_iter();
+            Ok(sorted.map(|(key, value)| (Text(key), value)).collect())
         }
+        (_, Some(count)) => Ok((0..count).map(|it| (it.into(), it.into())).collect()),
         _ => Err("`range` over a scalar".to_owned()),
     }
 }

@@ -1,6 +1,6 @@
 //! Go templates, as far as patches use them.
 //!
-//! Understood are fields, variables, pipelines, `if`, `with`, `range`, comments, trimming, and the functions in
+//! All actions are understood, and the functions of Go and sprig that always give the same result; see
 //! [`functions`]. Anything else is an error, and so is a field without a value, as in topf.
 
 mod functions;
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::error::Error;
 use crate::yaml::{self, Yaml};
-use parse::{Base, Block, Part, Pipeline, Term};
+use parse::{Base, Block, Jump, MAX_DEPTH, Part, Pipeline, Term};
 
 /// The input of templates.
 pub(crate) struct Context<'a> {
@@ -70,23 +70,30 @@ pub(crate) fn expand(
     start: &Origin,
     context: &mut Context<'_>,
 ) -> Result<Expanded, Error> {
+    let failed = |Failure(line, what)| {
+        let origin = Origin::new(&start.file, line);
+        match what.strip_prefix(functions::FAILS) {
+            Some(message) => Error::invalid(&origin, format!("the template fails: {message}")),
+            None => Error::unsupported(&origin, format!("{what} in this template")),
+        }
+    };
+    let parts = parse::parse(text, start.line).map_err(failed)?;
     let data = context.data.clone();
     let mut run = Run {
-        variables: vec![("$".to_owned(), data.clone())],
+        variables: Vec::new(),
         context,
         output: Expanded {
             text: String::new(),
             lines: vec![start.line],
         },
         is_line_blank: true,
+        definitions: BTreeMap::new(),
+        depth: 0,
+        jump: None,
     };
-    match parse::parse(text, start.line).and_then(|parts| run.parts(&parts, &data)) {
-        Ok(()) => Ok(run.output),
-        Err(Failure(line, what)) => Err(Error::unsupported(
-            &Origin::new(&start.file, line),
-            format!("{what} in this template"),
-        )),
-    }
+    run.define(&parts);
+    run.template(&parts, &data).map_err(failed)?;
+    Ok(run.output)
 }
 
 struct Run<'a, 'b> {
@@ -94,9 +101,46 @@ struct Run<'a, 'b> {
     variables: Vec<(String, Value)>,
     output: Expanded,
     is_line_blank: bool,
+    definitions: BTreeMap<&'a str, &'a [Part]>,
+    /// The number of templates that are running.
+    depth: usize,
+    /// A `break` or `continue` on its way to the innermost `range`, with its line.
+    jump: Option<(Jump, usize)>,
 }
 
-impl Run<'_, '_> {
+impl<'a> Run<'a, '_> {
+    fn define(&mut self, parts: &'a [Part]) {
+        for part in parts {
+            match part {
+                Part::Definition(name, body) => {
+                    self.definitions.insert(name, body);
+                    self.define(body);
+                }
+                Part::Block(_, _, body, otherwise) => {
+                    self.define(body);
+                    self.define(otherwise);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Runs a whole template, which sees no variables of its caller.
+    fn template(&mut self, parts: &[Part], dot: &Value) -> Result<(), Failure> {
+        let outer = std::mem::replace(&mut self.variables, vec![("$".to_owned(), dot.clone())]);
+        self.depth += 1;
+        self.parts(parts, dot)?;
+        self.depth -= 1;
+        self.variables = outer;
+        match self.jump {
+            Some((_, line)) => Err(Failure(
+                line,
+                "`break` or `continue` outside of `range`".to_owned(),
+            )),
+            None => Ok(()),
+        }
+    }
+
     fn parts(&mut self, parts: &[Part], dot: &Value) -> Result<(), Failure> {
         let outer = self.variables.len();
         for part in parts {
@@ -122,6 +166,25 @@ impl Run<'_, '_> {
                     self.block(*block, pipeline, [body, otherwise], dot)?;
                     self.variables.truncate(outer);
                 }
+                Part::Definition(..) => {}
+                Part::Call(name, pipeline, line) => {
+                    let body = self.definitions.get(name.as_str()).copied();
+                    let body = body.ok_or_else(|| {
+                        Failure(*line, format!("the undefined template {name:?}"))
+                    })?;
+                    if self.depth > MAX_DEPTH {
+                        return Err(Failure(*line, "such deeply nested templates".to_owned()));
+                    }
+                    let value = pipeline
+                        .as_ref()
+                        .map(|it| self.pipeline(it, dot))
+                        .transpose()?;
+                    self.template(body, &value.unwrap_or_default())?;
+                }
+                Part::Jump(jump, line) => self.jump = Some((*jump, *line)),
+            }
+            if self.jump.is_some() {
+                break;
             }
         }
         self.variables.truncate(outer);
@@ -146,8 +209,11 @@ impl Run<'_, '_> {
             Block::Range => {
                 let entries = functions::entries(&value);
                 for (key, item) in entries.map_err(|what| Failure(pipeline.line, what))? {
-                    self.bind(pipeline, &[&key, item])?;
-                    self.parts(body, item)?;
+                    self.bind(pipeline, &[&key, &item])?;
+                    self.parts(body, &item)?;
+                    if matches!(self.jump.take(), Some((Jump::Break, _))) {
+                        break;
+                    }
                 }
                 Ok(())
             }
@@ -222,16 +288,21 @@ impl Run<'_, '_> {
         arguments.extend(piped);
         let result = functions::call(name, &arguments, self.context.environment)
             .map_err(|what| Failure(line, what))?;
+        // In Go, these change the dictionary that they are given.
+        if let (true, Some(Term::Field(Base::Variable(variable), path))) =
+            (functions::changes_argument(name), terms.first())
+        {
+            let root = self.variable(variable, line)?;
+            if let Some(place) = path.iter().try_fold(root, |value, key| value.get_mut(key)) {
+                *place = result.clone();
+            }
+        }
         let secrets = &mut self.context.secrets;
-        // `index` makes nothing: its argument may have a secret beside the result.
-        let is_secret = name == "env"
-            || name != "index" && arguments.iter().any(|value| has_secret(value, secrets));
+        let is_secret = matches!(name, "env" | "expandenv")
+            || !functions::only_selects(name)
+                && arguments.iter().any(|value| has_secret(value, secrets));
         if is_secret {
-            let texts = result
-                .as_array()
-                .map_or(std::slice::from_ref(&result), Vec::as_slice);
-            let texts = texts.iter().filter_map(Value::as_str);
-            secrets.extend(texts.map(|text| text.trim().trim_matches(['"', '\'']).to_owned()));
+            add_secrets(&result, secrets);
         }
         Ok(result)
     }
@@ -263,6 +334,15 @@ impl Run<'_, '_> {
             self.output.lines.push(line);
             self.is_line_blank = true;
         }
+    }
+}
+
+fn add_secrets(value: &Value, secrets: &mut Vec<String>) {
+    match value {
+        Value::Array(items) => items.iter().for_each(|item| add_secrets(item, secrets)),
+        Value::Object(fields) => fields.values().for_each(|item| add_secrets(item, secrets)),
+        Value::String(text) => secrets.push(text.trim().trim_matches(['"', '\'']).to_owned()),
+        _ => {}
     }
 }
 

@@ -8,7 +8,7 @@ use super::Failure;
 use super::tokens::{self, Piece, Token};
 
 /// The limit for blocks in blocks, and for parentheses in parentheses.
-const MAX_DEPTH: usize = 64;
+pub(super) const MAX_DEPTH: usize = 64;
 
 pub(super) enum Part {
     /// Text, and its first line.
@@ -16,6 +16,12 @@ pub(super) enum Part {
     Action(Pipeline),
     /// A block, its body, and what follows `else`.
     Block(Block, Pipeline, Vec<Part>, Vec<Part>),
+    /// `define`, with the name and the body.
+    Definition(String, Vec<Part>),
+    /// `template`, with the name, the value of `.` and the line.
+    Call(String, Option<Pipeline>, usize),
+    /// `break` or `continue`, with its line.
+    Jump(Jump, usize),
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -23,6 +29,12 @@ pub(super) enum Block {
     If,
     With,
     Range,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Jump {
+    Break,
+    Continue,
 }
 
 /// `$a := command | command`.
@@ -68,20 +80,60 @@ pub(super) fn parse(template: &str, first_line: usize) -> Result<Vec<Part>, Fail
 fn parts(pieces: &mut vec::IntoIter<Piece>, depth: usize) -> Result<(Vec<Part>, End), Failure> {
     let mut parts = Vec::new();
     while let Some(piece) = pieces.next() {
-        parts.push(match piece {
+        let part = match piece {
             Piece::Text(text, line) => Part::Text(text, line),
             Piece::Action(mut tokens, line) => match keyword(&tokens) {
                 "end" if tokens.len() == 1 => return Ok((parts, End::Block(line))),
                 "else" => return Ok((parts, End::Else(tokens.split_off(1), line))),
                 "if" | "with" | "range" => block(&tokens, line, pieces, depth + 1)?,
-                word @ ("define" | "template" | "block" | "break" | "continue") => {
-                    return Err(Failure(line, format!("`{word}`")));
+                "break" => Part::Jump(Jump::Break, line),
+                "continue" => Part::Jump(Jump::Continue, line),
+                "template" => call(&tokens, line)?,
+                "define" => definition(&tokens, line, pieces, depth + 1)?,
+                "block" => {
+                    parts.push(definition(&tokens, line, pieces, depth + 1)?);
+                    call(&tokens, line)?
                 }
                 _ => Part::Action(pipeline(&tokens, line)?),
             },
-        });
+        };
+        parts.push(part);
     }
     Ok((parts, End::Template))
+}
+
+fn name(tokens: &[Token], line: usize) -> Result<String, Failure> {
+    match tokens.get(1) {
+        Some(Token::Literal(Value::String(name))) => Ok(name.clone()),
+        _ => Err(Failure(
+            line,
+            format!("`{}` without a name", keyword(tokens)),
+        )),
+    }
+}
+
+fn call(tokens: &[Token], line: usize) -> Result<Part, Failure> {
+    let name = name(tokens, line)?;
+    let dot = (tokens.len() > 2).then(|| pipeline(&tokens[2..], line));
+    Ok(Part::Call(name, dot.transpose()?, line))
+}
+
+fn definition(
+    tokens: &[Token],
+    line: usize,
+    pieces: &mut vec::IntoIter<Piece>,
+    depth: usize,
+) -> Result<Part, Failure> {
+    if depth > MAX_DEPTH {
+        return Err(Failure(line, "such deeply nested blocks".to_owned()));
+    }
+    match parts(pieces, depth)? {
+        (body, End::Block(_)) => Ok(Part::Definition(name(tokens, line)?, body)),
+        _ => Err(Failure(
+            line,
+            format!("`{}` without `end`", keyword(tokens)),
+        )),
+    }
 }
 
 fn keyword(tokens: &[Token]) -> &str {

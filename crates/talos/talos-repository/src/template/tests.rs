@@ -84,6 +84,46 @@ const CASES: &[(&str, &str)] = &[
         "{{ hasKey .Map \"z\" }} {{ has \"c\" .List }} {{ ternary 1 2 (hasPrefix \"k\" .Name) }}",
         "true false 1",
     ),
+    (
+        r#"{{ range list "1.13.9" "v1.14.0-rc.1" "1.14.1" "2.0.0" }}{{ $v := . }}{{ range list ">= 1.14.0-0" ">=1.14" "<1.14.0" "~1.13" "^1.13.2" "1.14.x" "1.13.9 || >1" "1.12 - 1.13" ">1.13, <=1.14" "!=1.14.1" }}{{ semverCompare . $v | ternary 1 0 }}{{ end }} {{ end }}{{ (semver "v1.14.2").Minor }}"#,
+        "0011101101 1000000000 1100110010 1100001001 14",
+    ),
+    (
+        r#"{{ range 6 }}{{ if eq . 1 }}{{ continue }}{{ end }}{{ if eq . 4 }}{{ break }}{{ end }}{{ . }}{{ end }}{{ block "own" .Name }}<{{ $ }}>{{ end }}{{ template "own" 1 }}"#,
+        "023<k8s-1><1>",
+    ),
+    (
+        r#"{{ printf "%02d|%-3s|%3s|%x|%.2f|%03d" 1 "a" "b" 255 1.5 -1 }} {{ .List }} {{ .Map }} {{ print 1 2 "a" 3 }} {{ cat 1 "a" }}"#,
+        "01|a  |  b|ff|1.50|-01 [a b] map[a:< z:1] 1 2a3 1 a",
+    ),
+    (
+        r#"{{ add 1 "2" .Mtu }} {{ sub 1 3 }} {{ mul 2 3 }} {{ div 7 2 }} {{ mod 7 2 }} {{ max 1 5 }} {{ int "010" }} {{ atoi "010" }} {{ addf 0.1 0.2 }} {{ divf 1 4 }} {{ ceil 1.2 }} {{ round 1.26 1 }} {{ until 3 }} {{ untilStep 1 6 2 }} {{ seq 3 1 }}"#,
+        "1503 -2 6 3 1 5 8 10 0.3 0.25 2 1.3 [0 1 2] [1 3 5] 3 2 1",
+    ),
+    (
+        r#"{{ $l := list 2 1 2 "" }}{{ uniq $l | compact }} {{ rest .List }} {{ initial .List }} {{ concat .List (list 1) | reverse }} {{ without $l 2 "" }} {{ mustAppend .List 1 }} {{ prepend .List 1 }} {{ slice $l 1 3 }} {{ chunk 1 .List }} {{ list "b" 1 | sortAlpha }}"#,
+        "[2 1] [b] [a] [1 b a] [1] [a b 1] [1 a b] [1 2] [[a] [b]] [1 b]",
+    ),
+    (
+        r#"{{ $d := dict "a" 1 "b" (dict "c" 0) }}{{ $_ := set $d "e" 2 }}{{ $_ = unset $d "a" }}{{ $_ = merge $d (dict "e" 3 "b" (dict "c" 4)) }}{{ toRawJson $d }} {{ dig "b" "c" 9 $d }} {{ dig "x" 9 $d }} {{ get $d "x" | quote }} {{ keys $d | sortAlpha }} {{ pick $d "e" }} {{ pluck "e" $d }} {{ mergeOverwrite (dict "a" 1) (dict "a" 2) }}"#,
+        r#"{"b":{"c":4},"e":2} 4 9 "" [b e] map[e:2] [2] map[a:2]"#,
+    ),
+    (
+        r#"{{ coalesce "" .Off .Name }} {{ all 1 .Off }} {{ any 1 .Off }} {{ kindIs "slice" .List }} {{ kindOf .Map }} {{ (fromJson "{\"a\": \"b\"}").a }} {{ toPrettyJson .List }}"#,
+        "k8s-1 false true true map b [\n  \"a\",\n  \"b\"\n]",
+    ),
+    (
+        r#"{{ trunc 3 .Name }} {{ trunc -1 .Name }} {{ substr 1 3 .Name }} {{ repeat 2 "a" }} {{ trimAll "k1" .Name }} {{ title "a b-c" }} {{ snakecase "FirstName" }} {{ kebabcase "firstName" }} {{ camelcase "first_name" }} {{ nospace "a b" }} {{ (split "-" .Name)._1 }} {{ (splitn "." 2 "a.b.c")._1 }} {{ abbrev 4 .Name }}"#,
+        "k8s 1 8s aa 8s- A B-C first_name first-name FirstName ab 1 b.c k...",
+    ),
+    (
+        r#"{{ regexMatch "^k" .Name }} {{ regexFind "[0-9]+$" .Name }} {{ regexFindAll "[0-9]" .Name -1 }} {{ regexReplaceAll "(.)-(.)" .Name "${2}${1}" }} {{ regexSplit "[8-]" .Name -1 }} {{ regexQuoteMeta "a.b-c" }}"#,
+        r"true 1 [8 1] k81s [k s 1] a\.b-c",
+    ),
+    (
+        r#"{{ b64dec "YQ==" }} {{ b32enc "abc" }} {{ b32dec "MFRGG===" }} {{ sha1sum "" | trunc 8 }} {{ sha256sum "" | trunc 8 }} {{ adler32sum "a" }} {{ base "/a/b.c" }} {{ dir "/a/b.c" }} {{ ext "/a/b.c" }} {{ clean "a/../../b/" }} {{ $u := urlParse "https://[::1]:6443/a?b" }}{{ $u.hostname }} {{ $u.host }} {{ $u.path }}"#,
+        "a MFRGG=== abc da39a3ee e3b0c442 6422626 b.c /a .c ../b ::1 [::1]:6443 /a",
+    ),
 ];
 
 #[test]
@@ -138,13 +178,21 @@ fn go_agrees_with_the_expected_texts() {
 #[test]
 fn anything_else_is_refused_with_its_line() {
     for (template, expected) in [
-        ("{{ .Name | sha256sum }}", "the function `sha256sum`"),
+        ("{{ randAlpha 8 }}", "the function `randAlpha`"),
         ("{{ .Map.typo }}", "`.Map.typo`, which has no value"),
-        ("{{ define \"a\" }}{{ end }}", "`define`"),
-        ("{{ .List }}", "a list or a mapping"),
+        ("{{ template \"a\" }}", "the undefined template"),
+        (
+            "{{ define `a` }}{{ template `a` }}{{ end }}{{ template `a` }}",
+            "deeply nested",
+        ),
+        ("{{ break }}", "outside of `range`"),
+        (
+            "{{ semverCompare `>= 1` `latest` }}",
+            "the function `semverCompare`",
+        ),
         ("{{ index .Map \"x\" }}", "not set"),
         ("{{ eq .Mtu \"1500\" }}", "the function `eq`"),
-        ("{{ printf \"%02d\" 1 }}", "the function `printf`"),
+        ("{{ printf \"%d\" `a` }}", "the function `printf`"),
         ("{{ if .Off }}\n", "`if` without `end`"),
         ("{{ end }}", "outside of a block"),
         ("{{ .Name", "`{{` without `}}`"),

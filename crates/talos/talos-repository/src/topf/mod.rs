@@ -19,6 +19,7 @@ use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::{self, SecretsFile};
 use crate::template::Context;
+use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use sources::{Source, documents, is_empty, refuse_references};
 
@@ -27,6 +28,9 @@ const NODE_FIELDS: &str = "host ip role";
 
 /// Fields of the cluster that a node can have too.
 const SHARED: &str = "talosVersion kubernetesVersion schematicId factory platform secureboot data";
+
+/// Fields that topf knows, and that are not supported: it runs these programs, and refuses the last field.
+const UNSUPPORTED: &str = "secretsProvider nodesProvider configDir";
 
 /// From this version on, the installation has a document of its own.
 const INSTALL_DOCUMENT: Series = Series::new(1, 14);
@@ -57,7 +61,13 @@ impl Topf {
         environment: BTreeMap<String, String>,
     ) -> Result<Self, Error> {
         let (documents, hidden) = documents(files, path)?;
-        let file = yaml::single(documents, &files.name(path))?;
+        let mut file = yaml::single(documents, &files.name(path))?;
+        let known = |parent: &str, own: &str| match (parent, own) {
+            ("", "") => Some(format!("{FIELDS} {SHARED} {UNSUPPORTED}")),
+            ("", "nodes") => Some(format!("{NODE_FIELDS} {SHARED}")),
+            _ => None,
+        };
+        unknown::remove(&mut file, &files.text(path)?, known, files);
         Self::new(files, file, environment, &hidden).map_err(|error| error.without(&hidden))
     }
 
@@ -68,12 +78,7 @@ impl Topf {
         hidden: &[String],
     ) -> Result<Self, Error> {
         file.only(&format!("{FIELDS} {SHARED}"))?;
-        let cluster = Cluster {
-            name: file.required("clusterName")?.as_text()?.to_owned(),
-            endpoint: file.required("clusterEndpoint")?.as_text()?.to_owned(),
-            talos: file.version("talosVersion")?,
-            kubernetes: file.version("kubernetesVersion")?,
-        };
+        let cluster = Cluster::read(&file, "clusterEndpoint", files)?;
         let entries = entries(files, &file)?;
         let path = files
             .folder
@@ -96,14 +101,13 @@ impl Topf {
     }
 
     /// The nodes, each with the index of its entry.
-    pub(crate) fn nodes(&self) -> Result<Vec<(Node, usize)>, Error> {
+    pub(crate) fn nodes(&self, files: &mut Files) -> Result<Vec<(Node, usize)>, Error> {
         let mut nodes = Vec::new();
         for (index, entry) in self.entries.iter().enumerate() {
             let fields = &entry.fields;
             let host = fields.required("host")?.as_text()?;
             let addresses = vec![fields.text_of("ip")?.unwrap_or(host).to_owned()];
-            let talos = self.owner(entry, "talosVersion").version("talosVersion")?;
-            let (configuration, schematic) = self.with_schematic(entry, talos)?;
+            let (configuration, schematic) = self.working_configuration(entry, files)?;
             nodes.push((
                 Node::new(
                     host,
@@ -116,6 +120,43 @@ impl Topf {
             ));
         }
         Ok(nodes)
+    }
+
+    /// A configuration from which the image and the disk of a node can be read.
+    ///
+    /// topf generates for the version that a node runs. Until the upgrade, the patches can therefore
+    /// still be written for the minor version before the repository's.
+    fn working_configuration(
+        &self,
+        entry: &Entry,
+        files: &mut Files,
+    ) -> Result<(Configuration, Option<Schematic>), Error> {
+        let talos = version(&entry.fields, "talosVersion", self.cluster.talos)?;
+        let wanted = self.with_schematic(entry, talos);
+        let problems = match &wanted {
+            Ok((configuration, _)) => configuration
+                .validate(talos)
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            Err(error) => vec![error.to_string()],
+        };
+        if problems.is_empty() {
+            return wanted;
+        }
+        let previous = Version::new(talos.major, talos.minor.saturating_sub(1), 0);
+        let earlier = self.with_schematic(entry, previous).ok();
+        let Some(earlier) = earlier.filter(|(it, _)| it.validate(previous).is_empty()) else {
+            return wanted;
+        };
+        for problem in problems {
+            files.warn(format!(
+                "A patch for Talos {} must be rewritten after the upgrade to {}: {problem}",
+                previous.series(),
+                talos.series()
+            ));
+        }
+        Ok(earlier)
     }
 
     pub(crate) fn configuration(
@@ -166,13 +207,11 @@ impl Topf {
             setting("platform")?.unwrap_or("metal"),
             entry.fields.flag("secureboot")? || self.file.flag("secureboot")?,
             &id,
-            versioned.version("talosVersion")?,
+            version(&entry.fields, "talosVersion", self.cluster.talos)?,
         );
         context.data["SchematicID"] = id.into();
 
-        let kubernetes = self
-            .owner(entry, "kubernetesVersion")
-            .version("kubernetesVersion")?;
+        let kubernetes = version(&entry.fields, "kubernetesVersion", self.cluster.kubernetes)?;
         let cluster = &self.cluster;
         let input = Input::new(
             &cluster.name,
@@ -183,7 +222,8 @@ impl Topf {
         );
         let mut configuration = generate(&input, entry.role);
         let image = versioned
-            .required("talosVersion")?
+            .field("talosVersion")
+            .unwrap_or(versioned)
             .with_text(installer.to_string());
         configuration.patch(&installation(&image, running).to_patch()?)?;
         for source in &entry.patches {
@@ -239,6 +279,12 @@ impl Topf {
     }
 }
 
+/// The version in a field of a node, or else the cluster's.
+fn version(node: &Yaml, key: &str, of_cluster: Version) -> Result<Version, Error> {
+    node.field(key)
+        .map_or(Ok(of_cluster), |_| node.version(key))
+}
+
 /// The patch with the installer image. Its document needs a disk, for which topf takes that of `talosctl gen config`.
 fn installation(image: &Yaml, running: Version) -> Yaml {
     if running.series() < INSTALL_DOCUMENT {
@@ -273,9 +319,7 @@ fn entries(files: &mut Files, file: &Yaml) -> Result<Vec<Entry>, Error> {
     let worker = sources::in_folder(files, &top.join("worker"))?;
     let (mut entries, mut folders) = (Vec::new(), Vec::new());
     for node in file.list("nodes")? {
-        let field = node
-            .only(&format!("{NODE_FIELDS} {SHARED}"))?
-            .required("role")?;
+        let field = node.required("role")?;
         let (role, of_role) = match field.as_text()? {
             "control-plane" => (Role::ControlPlane, &control_plane),
             "worker" => (Role::Worker, &worker),

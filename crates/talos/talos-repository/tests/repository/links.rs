@@ -105,10 +105,8 @@ fn in_both_forms_a_change_names_its_line() {
 }
 
 #[test]
-fn what_talhelper_would_drop_from_an_interface_is_an_error() {
+fn an_interface_that_cannot_become_documents_is_an_error() {
     for (device, expected) in [
-        ("{interface: a, dummy: true}", "`dummy` for Talos 1.12"),
-        ("{interface: a, adresses: []}", "the field `adresses`"),
         (
             "{interface: a, vip: {ip: 192.0.2.9, hcloud: {}}}",
             "the field `hcloud`",

@@ -270,13 +270,9 @@ domain: home.local
 #[test]
 fn what_is_not_understood_is_refused_with_its_line() {
     for (rest, expected) in [
-        ("    future: 1", "the field `future`"),
-        ("future: 1", "the field `future`"),
-        ("worker: {installDisk: /dev/sda}", "the field `installDisk`"),
-        ("    machineSpec: {future: 1}", "the field `future`"),
         (
-            "    userVolumes: [{name: a, mount: {}}]",
-            "the field `mount`",
+            "    networkInterfaces: [{interface: a, vip: {ip: 192.0.2.9, hcloud: {}}}]",
+            "the field `hcloud`",
         ),
         (
             "    nodeLabels: {a: '{{ .MachineConfig.MachineToken }}'}",
@@ -296,9 +292,61 @@ fn what_is_not_understood_is_refused_with_its_line() {
 }
 
 #[test]
+fn fields_that_talhelper_ignores_are_warned_about_and_change_nothing() {
+    let plain = Folder::with_node("").configuration("1.12.6");
+    for (rest, expected) in [
+        ("    future: 1", "the unknown field `future` is ignored"),
+        ("future: 1", "the unknown field `future` is ignored"),
+        (
+            "worker: {installDisk: /dev/sda}",
+            "`installDisk` is ignored",
+        ),
+        ("    machineSpec: {future: 1}", "`future` is ignored"),
+        ("    nodelabels: {a: b}", "did you mean `nodeLabels`?"),
+        ("unused: &unused {}", "`unused` is ignored"),
+        (
+            "    networkInterfaces: [{interface: a, cidr: 192.0.2.9/24}]",
+            "talhelper ignores `cidr`",
+        ),
+        (
+            "    networkInterfaces: [{interface: a, dummy: true}]",
+            "talhelper ignores `dummy`",
+        ),
+        (
+            "    networkInterfaces: [{interface: a, adresses: []}]",
+            "`adresses` is ignored",
+        ),
+        ("    networkInterfaces: [{interface: a, ignore: true}]", ""),
+        (
+            "image: &image {customization: {}}\ncontrolPlane: {schematic: *image}",
+            "",
+        ),
+        ("shared:\n  a: &a []\npatches: *a", ""),
+    ] {
+        let folder = Folder::with_node(rest);
+        assert_eq!(folder.configuration("1.12.6"), plain, "{rest}");
+        let warnings = folder.read().warnings.join("\n");
+        match expected {
+            "" => assert_eq!(warnings, ""),
+            _ => assert_has(&warnings, &["talos/talconfig.yaml:10: ", expected]),
+        }
+    }
+}
+
+#[test]
+fn a_patch_without_an_at_sign_is_a_file_without_variables() {
+    let folder = Folder::with_node("patches: [patches/time.yaml]");
+    folder.write(
+        "talos/patches/time.yaml",
+        "machine: {time: {servers: [$a]}}",
+    );
+    let main = document(&folder.configuration("1.12.6"), "v1alpha1");
+    assert_eq!(main["machine"]["time"]["servers"], json!(["$a"]));
+}
+
+#[test]
 fn a_mistake_is_named_with_its_line() {
     for (rest, expected) in [
-        ("    nodelabels: {}", "must be spelled `nodeLabels`"),
         ("    certSANs: a", "`certSANs` must be a list"),
         ("    ignoreHostname: 1", "true or false"),
         (
@@ -383,5 +431,20 @@ fn files_from_windows_give_the_same_configuration() {
     assert_has(
         &folder.write("talos/talenv.yaml", b"A: caf\xe9").error(),
         &["talos/talenv.yaml", "UTF-8"],
+    );
+}
+
+#[test]
+fn a_missing_version_is_the_running_one_or_else_fits_the_other() {
+    let folder = Folder::with_node("");
+    folder.replace("talos/talconfig.yaml", "kubernetesVersion: v1.34.1\n", "");
+    let mut repository = folder.read();
+    assert_eq!(repository.kubernetes, version("1.35.0"));
+    repository
+        .assume_versions(version("1.11.6"), version("1.33.2"))
+        .unwrap();
+    assert_eq!(
+        (repository.talos, repository.kubernetes),
+        (version("1.12.6"), version("1.33.2"))
     );
 }

@@ -315,3 +315,51 @@ fn files_that_do_not_do_what_they_seem_to_are_warnings() {
     ];
     assert_has(&folder.read().warnings.join("\n"), &expected);
 }
+
+#[test]
+fn patches_can_be_written_for_the_running_version_or_for_both() {
+    let folder = Folder::new();
+    let topf = "clusterName: home\nclusterEndpoint: https://192.0.2.10:6443\ntalosVersion: v1.14.1\n\
+                kubernetesVersion: v1.35.4\nnodes: [{host: one, role: control-plane}]";
+    let both = r#"{{ if semverCompare ">= 1.14.0-0" (.Node.RuntimeData.TalosVersion | default .TalosVersion) }}
+{apiVersion: v1alpha1, kind: KubeProxyConfig, enabled: false}
+{{ else }}
+cluster: {proxy: {disabled: true}}
+{{ end }}"#;
+    folder
+        .write("talos/topf.yaml", topf)
+        .write("talos/secrets.yaml", plain_secrets())
+        .write("talos/all/proxy.yaml.tpl", both);
+    assert_eq!(folder.read().warnings, [""; 0]);
+    assert_eq!(
+        document(&folder.configuration("1.13.9"), "v1alpha1")["cluster"]["proxy"]["disabled"],
+        true
+    );
+    assert_eq!(
+        document(&folder.configuration("1.14.1"), "KubeProxyConfig")["enabled"],
+        false
+    );
+
+    for (patch, problem) in [
+        (
+            "cluster: {apiServer: {admissionControl: {$patch: delete}}}",
+            "does not exist",
+        ),
+        (
+            "machine: {kubelet: {extraConfig: {maxPods: 200}}}",
+            "cannot be combined with KubeletConfig",
+        ),
+    ] {
+        folder.write("talos/all/old.yaml", patch);
+        let repository = folder.read();
+        assert_eq!(
+            repository.nodes[0].installer.version(),
+            Some(version("1.14.1"))
+        );
+        let expected = [
+            "must be rewritten after the upgrade to 1.14: talos/all/old.yaml:1",
+            problem,
+        ];
+        assert_has(&repository.warnings.join("\n"), &expected);
+    }
+}

@@ -16,7 +16,7 @@ use crate::observe::without_diff;
 pub enum Error {
     /// Talos has refused it, or has not answered.
     #[error("{}", without_diff(&.0.message))]
-    Talos(#[from] nico_talos_api::Error),
+    Talos(nico_talos_api::Error),
     /// Kubernetes has.
     #[error(transparent)]
     Kubernetes(#[from] kube::Error),
@@ -29,6 +29,9 @@ pub enum Error {
     /// The first configuration cannot be generated.
     #[error(transparent)]
     Repository(#[from] repository::Error),
+    /// The machine is not as the plan assumed, or the call has not had its effect.
+    #[error("{0}")]
+    Refused(String),
     /// The snapshot cannot be saved.
     #[error("cannot write {}", path.display())]
     Snapshot {
@@ -40,6 +43,13 @@ pub enum Error {
     /// The last look has not given what the call needs.
     #[error("{0} was not available when the cluster was last read")]
     Gone(&'static str),
+}
+
+// Not as its source: the message would be printed twice, the second time with the secrets of a diff.
+impl From<nico_talos_api::Error> for Error {
+    fn from(error: nico_talos_api::Error) -> Self {
+        Self::Talos(error)
+    }
 }
 
 impl Error {
@@ -56,7 +66,7 @@ impl Error {
             Self::Kubernetes(error) | Self::Note(nodes::Error::Api(error)) => is_passing(error),
             Self::Manifest(error) => is_passing(&error.source),
             Self::Note(_) | Self::Gone(_) => true,
-            Self::Repository(_) | Self::Snapshot { .. } => false,
+            Self::Repository(_) | Self::Refused(_) | Self::Snapshot { .. } => false,
         };
         match is_unknown {
             true => Outcome::Unknown(chain(self)),

@@ -12,12 +12,12 @@ use nico_talos_api::{ApplyMode, Client, ErrorKind, ImageNamespace, RebootMode};
 use nico_talos_config::{Component, Configuration};
 use nico_talos_plan::action::{Action, Call, Mode};
 use nico_talos_plan::cluster::Etcd;
-use nico_talos_plan::request::TRY_TIMEOUT;
+use nico_talos_plan::request::{Request, TRY_TIMEOUT};
 use nico_talos_repository as repository;
 
 use crate::kubernetes::{manifests, nodes};
 use crate::machine::Reading;
-use crate::observe::{Contact, Observer};
+use crate::observe::{Contact, Observer, maintenance};
 pub use error::Error;
 pub use snapshot::{Backups, Snapshots};
 
@@ -28,6 +28,7 @@ pub use snapshot::{Backups, Snapshots};
 pub async fn perform(
     observer: &mut Observer,
     backups: &Backups,
+    request: &Request,
     action: &Action,
 ) -> Result<Vec<String>, Error> {
     let place = observer
@@ -48,7 +49,7 @@ pub async fn perform(
             },
         ) => notes.insert(name, (**note).clone()),
         (Some((notes, name)), Call::Note { .. } | Call::DeleteNode) => notes.remove(&name),
-        _ => return call(observer, place, backups, &action.call).await,
+        _ => return call(observer, place, backups, request, &action.call).await,
     };
     Ok(Vec::new())
 }
@@ -57,6 +58,7 @@ async fn call(
     observer: &Observer,
     place: usize,
     backups: &Backups,
+    request: &Request,
     call: &Call,
 ) -> Result<Vec<String>, Error> {
     let (node, contact) = (&observer.repository.nodes[place], &observer.contacts[place]);
@@ -95,7 +97,7 @@ async fn call(
                 remarks.push(format!("snapshot saved to {}", path.display()));
             }
         }
-        Call::Install(image) => drop(talos()?.lifecycle_upgrade(image).await?),
+        Call::Install(image) => install(talos()?, image).await?,
         Call::Upgrade { image, power_cycle } => {
             // Its own check refuses two members; the person has accepted that, and the gate has seen both.
             let force = contact.reading.as_ref().is_some_and(has_two_members);
@@ -156,9 +158,16 @@ async fn call(
                 .iter()
                 .filter_map(|(_, list)| list.as_array())
                 .flatten();
-            let unwanted = manifests::apply(api()?, objects.cloned().collect()).await?;
+            let applied = manifests::apply(api()?, objects.cloned().collect()).await?;
+            // A DaemonSet is never complete while a node is down.
+            if request.accepted.is_empty() {
+                applied
+                    .until_ready(request.patience.ready)
+                    .await
+                    .map_err(Error::Refused)?;
+            }
             remarks.extend(
-                unwanted.iter().map(|it| {
+                applied.obsolete.iter().map(|it| {
                     format!("{it} is no longer a bootstrap manifest and was not deleted")
                 }),
             );
@@ -208,25 +217,33 @@ async fn show_persistent(client: &Client, contact: &Contact) -> Result<(), Error
     Ok(())
 }
 
-/// The system on the boot medium judges the configuration, and may be older than the repository's.
+/// The image was pulled a moment ago, but a pull does not renew one that Talos is about to remove. The
+/// installer has not started then, so it is safe to try again.
+async fn install(client: &Client, image: &str) -> Result<(), Error> {
+    match client.lifecycle_upgrade(image).await {
+        Err(error)
+            if error.kind == ErrorKind::Other
+                && error.message.contains("not found in containerd store") =>
+        {
+            client.pull_image(image, ImageNamespace::System).await?;
+            Ok(client.lifecycle_upgrade(image).await.map(drop)?)
+        }
+        result => Ok(result.map(drop)?),
+    }
+}
+
 /// Maintenance mode takes AUTO in every version, and has nothing to drain.
 async fn configure(
     client: &Client,
     repository: &repository::Repository,
     node: &repository::Node,
 ) -> Result<Vec<String>, Error> {
-    let booted = client
-        .version()
-        .await?
-        .tag
-        .parse()
-        .unwrap_or(repository.talos);
-    let talos = booted.min(repository.talos);
-    let text = repository
-        .configuration(node, talos)?
-        .known_to(talos)
-        .0
-        .to_yaml();
+    let booted = maintenance::booted_version(client, node).await?;
+    let configuration = repository.configuration(node, booted)?;
+    if let Some(reason) = maintenance::too_new(&configuration, booted, node) {
+        return Err(Error::Refused(reason));
+    }
+    let text = configuration.to_yaml();
     Ok(client
         .apply_configuration(text.as_bytes(), ApplyMode::Auto, false, None)
         .await?

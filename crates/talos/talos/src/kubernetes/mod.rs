@@ -12,6 +12,7 @@ use std::time::Duration;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use nico_runtime::causes::chain;
+use nico_talos_config::{Configuration, Role};
 use nico_talos_plan::Note;
 use nico_talos_plan::cluster::NodeObject;
 use zeroize::Zeroizing;
@@ -52,6 +53,21 @@ pub(crate) struct ControlPlane {
     pub(crate) node_name: String,
     pub(crate) client: nico_talos_api::Client,
     pub(crate) port: u16,
+}
+
+impl ControlPlane {
+    /// The node of a reading, if it is a control plane that is not going down.
+    pub(crate) fn of(
+        reading: &Reading,
+        client: &nico_talos_api::Client,
+        active: Option<&Configuration>,
+    ) -> Option<Self> {
+        (reading.host.role == Role::ControlPlane && !reading.host.is_going_down()).then(|| Self {
+            node_name: reading.node_name.clone(),
+            client: client.clone(),
+            port: active.map_or(6443, Configuration::api_server_port),
+        })
+    }
 }
 
 impl Kubernetes {
@@ -104,7 +120,13 @@ impl Kubernetes {
                     self.current = Some((url, client));
                     return Ok(objects);
                 }
-                Ok(Err(error)) => chain(&error),
+                Ok(Err(error)) => match chain(&error) {
+                    // For a server that stops, rustls has a long text with a link to its manual.
+                    text if text.contains("without sending TLS close_notify") => {
+                        "the server closed the connection".to_owned()
+                    }
+                    text => text,
+                },
                 Err(_) => "the request timed out".to_owned(),
             };
             failure.get_or_insert(reason);

@@ -1,13 +1,13 @@
 //! One node of the repository: dials it, and keeps what the actions on it need.
 
 use nico_talos_api::{Address, ApplyMode, Client, Dialer, Dialled, ErrorKind, Fingerprint};
-use nico_talos_config::Role;
+use nico_talos_config::Effect;
 use nico_talos_plan::cluster::{Machine, is_same_host};
 use nico_talos_plan::request::Goal;
 use nico_talos_repository::{self as repository, Repository};
 
 use super::drift::{self, Comparison};
-use super::maintenance;
+use super::{maintenance, network};
 use crate::kubernetes::ControlPlane;
 use crate::machine::{self, Reading};
 
@@ -78,11 +78,8 @@ impl Contact {
                 fingerprint,
             } => {
                 self.pinned = Some(fingerprint);
-                let volumes = async { Ok(client.volumes().await.ok()) };
-                match tokio::try_join!(client.disks(), client.links(), volumes) {
-                    Ok((disks, links, volumes)) => Machine::Maintenance {
-                        disk: maintenance::disk(node, &disks, &links, volumes.as_deref()),
-                    },
+                match maintenance::look(&client, repository, node).await {
+                    Ok(disk) => Machine::Maintenance { disk },
                     Err(error) => Machine::Off(error.message),
                 }
             }
@@ -102,6 +99,14 @@ impl Contact {
         let active = reading.active.as_deref();
         let comparison = active.map(|active| drift::of(repository, node, reading, active));
         self.comparison = comparison.transpose().map_err(|error| error.to_string())?;
+        if let Some(comparison) = &mut self.comparison
+            && let Some(wanted) = &comparison.wanted
+            && comparison.drift.has(Effect::Network)
+        {
+            let links = client.links().await.map_err(|error| error.to_string())?;
+            let notes = network::notes(&comparison.active, wanted, &links);
+            comparison.drift.network_notes = notes.iter().map(|it| wanted.redacted(it)).collect();
+        }
         match &mut self.comparison {
             Some(comparison) if goal == Goal::Apply => dry_run(client, comparison).await,
             _ => Ok(()),
@@ -109,17 +114,8 @@ impl Contact {
     }
 
     pub(super) fn as_control_plane(&self) -> Option<ControlPlane> {
-        let reading = self.reading.as_ref()?;
-        let is_up = reading.host.role == Role::ControlPlane && !reading.host.is_going_down();
-        let port = self
-            .comparison
-            .as_ref()
-            .map(|it| it.active.api_server_port());
-        Some(ControlPlane {
-            node_name: reading.node_name.clone(),
-            client: self.client.clone().filter(|_| is_up)?,
-            port: port.unwrap_or(6443),
-        })
+        let active = self.comparison.as_ref().map(|it| &it.active);
+        ControlPlane::of(self.reading.as_ref()?, self.client.as_ref()?, active)
     }
 
     /// Whether this is the node of a Node. One that does not answer is known by the repository's name.
@@ -135,7 +131,7 @@ impl Contact {
 /// difference, which has secrets: only their first line is kept.
 async fn dry_run(client: &Client, comparison: &mut Comparison) -> Result<(), String> {
     let drift = &mut comparison.drift;
-    let is_due = !drift.differences.is_empty() && drift.errors.is_empty();
+    let is_due = !drift.edits.is_empty() && drift.errors.is_empty();
     let Some(wanted) = comparison.wanted.as_ref().filter(|_| is_due) else {
         return Ok(());
     };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use nico_talos_config::{Component, Configuration, Version, compare};
+use nico_talos_config::{Component, Configuration, Difference, Effect, Version, compare, edits};
 use nico_talos_plan::cluster::{Drift, NextBoot, is_same_host};
 use nico_talos_plan::removals;
 use nico_talos_repository::{Node, Repository};
@@ -16,7 +16,8 @@ pub(crate) struct Comparison {
     /// The versions of Kubernetes in the active configuration.
     pub(crate) components: BTreeMap<Component, Version>,
     pub(crate) active: Configuration,
-    /// The repository's, for the Talos and the Kubernetes that run. `None` if it cannot be made.
+    /// The repository's, for the Talos and the Kubernetes that run. `None` if it cannot be made
+    /// for them. This is what `apply` sends.
     pub(crate) wanted: Option<Configuration>,
 }
 
@@ -32,7 +33,9 @@ pub(super) fn of(
     let active = Configuration::parse(active, "the active configuration")?;
     let next_boot = reading.next_boot();
     let next_boot = next_boot.map(|it| Configuration::parse(it, "the staged configuration"));
-    let next_boot = next_boot.transpose()?;
+    let is_equal =
+        |one: &Configuration, other: &Configuration| compare(one, other, talos).is_empty();
+    let next_boot = next_boot.transpose()?.filter(|it| !is_equal(&active, it));
     let mut components = reading.host.components.clone();
     components.extend(
         Component::ALL
@@ -41,11 +44,21 @@ pub(super) fn of(
     );
     let mut drift = Drift {
         removed: removed(&active, &components, repository.kubernetes),
+        kernel_arguments: active.kernel_argument_names(),
         ..Drift::default()
     };
-    let wanted = match repository.configuration(node, talos) {
-        Ok(wanted) => {
-            let (wanted, postponed) = wanted.known_to(talos);
+    let generated = repository.configuration(node, talos);
+    let wanted = match generated.map(|wanted| wanted.known_to(talos)) {
+        // The rest has defaults where the documents were, so only its secrets can be compared.
+        Ok((rest, postponed)) if !postponed.is_empty() => {
+            drift.postponed = postponed;
+            drift.edits = edits(&active, &rest, talos);
+            drift
+                .edits
+                .retain(|it| it.difference.effect == Effect::ClusterSecrets);
+            None
+        }
+        Ok((wanted, _)) => {
             let mut wanted = wanted.keeping_retired_fields(&active, talos);
             // Only `upgrade-k8s` changes these, in its order.
             let lowest = components.values().min().copied();
@@ -55,13 +68,19 @@ pub(super) fn of(
                     wanted.set_version(component, running);
                 }
             }
-            drift.postponed = postponed;
             drift.errors = wanted
                 .validate(talos)
                 .iter()
                 .map(ToString::to_string)
                 .collect();
-            drift.differences = compare(&active, &wanted, talos);
+            if next_boot.is_some()
+                || !compare(&active, &wanted, talos)
+                    .iter()
+                    .all(is_installer_image)
+            {
+                drift.edits = edits(&active, &wanted, talos);
+                drift.changes_link_form = active.changes_link_form(&wanted);
+            }
             drift.new_hostname = new_hostname(&active, &wanted, &reading.host.hostname);
             Some(wanted)
         }
@@ -70,21 +89,24 @@ pub(super) fn of(
             None
         }
     };
-    let is_equal = |one, other| compare(one, other, talos).is_empty();
-    let next_boot = next_boot.as_ref().filter(|it| !is_equal(&active, it));
-    drift.next_boot =
-        next_boot.map(
-            |it| match wanted.as_ref().is_some_and(|wanted| is_equal(it, wanted)) {
-                true => NextBoot::Wanted,
-                false => NextBoot::Other,
-            },
-        );
+    drift.next_boot = next_boot.as_ref().map(|it| {
+        match wanted.as_ref().is_some_and(|wanted| is_equal(it, wanted)) {
+            true => NextBoot::Wanted,
+            false => NextBoot::Other,
+        }
+    });
     Ok(Comparison {
         drift,
         components,
         active,
         wanted,
     })
+}
+
+/// The installer image lags behind after every upgrade, and an installed node never reads it. It is
+/// no reason to send a configuration, and is updated along with the next change.
+fn is_installer_image(difference: &Difference) -> bool {
+    difference.effect == Effect::Install && difference.path.ends_with(".image")
 }
 
 /// A name that is dropped from the configuration is replaced by one that Talos makes up.
@@ -122,3 +144,6 @@ fn kubelet_gates(active: &Configuration) -> impl Iterator<Item = String> {
         Vec::from_iter(gates.into_iter().flat_map(|gates| gates.keys().cloned()))
     })
 }
+
+#[cfg(test)]
+mod tests;

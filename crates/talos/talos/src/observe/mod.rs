@@ -2,13 +2,15 @@
 
 mod contact;
 mod drift;
-mod maintenance;
+pub(crate) mod maintenance;
+mod network;
+mod selector;
 
 use futures::future::join_all;
 use nico_talos_api::{Address, Dialer, discover};
 use nico_talos_plan::cluster::{Cluster, Node, NodeObject, is_same_host};
 use nico_talos_plan::request::Goal;
-use nico_talos_repository::{self as repository, Disk, Repository};
+use nico_talos_repository::{self as repository, Repository};
 
 use crate::kubernetes::{ControlPlane, Kubernetes, nodes};
 pub(crate) use contact::{Contact, without_diff};
@@ -53,6 +55,33 @@ impl Observer {
             dialer,
             goal,
         }
+    }
+
+    /// Takes the versions that the nodes run for those that the repository leaves out.
+    ///
+    /// # Errors
+    /// If the configuration of a node cannot be generated for them.
+    pub async fn assume_running_versions(&mut self) -> Result<(), repository::Error> {
+        if !self.repository.has_unpinned_version() {
+            return Ok(());
+        }
+        // A look for another goal could send a dry run with the default versions.
+        let goal = std::mem::take(&mut self.goal);
+        let cluster = self.observe().await;
+        self.goal = goal;
+        let talos = cluster
+            .nodes
+            .iter()
+            .filter_map(Node::host)
+            .map(|it| it.version)
+            .max();
+        if let Some((talos, kubernetes)) = talos.zip(cluster.kubernetes_versions().max()) {
+            self.repository.assume_versions(talos, kubernetes)?;
+        }
+        for contact in &mut self.contacts {
+            contact.reading = None;
+        }
+        Ok(())
     }
 
     /// Goes on with the repository as it is now. Machines in maintenance mode must still have the keys
@@ -142,11 +171,8 @@ impl Observer {
 fn identifiers(node: &repository::Node) -> Vec<String> {
     let addresses = node.addresses.iter().map(|it| format!("address {it}"));
     let macs = node.macs.iter().map(|it| format!("MAC address {it}"));
-    let disk = match &node.disk {
-        Some(Disk::Serial(serial)) => Some(format!("disk {serial}")),
-        _ => None,
-    };
-    let mut all = Vec::from_iter(addresses.chain(macs).chain(disk));
+    // Not the serial number of the disk: virtual machines share those.
+    let mut all = Vec::from_iter(addresses.chain(macs));
     all.sort();
     all.dedup();
     all

@@ -2,7 +2,8 @@
 
 use nico_talos_plan::preview::{Kind, NodePlan, Plan, Step, Versions, Way};
 use nico_talos_plan::refusals::abbreviated;
-use nico_terminal::tree::{Line, Span, Tone, list};
+use nico_terminal::text::printable;
+use nico_terminal::tree::{Line, Span, Tone};
 
 /// The width of the column with the kinds of steps, with its indentation.
 const KINDS: usize = 14;
@@ -25,12 +26,24 @@ pub fn lines(plan: &Plan, width: usize) -> Vec<Line> {
         Vec::from_iter(own.flat_map(|it| row("refused", Span::new(Tone::Bad, &it.reason), width)))
     };
     let is_alike = |one: &NodePlan, other: &NodePlan| {
-        (one.role, one.is_leader, &one.steps) == (other.role, other.is_leader, &other.steps)
+        (one.role, one.is_leader, &one.steps, &one.notes)
+            == (other.role, other.is_leader, &other.steps, &other.notes)
             && refused(Some(&one.name)) == refused(Some(&other.name))
     };
     for group in plan.nodes.chunk_by(is_alike) {
         let mut block = paragraph(Tone::Strong, title(group));
-        block.extend(group[0].steps.iter().flat_map(|it| step(it, width)));
+        let NodePlan {
+            steps,
+            notes,
+            is_drained,
+            ..
+        } = &group[0];
+        block.extend(steps.iter().flat_map(|it| step(it, *is_drained, width)));
+        block.extend(
+            notes
+                .iter()
+                .flat_map(|it| row("note", Span::new(Tone::Busy, it), width)),
+        );
         block.extend(refused(Some(&group[0].name)));
         blocks.push(block);
     }
@@ -81,7 +94,7 @@ fn title(group: &[NodePlan]) -> String {
 }
 
 /// The change with what it takes at the right margin, or below it where there is no room.
-fn step(step: &Step, width: usize) -> Vec<Line> {
+fn step(step: &Step, is_drained: bool, width: usize) -> Vec<Line> {
     let kind = match step.kind {
         Kind::Resume => "finish",
         Kind::Install => "install",
@@ -94,15 +107,17 @@ fn step(step: &Step, width: usize) -> Vec<Line> {
     };
     let (tone, way) = match step.way {
         Way::NoEffect => (Tone::Faint, "no effect"),
+        Way::NextUpgrade => (Tone::Good, "next upgrade"),
         Way::NoReboot => (Tone::Good, "no reboot"),
         Way::Try => (Tone::Busy, "try mode"),
-        Way::Reboot => (Tone::Busy, "drain, reboot"),
+        Way::Reboot if is_drained => (Tone::Busy, "drain, reboot"),
+        Way::Reboot => (Tone::Busy, "reboot"),
         Way::Wipe => (Tone::Bad, "deletes data"),
     };
     let margin = width.min(100).saturating_sub("drain, reboot".len());
     let (change, room) = (short_ids(&step.change), margin.saturating_sub(2));
     let mut lines = row(kind, Span::from(change.as_str()), room);
-    // A paragraph is cut off after some lines, and the new value must not be what goes.
+    // In a long change, the new value is easier to find on a line of its own.
     if let Some((old, new)) = change.split_once(" -> ").filter(|_| lines.len() > 2) {
         lines = row(kind, Span::from(old), room);
         lines.extend(row("", Span::new(Tone::Plain, format!("-> {new}")), room));
@@ -123,6 +138,34 @@ fn step(step: &Step, width: usize) -> Vec<Line> {
 
 fn row(kind: &str, text: Span, width: usize) -> Vec<Line> {
     list(&format!("  {kind:<0$}", KINDS - 2), &[text], width)
+}
+
+/// Paragraphs after a mark. Lines break only at spaces, and nothing is cut off: a plan shows all of
+/// every value.
+fn list(mark: &str, paragraphs: &[Span], width: usize) -> Vec<Line> {
+    let indentation = " ".repeat(mark.chars().count());
+    let room = width.saturating_sub(indentation.len()).max(20);
+    let mut lines = Vec::new();
+    for paragraph in paragraphs {
+        let mut texts: Vec<String> = Vec::new();
+        for text in paragraph.text.lines().map(printable) {
+            for (number, word) in text.split(' ').enumerate() {
+                match texts.last_mut() {
+                    Some(last)
+                        if number > 0 && last.chars().count() + word.chars().count() < room =>
+                    {
+                        *last += &format!(" {word}");
+                    }
+                    _ => texts.push(word.to_owned()),
+                }
+            }
+        }
+        lines.extend(texts.into_iter().enumerate().map(|(number, text)| {
+            let before = if number == 0 { mark } else { &indentation };
+            Line(vec![Span::from(before), Span::new(paragraph.tone, text)])
+        }));
+    }
+    lines
 }
 
 fn ending(plan: &Plan) -> String {

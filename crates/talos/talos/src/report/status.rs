@@ -1,19 +1,24 @@
-//! `status`: each node as its own Talos API describes it. It needs no repository and no Kubernetes.
+//! `status`: each node as its own Talos API describes it. It needs no repository, and asks
+//! Kubernetes only for interrupted operations.
 
 use futures::future::join_all;
 use nico_talos_api::{Address, Dialer, Dialled, discover};
 use nico_talos_config::{Component, Configuration, Role, Version, compare};
-use nico_talos_plan::cluster::{Etcd, Member};
-use nico_terminal::tree::{Branch, Line, Span, Tone, set};
+use nico_talos_plan::cluster::{Etcd, Member, NodeObject, is_same_host};
+use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 use serde::Serialize;
 
+use crate::kubernetes::{ControlPlane, Kubernetes};
 use crate::machine::{self, Reading};
 
 /// All nodes of a cluster.
 #[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Status {
     /// Control planes first.
     pub nodes: Vec<NodeStatus>,
+    /// Why the Nodes, which record unfinished operations, could not be read.
+    pub kubernetes_error: Option<String>,
 }
 
 /// One node.
@@ -40,13 +45,20 @@ pub struct NodeStatus {
     pub etcd: Option<&'static str>,
     /// Whether another configuration waits for the next boot; not known without the role `os:admin`.
     pub staged: Option<bool>,
+    /// The command that resumes an operation which is unfinished on it.
+    pub unfinished: Option<String>,
     /// Everything that is not as it should be.
     pub unmet: Vec<String>,
 }
 
 impl Status {
     /// Reads the nodes at these addresses, and all that those know. `names` are the repository's.
-    pub async fn read(dialer: &Dialer, addresses: &[Address], names: &[(Address, String)]) -> Self {
+    pub async fn read(
+        dialer: &Dialer,
+        addresses: &[Address],
+        names: &[(Address, String)],
+        mut kubernetes: Kubernetes,
+    ) -> Self {
         let is_admin = dialer.is_admin();
         let found = discover(dialer, addresses).await;
         let read = async |node: &nico_talos_api::Node| match &node.dialled {
@@ -61,20 +73,38 @@ impl Status {
                 Etcd::Answers(view) => Some(view.members.as_slice()),
                 _ => None,
             });
+        let control_planes = found.iter().zip(&readings).filter_map(|(node, reading)| {
+            let reading = reading.as_ref().ok()?;
+            let active = reading
+                .active
+                .as_ref()
+                .and_then(|it| Configuration::parse(it, "").ok());
+            ControlPlane::of(reading, node.dialled.client()?, active.as_ref())
+        });
+        let answered = Vec::from_iter(readings.iter().flatten());
+        let objects = kubernetes
+            .read(&Vec::from_iter(control_planes), &answered)
+            .await;
         let nodes = found.iter().zip(&readings).map(|(node, reading)| {
             let declared = names.iter().find(|(address, _)| *address == node.address);
             let status = match reading {
                 Ok(reading) => NodeStatus::of(reading, members),
                 Err(reason) => NodeStatus::without_answer(&node.dialled, reason),
             };
-            NodeStatus {
+            let mut status = NodeStatus {
                 name: node.name.clone().or(declared.map(|(_, name)| name.clone())),
                 address: node.address.to_string(),
                 ..status
-            }
+            };
+            status.add_unfinished(
+                objects.as_deref().unwrap_or_default(),
+                reading.as_ref().ok(),
+            );
+            status
         });
         Self {
             nodes: nodes.collect(),
+            kubernetes_error: objects.err(),
         }
     }
 
@@ -97,15 +127,49 @@ impl Status {
         let titles = [
             "NODE", "ADDRESS", "ROLE", "TALOS", "KUBELET", "STAGE", "ETCD",
         ];
-        set(
+        let mut lines = set(
             &titles,
             &Vec::from_iter(self.nodes.iter().map(NodeStatus::row)),
             width,
-        )
+        );
+        if let Some(error) = &self.kubernetes_error {
+            let text = format!("cannot check for interrupted operations: {error}");
+            lines.extend(list("", &[Span::new(Tone::Busy, text)], width));
+        }
+        lines
     }
 }
 
 impl NodeStatus {
+    /// Reports the operation that is recorded on its Node.
+    fn add_unfinished(&mut self, objects: &[NodeObject], reading: Option<&Reading>) {
+        let object = objects.iter().find(|object| match reading {
+            Some(reading) => reading.node_name == object.name,
+            None => self
+                .name
+                .as_ref()
+                .is_some_and(|it| is_same_host(it, &object.name)),
+        });
+        let Some((object, note)) = object.and_then(|it| Some((it, it.note.as_ref()?))) else {
+            return;
+        };
+        let command = note
+            .work
+            .command(self.name.as_ref().unwrap_or(&object.name));
+        let mut text =
+            format!("`{command}` was interrupted or is still running; run it again to resume");
+        if note.cordoned {
+            text += ". The Node is cordoned";
+        }
+        if note.installation.is_some() && reading.is_none_or(|it| !it.host.has_rebooted_since(note))
+        {
+            text +=
+                ". An installation may be waiting for the reboot, so do not run `talosctl upgrade`";
+        }
+        self.unmet.push(text);
+        self.unfinished = Some(command);
+    }
+
     fn of(reading: &Reading, members: Option<&[Member]>) -> Self {
         let (host, mut unmet) = (&reading.host, reading.host.unmet.clone());
         let is_listed = |it: &[Member]| it.iter().any(|member| member.hostname == host.hostname);

@@ -13,6 +13,7 @@ use crate::talos::{certificates, kubernetes};
 const ROLES: [&str; 4] = ["os:admin", "os:operator", "os:reader", "os:etcd:backup"];
 
 pub fn version(call: &mut Request<'_>) -> Answered {
+    let platform = &call.machine().system.platform;
     one(&m::Version {
         metadata: None,
         version: Some(m::VersionInfo {
@@ -23,8 +24,13 @@ pub fn version(call: &mut Request<'_>) -> Answered {
             ..m::VersionInfo::default()
         }),
         platform: Some(m::PlatformInfo {
-            name: "metal".to_owned(),
-            mode: "metal".to_owned(),
+            name: platform.clone(),
+            mode: if platform == "metal" {
+                "metal"
+            } else {
+                "cloud"
+            }
+            .to_owned(),
         }),
         features: Some(m::FeaturesInfo { rbac: true }),
     })
@@ -102,7 +108,12 @@ pub fn read(call: &mut Request<'_>) -> Answered {
     let content = match call.decode::<m::ReadRequest>()?.path.as_str() {
         "/proc/sys/kernel/random/boot_id" => machine.boot_id.clone(),
         "/proc/sys/kernel/hostname" => machine.hostname().0,
-        "/proc/cmdline" => "talos.platform=metal console=tty0 slab_nomerge pti=on".to_owned(),
+        "/proc/cmdline" => {
+            let (platform, extra) = (&machine.system.platform, machine.system.arguments.join(" "));
+            format!("talos.platform={platform} console=tty0 slab_nomerge pti=on {extra}")
+                .trim_end()
+                .to_owned()
+        }
         path => {
             return Err(Refusal::plain(format!(
                 "stat {path}: no such file or directory"

@@ -174,7 +174,13 @@ impl Connection {
         };
         let mut machines = world.machines.iter().enumerate();
         let (index, api) = machines
-            .find_map(|(index, it)| Some((index, it.api().filter(|_| is_called(it, target))?)))
+            .find_map(|(index, it)| {
+                Some((
+                    index,
+                    it.api()
+                        .filter(|_| is_called(it, target) && !it.is_cut_off())?,
+                ))
+            })
             .ok_or_else(|| {
                 failed(format!(
                     "Error while dialing: dial tcp {target}:50000: connect: connection refused"

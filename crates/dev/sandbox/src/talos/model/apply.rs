@@ -12,8 +12,8 @@ use super::boot::START;
 use super::configuration::{COMPONENTS, Configuration};
 use super::machine::{Happening, Process};
 use super::refusal::Refusal;
-use super::validation;
 use super::world::World;
+use super::{network, validation};
 
 const TRY_TIME: Duration = Duration::from_secs(60);
 
@@ -181,6 +181,7 @@ impl World {
             return;
         };
         boot.revisions[0] += 1;
+        boot.is_cut_off = !network::has_address(new, machine.address, &mut boot.log);
         let Some(old) = boot.active.replace(new.clone()) else {
             return;
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use nico_talos_api::messages::MachineStage;
 
 use super::configuration::{COMPONENTS, Configuration};
-use super::images::Store;
+use super::images::{Store, System};
 use super::machine::{Api, Boot, Happening, Power, Process, Step, SystemDisk, Trust};
 use super::record::{Defect, Point};
 use super::validation;
@@ -35,9 +35,13 @@ impl World {
     /// Puts Talos and a configuration on the disk of a machine, and starts it anew.
     pub fn preinstall(&mut self, index: usize, configuration: Arc<Configuration>) {
         let machine = &mut self.machines[index];
+        let system = System {
+            arguments: machine.extra_kernel_arguments(&configuration),
+            ..machine.system.clone()
+        };
         machine.disk = SystemDisk {
             device: Some("sda"),
-            slots: [Some(machine.system.clone()), None],
+            slots: [Some(system), None],
             configuration: Some(configuration),
             ..SystemDisk::default()
         };
@@ -85,9 +89,12 @@ impl World {
         if machine.boot.is_some() || machine.power == Power::Off {
             return false;
         }
-        let is_new = machine.disk.slots[machine.disk.default]
-            .as_ref()
-            .is_some_and(|system| system.serial > 0);
+        let system = machine.disk.slots[machine.disk.default].as_ref();
+        let is_new = system.is_some_and(|system| system.serial > 0);
+        // No installer checks this, and the firmware starts nothing else.
+        if machine.has_secure_boot && system.is_some_and(|system| !system.is_signed) {
+            return false;
+        }
         if machine.is_held(&Point::Down)
             || machine.has(&Defect::NeverReturns)
             || is_new && machine.power == Power::Cycle && machine.has(&Defect::NoColdBoot)

@@ -9,6 +9,12 @@ use super::version::Version;
 pub struct System {
     pub version: Version,
     pub schematic: Option<String>,
+    /// Such as `metal`.
+    pub platform: String,
+    /// It is signed for SecureBoot.
+    pub is_signed: bool,
+    /// The kernel arguments that its installer has added.
+    pub arguments: Vec<String>,
     /// Which installation of this machine wrote it; 0 for the one that the sandbox began with.
     pub serial: usize,
     /// Its kubelet is never healthy.
@@ -56,9 +62,15 @@ impl Registry {
             None if repository.contains("installer") => None,
             None => return None,
         };
+        let name = repository.rsplit('/').nth(1).unwrap_or_default();
+        let unsigned = name.strip_suffix("-secureboot");
+        let platform = unsigned.unwrap_or(name).strip_suffix("-installer");
         Some(System {
             version,
             schematic,
+            platform: platform.unwrap_or("metal").to_owned(),
+            is_signed: unsigned.is_some(),
+            arguments: Vec::new(),
             serial: 0,
             ill: false,
         })

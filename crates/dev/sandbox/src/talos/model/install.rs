@@ -1,5 +1,7 @@
 //! Pulls, the installer, and the two boot slots.
 
+use std::time::Duration;
+
 use tonic::Code;
 
 use super::images::{Store, System};
@@ -9,12 +11,38 @@ use super::refusal::Refusal;
 use super::validation;
 use super::world::World;
 
+/// The earliest time after which Talos removes an unused image (`ImageGCGracePeriod`).
+const IMAGE_LIFE: Duration = Duration::from_secs(3600);
+
 impl World {
+    /// Removes the unused images that are old enough (`controllers/cri/image_gc.go`), after they have
+    /// aged by this much more.
+    pub fn collect_images(&mut self, index: usize, age: Duration) {
+        let machine = &mut self.machines[index];
+        let Some(boot) = &mut machine.boot else {
+            return;
+        };
+        machine.disk.images.retain(|(store, image)| {
+            let is_used = boot.kubelet.as_ref().is_some_and(|it| it.image == *image);
+            if *store == Store::CriKubernetes || is_used {
+                return true;
+            }
+            let expiry = boot
+                .expiries
+                .entry(image.clone())
+                .or_insert(self.now + IMAGE_LIFE);
+            *expiry = expiry.saturating_sub(age);
+            *expiry > self.now
+        });
+        boot.expiries.retain(|_, expiry| *expiry > self.now);
+    }
+
     pub fn pull(&mut self, index: usize, store: Store, image: &str) -> Result<(), Refusal> {
         if store != Store::System && !self.boot(index)?.cri {
             let why = "error connecting to containerd: dial unix /run/containerd/containerd.sock";
             return Err(Refusal::new(Code::Unavailable, why));
         }
+        self.collect_images(index, Duration::ZERO);
         let machine = &mut self.machines[index];
         let entry = (store, image.to_owned());
         if !machine.disk.images.contains(&entry) {
@@ -28,6 +56,7 @@ impl World {
             machine.disk.images.push(entry);
         }
         machine.pulled.push(image.to_owned());
+        self.collect_images(index, Duration::ZERO);
         Ok(())
     }
 
@@ -51,6 +80,7 @@ impl World {
         store: Store,
         image: &str,
     ) -> Result<usize, Refusal> {
+        self.collect_images(index, Duration::ZERO);
         let disk = &self.machines[index].disk;
         let is_pulled = disk.images.contains(&(store, image.to_owned()));
         let installers = &mut self.boot(index)?.installers;
@@ -89,7 +119,7 @@ impl World {
         if self.machines[index].is_held(&Point::Installing) {
             return false;
         }
-        let (line, exit_code) = match self.install(index, &image) {
+        let (line, exit_code) = match self.install(index, &image, false) {
             Ok(()) => (format!("installation of {image} complete\n"), 0),
             Err(why) => (format!("Error: {why}\n"), 1),
         };
@@ -101,13 +131,22 @@ impl World {
     }
 
     /// The installer in an upgrade. It takes the default slot for the one that runs, and writes the
-    /// other: a second run before the reboot overwrites the running system.
-    pub(super) fn install(&mut self, index: usize, image: &str) -> Result<(), String> {
-        let system = self.installer(image)?;
+    /// other: a second run before the reboot overwrites the running system. Only the old
+    /// upgrade call passes the configured kernel arguments to it.
+    pub(super) fn install(
+        &mut self,
+        index: usize,
+        image: &str,
+        gets_arguments: bool,
+    ) -> Result<(), String> {
+        let mut system = self.installer(image)?;
         let machine = &self.machines[index];
         if let Some(configuration) = machine.active() {
             validation::validate(configuration, system.version)
                 .map_err(|why| format!("machine configuration is invalid: {why}"))?;
+            if gets_arguments {
+                system.arguments = machine.extra_kernel_arguments(configuration);
+            }
         }
         (system.version.installs_over(machine.system.version))
             .map_err(|why| format!("pre-flight checks failed: {why}"))?;
@@ -143,7 +182,11 @@ impl World {
             }
             image => image.to_owned(),
         };
-        let system = self.pull_installer(index, &image)?;
+        let arguments = machine.extra_kernel_arguments(&configuration);
+        let system = System {
+            arguments,
+            ..self.pull_installer(index, &image)?
+        };
         validation::validate(&configuration, system.version)?;
         self.write_slot(index, 0, &image, system)?;
         let disk = &mut self.machines[index].disk;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nico_talos_api::messages::{ErrorCode, MachineStage, SequenceAction};
 
-use super::configuration::{Authority, COMPONENTS, Configuration};
+use super::configuration::{Authority, COMPONENTS, Configuration, items, text};
 use super::images::{Store, System};
 use super::record::{Defect, Point};
 
@@ -20,6 +20,10 @@ pub struct Machine {
     /// What runs, or ran last.
     pub system: System,
     pub disk: SystemDisk,
+    /// Its firmware boots only signed systems.
+    pub has_secure_boot: bool,
+    /// It boots with GRUB, which can have kernel arguments that are not in the image.
+    pub has_grub: bool,
     /// None while it is down.
     pub boot: Option<Boot>,
     pub power: Power,
@@ -78,6 +82,10 @@ pub struct Boot {
     pub wants_api: bool,
     pub api: Option<Api>,
     pub active: Option<Arc<Configuration>>,
+    /// The active configuration gives it no address, so nothing reaches it.
+    pub is_cut_off: bool,
+    /// When each unused image is removed.
+    pub expiries: BTreeMap<String, Duration>,
     /// What was written to STATE during this boot.
     pub persistent: Option<Arc<Configuration>>,
     /// How often `active` and `persistent` were set.
@@ -244,6 +252,8 @@ impl Machine {
             system: media.clone(),
             media,
             disk: SystemDisk::default(),
+            has_secure_boot: false,
+            has_grub: false,
             boot: None,
             power: Power::Kexec,
             boot_id: String::new(),
@@ -261,6 +271,19 @@ impl Machine {
 
     pub fn api(&self) -> Option<&Api> {
         self.boot.as_ref()?.api.as_ref()
+    }
+
+    /// Whether its configuration has left it without its address.
+    pub fn is_cut_off(&self) -> bool {
+        self.boot.as_ref().is_some_and(|boot| boot.is_cut_off)
+    }
+
+    /// The kernel arguments that an installer adds to those of its image, if it is given them.
+    pub fn extra_kernel_arguments(&self, configuration: &Configuration) -> Vec<String> {
+        let install = &configuration.machine()["install"];
+        let arguments = items(&install["extraKernelArgs"]).iter();
+        let arguments = arguments.filter(|_| self.has_grub && install["grubUseUKICmdline"] != true);
+        arguments.map(|it| text(it).to_owned()).collect()
     }
 
     pub fn active(&self) -> Option<&Arc<Configuration>> {

@@ -6,6 +6,7 @@
 //!
 //! - `version`, `images`, `hardware`: what can be installed, and on what
 //! - `configuration`, `schema`, `validation`: machine configurations as plain YAML
+//! - `selector`, `network`: the disk and the address that a configuration leads to
 //! - `machine`, `etcd`, `world`: the state
 //! - `sequence`, `boot`, `install`, `apply`, `membership`: the transitions
 //! - `status`: services and conditions, derived from the state
@@ -20,9 +21,11 @@ mod images;
 mod install;
 mod machine;
 mod membership;
+mod network;
 mod record;
 mod refusal;
 mod schema;
+mod selector;
 mod sequence;
 mod status;
 #[cfg(test)]

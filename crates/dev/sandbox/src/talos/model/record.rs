@@ -108,6 +108,8 @@ pub struct NodeState {
     pub version: String,
     /// The id of its schematic; none for an image that is not from the factory.
     pub schematic: Option<String>,
+    /// The kernel arguments of this boot that are not part of its image.
+    pub kernel_arguments: Vec<String>,
     /// The id of this boot.
     pub boot_id: String,
     /// The number of boots since the sandbox started.

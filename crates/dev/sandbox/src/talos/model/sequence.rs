@@ -300,7 +300,7 @@ impl World {
                     return Outcome::Waits;
                 }
                 let failed = |why| format!("error running installer: exit code 1: {why}");
-                return tried(self.install(index, &image).map_err(failed));
+                return tried(self.install(index, &image, true).map_err(failed));
             }
             Step::Wipe(wipe) => wipe_disk(&mut machine.disk, wipe),
             Step::StopEverything => {

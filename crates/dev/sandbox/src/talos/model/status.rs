@@ -169,7 +169,9 @@ impl World {
         let runs = machine.boot.as_ref().and_then(|boot| {
             let configuration = boot.active.as_ref()?;
             let kubelet = boot.kubelet.as_ref()?;
-            let joins = token == Some(configuration.cluster_token()) && !machine.system.ill;
+            let joins = token == Some(configuration.cluster_token())
+                && !machine.system.ill
+                && !boot.is_cut_off;
             joins.then_some((boot, configuration, kubelet))
         });
         let Some((boot, configuration, kubelet)) = runs else {
@@ -220,7 +222,7 @@ impl World {
         NodeState {
             name: machine.name.clone(),
             address: machine.address,
-            up: machine.api().is_some(),
+            up: machine.api().is_some() && !machine.is_cut_off(),
             stage: machine.boot.as_ref().map_or("off", |_| stage_name(stage)),
             ready: stage == MachineStage::Running
                 && self.unmet(index).is_empty()
@@ -228,6 +230,7 @@ impl World {
                 && self.node_report(index) == machine.reported,
             version: machine.system.version.tag(),
             schematic: machine.system.schematic.clone(),
+            kernel_arguments: machine.system.arguments.clone(),
             boot_id: machine.boot_id.clone(),
             reboots: machine.reboots,
             installations: machine.installations.clone(),

@@ -457,3 +457,41 @@ fn a_snapshot_brings_the_content_of_its_cluster_back() {
         (2, 1)
     );
 }
+
+#[test]
+fn an_unused_image_is_removed_after_an_hour_even_if_it_was_pulled_again() {
+    let (mut world, image) = (formed("1.13.9"), installer("1.13.10"));
+    for minutes in [0, 59] {
+        world.now = Duration::from_secs(minutes * 60);
+        world.pull(3, Store::CriSystem, &image).unwrap();
+    }
+    world.now = Duration::from_secs(3600);
+    let refusal = world
+        .start_installer(3, Store::CriSystem, &image)
+        .unwrap_err();
+    assert!(refusal.message.contains("not found in containerd store"));
+    world.pull(3, Store::CriSystem, &image).unwrap();
+    assert!(world.start_installer(3, Store::CriSystem, &image).is_ok());
+}
+
+#[test]
+fn an_unsigned_system_is_installed_but_does_not_boot_with_secure_boot() {
+    for (name, boots) in [
+        ("nocloud-installer-secureboot", true),
+        ("metal-installer", false),
+    ] {
+        let mut world = formed("1.13.9");
+        world.machines[3].has_secure_boot = true;
+        world
+            .install(
+                3,
+                &installer("1.13.10").replace("metal-installer", name),
+                false,
+            )
+            .unwrap();
+        world.take_over_and_reboot(3);
+        world.run_until_still();
+        assert_eq!(world.node_state(3).up, boots);
+        assert_eq!(world.machines[3].system.platform == "nocloud", boots);
+    }
+}

@@ -7,12 +7,12 @@ use std::net::Ipv4Addr;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::configuration::{COMPONENTS, Configuration, items, text};
 use super::hardware::{self, DISKS, Disk};
-use super::schema;
 use super::version::Version;
+use super::{schema, selector};
 
 /// A document, the setting of the main document that it excludes, and what Talos calls that.
 const CONFLICTS: [(&str, &str, &str); 16] = [
@@ -190,32 +190,39 @@ pub fn install_disk(
     let install = &configuration.machine()["install"];
     let unattended = configuration.document("UnattendedInstallConfig");
     let expression = text(&unattended["provisioning"]["diskSelector"]["match"]);
-    let mut disks = DISKS.iter().filter(|disk| !disk.readonly);
     let path = |disk: &Disk| format!("/dev/{}", disk.name);
-    let serial = |disk: &Disk| hardware::serial(address, disk);
-    let selected = if !expression.is_empty() {
-        // Of CEL, only the comparison with a path, serial number or model is understood.
-        let is_named = |value: &str| expression.contains(&format!("{value:?}"));
-        disks.find(|disk| is_named(&path(disk)) || is_named(&serial(disk)) || is_named(disk.model))
-    } else if let Some(selector) = install["diskSelector"].as_object() {
-        disks.find(|disk| {
-            selector.iter().all(|(key, value)| match key.as_str() {
-                "serial" => *value == serial(disk),
-                "model" => disk.model.starts_with(text(value).trim_end_matches('*')),
-                "type" => (*value == "nvme") == (disk.transport == "nvme"),
-                _ => true,
-            })
-        })
+    let link = |disk: &Disk| {
+        format!(
+            "/dev/disk/by-id/{}-{}",
+            disk.transport,
+            hardware::serial(address, disk)
+        )
+    };
+    let expression = if !expression.is_empty() {
+        expression.to_owned()
+    } else if let Some(fields) = install["diskSelector"].as_object() {
+        selector::disk_expression(fields)?
     } else if install.is_null() {
         return Err("install instructions are required in \"metal\" mode".to_owned());
     } else if text(&install["disk"]).is_empty() {
         return Err("either install disk or diskSelector should be defined".to_owned());
     } else {
-        let named = disks.find(|disk| install["disk"] == path(disk));
+        let mut disks = DISKS.iter().filter(|disk| !disk.readonly);
+        let named =
+            disks.find(|disk| install["disk"] == path(disk) || install["disk"] == link(disk));
         return Ok(named.map(|disk| disk.name));
     };
-    let disk = selected.ok_or("no disks matched the expression")?;
-    Ok(Some(disk.name))
+    for disk in &DISKS {
+        let serial = hardware::serial(address, disk);
+        let spec = json!({"dev_path": path(disk), "size": disk.size, "model": disk.model, "serial": serial,
+            "wwid": format!("t10.{serial}"), "uuid": "", "modalias": "", "bus_path": disk.bus_path,
+            "transport": disk.transport, "rotational": false, "readonly": disk.readonly, "cdrom": false,
+            "symlinks": [link(disk)]});
+        if selector::evaluate(&expression, "disk", &spec)? {
+            return Ok(Some(disk.name).filter(|_| !disk.readonly));
+        }
+    }
+    Err(format!("no disks matched the expression: {expression}"))
 }
 
 /// The settings in which two configurations differ and that take a reboot up to 1.13. Documents

@@ -66,28 +66,29 @@ pub fn pod_statuses(world: &World, index: usize) -> Vec<Item> {
     .collect()
 }
 
-/// Its version is the annotation `talos.dev/config-version` of the Pod.
+/// Its version is the annotation `talos.dev/config-version` of the Pod. From 1.14 the Pod is made from
+/// a second resource, whose id begins with `final-`.
 pub fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
-    let pods = world.machines[index]
-        .static_pods()
+    let machine = &world.machines[index];
+    let Some(pod) = machine.static_pods().into_iter().nth(number) else {
+        return Vec::new();
+    };
+    let (spec, proto) = match number {
+        0 => (json!({"image": pod.image}), field(1, &pod.image)),
+        _ => (
+            json!({"enabled": true, "image": pod.image}),
+            [flag(1, true), field(2, &pod.image)].concat(),
+        ),
+    };
+    let prefixes = [""]
         .into_iter()
-        .skip(number)
-        .take(1);
-    pods.map(|pod| {
-        let (spec, proto) = match number {
-            0 => (json!({"image": pod.image}), field(1, &pod.image)),
-            _ => (
-                json!({"enabled": true, "image": pod.image}),
-                [flag(1, true), field(2, &pod.image)].concat(),
-            ),
-        };
-        Item {
-            proto,
-            version: Some(pod.revision),
-            ..item(pod.component, &spec)
-        }
-    })
-    .collect()
+        .chain((machine.system.version.minor >= 14).then_some("final-"));
+    let resource = |prefix| Item {
+        proto: proto.clone(),
+        version: Some(pod.revision),
+        ..item(format!("{prefix}{}", pod.component), &spec)
+    };
+    prefixes.map(resource).collect()
 }
 
 pub fn bootstrap_manifests(world: &World, index: usize) -> Vec<Item> {

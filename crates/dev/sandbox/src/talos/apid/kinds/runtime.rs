@@ -55,8 +55,9 @@ pub fn services(world: &World, index: usize) -> Vec<Item> {
         .collect()
 }
 
-pub fn security(_: &World, _: usize) -> Vec<Item> {
-    let spec = json!({"secureBoot": false, "bootedWithUKI": true});
+pub fn security(world: &World, index: usize) -> Vec<Item> {
+    let machine = &world.machines[index];
+    let spec = json!({"secureBoot": machine.has_secure_boot, "bootedWithUKI": !machine.has_grub});
     vec![item("securitystate", &spec)]
 }
 
