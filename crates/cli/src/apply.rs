@@ -1,26 +1,47 @@
-//! `nico apply`: applies manifests where there is no `kubectl`.
+//! `nico apply`: applies manifests without `kubectl`, and asks before disks are erased.
 
-use std::path::PathBuf;
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
+use kube::api::DynamicObject;
+use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
 
-use crate::connection::Connection;
+use crate::confirm;
+use crate::connection::{Connection, Management};
 use crate::output::Screen;
+
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_DOWNLOAD_MIB: u64 = 64;
 
 /// Apply manifests to the management cluster.
 ///
 /// Equivalent to `kubectl apply --server-side --force-conflicts`. No objects are deleted.
+///
+/// If the manifests start a full install, the command first lists the disks that will be erased. In a terminal, it
+/// then asks for confirmation. Scripts get the list on standard error and are not asked.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A YAML or JSON file, a directory of such files, or `-` for standard input.
+    /// A YAML or JSON file, a directory of such files, an HTTP or HTTPS URL, or `-` for standard input.
     #[arg(required_unless_present = "filename", value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Same as PATH, for compatibility with `kubectl`.
     #[arg(long, short, value_name = "PATH")]
     filename: Vec<PathBuf>,
+    /// Include subdirectories.
+    #[arg(long, short = 'R')]
+    recursive: bool,
+    /// Validate the manifests on the server and list the disks that would be erased, without changing anything.
+    // `--dry-run=server` is how kubectl spells it.
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "server", value_parser = ["server"], value_name = "MODE")]
+    dry_run: Option<String>,
+    /// Do not ask before disks are erased.
+    #[arg(long, short)]
+    yes: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -28,19 +49,102 @@ pub(crate) struct Arguments {
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut objects = Vec::new();
     for path in arguments.paths.iter().chain(&arguments.filename) {
-        objects.extend(manifests::read(path)?);
+        objects.extend(read(path, arguments.recursive).await?);
     }
     ensure!(!objects.is_empty(), "no objects to apply");
     let management = arguments.connection.open().await?;
+    let is_dry_run = arguments.dry_run.is_some();
+    let asks =
+        !is_dry_run && !arguments.yes && io::stdin().is_terminal() && io::stdout().is_terminal();
+    match erasure_warning(&management, &objects, asks || is_dry_run).await {
+        Some(warning) if asks || is_dry_run => {
+            Screen::new().say(&warning)?;
+            ensure!(
+                is_dry_run || confirm::is_meant("Apply the manifests?")?,
+                "canceled; nothing was applied"
+            );
+        }
+        Some(warning) => Screen::remark(&warning),
+        None => {}
+    }
+    let Management {
+        client,
+        namespace,
+        url,
+    } = &management;
     for object in &objects {
-        let what = format!(
-            "{} {}",
-            object.types.clone().unwrap_or_default().kind,
-            object.name_any()
-        );
-        let applied = manifests::apply(&management.client, &management.namespace, object).await;
-        applied.with_context(|| format!("cannot apply {what} at {}", management.url))?;
-        Screen::new().say(&format!("{what} applied"))?;
+        let kind = object.types.clone().unwrap_or_default().kind;
+        let what = format!("{kind} {}", object.name_any());
+        let (result, suffix) = match is_dry_run {
+            true => (
+                manifests::dry_run(client, namespace, object).await,
+                " (dry run)",
+            ),
+            false => (manifests::apply(client, namespace, object).await, ""),
+        };
+        result.with_context(|| format!("cannot apply {what} at {url}"))?;
+        Screen::new().say(&format!("{what} applied{suffix}"))?;
     }
     Ok(())
+}
+
+async fn read(path: &Path, is_recursive: bool) -> anyhow::Result<Vec<DynamicObject>> {
+    let text = path.to_string_lossy();
+    if text.starts_with("http://") || text.starts_with("https://") {
+        download(&text).await
+    } else if is_recursive {
+        Ok(manifests::read_recursively(path)?)
+    } else {
+        Ok(manifests::read(path)?)
+    }
+}
+
+async fn download(url: &str) -> anyhow::Result<Vec<DynamicObject>> {
+    // The query and the user information can contain credentials.
+    let name = url.split(['?', '#']).next().unwrap_or(url);
+    let name = name.rsplit('@').next().unwrap_or(name);
+    let variables = std::env::vars_os();
+    let environment = variables
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    let client = nico_http::Client::new(environment.collect(), DOWNLOAD_TIMEOUT);
+    let response = match client.download(url, MAX_DOWNLOAD_MIB << 20).await {
+        Err(nico_http::Error::TooLarge) => {
+            anyhow::bail!("cannot download {name}: it is larger than {MAX_DOWNLOAD_MIB} MiB")
+        }
+        result => result.with_context(|| format!("cannot download {name}"))?,
+    };
+    let status = response.status();
+    ensure!(status.is_success(), "cannot download {name}: {status}");
+    Ok(manifests::parse(response.body(), name)?)
+}
+
+/// Describes the disks that applying `objects` erases, if there are any. Evaluating their layouts takes seconds and
+/// needs access to the Git repository, so it is only done when `is_reviewed`, that is, when a user reads the result.
+async fn erasure_warning(
+    management: &Management,
+    objects: &[DynamicObject],
+    is_reviewed: bool,
+) -> Option<String> {
+    let erasures = match erasure::predict(&management.client, &management.namespace, objects).await
+    {
+        Ok(erasures) if erasures.is_empty() => return None,
+        Ok(erasures) => erasures,
+        Err(error) => {
+            let error = anyhow::Error::new(error);
+            return Some(format!(
+                "warning: cannot check whether disks will be erased: {error:#}"
+            ));
+        }
+    };
+    let layouts = if is_reviewed {
+        Screen::remark("Evaluating the disk layouts...");
+        erasure::layouts(&erasures).await
+    } else {
+        vec![Disks::Unknown("--dry-run names them".to_owned()); erasures.len()]
+    };
+    let lines =
+        (erasures.iter().zip(&layouts)).flat_map(|(erasure, disks)| erasure.describe(disks));
+    let heading =
+        "NixOS will be installed on these machines. All data on these disks will be erased:\n\n";
+    Some(lines.fold(heading.to_owned(), |text, line| text + "  " + &line + "\n"))
 }

@@ -39,42 +39,61 @@ pub fn yaml(object: &impl Serialize) -> String {
 /// # Errors
 /// If a file cannot be read or is not a valid manifest. The error never includes a Secret's values.
 pub fn read(path: &Path) -> Result<Vec<DynamicObject>, Error> {
+    read_files(&files(path, false)?)
+}
+
+/// Like [`read`], but includes subdirectories.
+///
+/// # Errors
+/// As for [`read`].
+pub fn read_recursively(path: &Path) -> Result<Vec<DynamicObject>, Error> {
+    read_files(&files(path, true)?)
+}
+
+/// Parses the content of a YAML or JSON file. `name` identifies the file in errors.
+///
+/// # Errors
+/// If the content is not a valid manifest. The error never includes a Secret's values.
+pub fn parse(bytes: &[u8], name: &str) -> Result<Vec<DynamicObject>, Error> {
+    let manifests = nico_yaml::read_manifests(bytes, name);
+    let manifests = manifests.map_err(|error| Error::Refused(error.to_string()))?;
+    manifests.into_iter().map(dynamic_object).collect()
+}
+
+fn read_files(files: &[PathBuf]) -> Result<Vec<DynamicObject>, Error> {
     let mut objects = Vec::new();
-    for file in files(path)? {
+    for file in files {
         let (name, bytes) = if file == Path::new("-") {
             let mut bytes = Vec::new();
             let result = io::stdin().read_to_end(&mut bytes);
             ("standard input".into(), result.map(|_| bytes))
         } else {
-            (file.to_string_lossy(), fs::read(&file))
+            (file.to_string_lossy(), fs::read(file))
         };
-        let manifests = nico_yaml::read_manifests(&bytes.map_err(Error::file(&file))?, &name);
-        for manifest in manifests.map_err(|error| Error::Refused(error.to_string()))? {
-            objects.push(dynamic_object(manifest)?);
-        }
+        objects.extend(parse(&bytes.map_err(Error::file(file))?, &name)?);
     }
     Ok(objects)
 }
 
-fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+/// Lists the manifests in name order. Like kubectl, it does not follow symbolic links to directories.
+fn files(path: &Path, is_recursive: bool) -> Result<Vec<PathBuf>, Error> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let entries = fs::read_dir(path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
-    let mut files: Vec<PathBuf> = entries
-        .map_err(Error::file(path))?
-        .iter()
-        .map(fs::DirEntry::path)
-        .collect();
-    files.retain(|file| {
-        let extension = file.extension().unwrap_or_default();
-        !file.is_dir()
-            && ["yaml", "yml", "json"]
-                .iter()
-                .any(|known| extension.eq_ignore_ascii_case(known))
-    });
-    files.sort();
-    Ok(files)
+    let mut entries = entries.map_err(Error::file(path))?;
+    entries.sort_by_key(fs::DirEntry::file_name);
+    let mut found = Vec::new();
+    for entry in entries.iter().map(fs::DirEntry::path) {
+        let extension = entry.extension().unwrap_or_default();
+        let is_manifest = |known: &&str| extension.eq_ignore_ascii_case(known);
+        if !entry.is_dir() && ["yaml", "yml", "json"].iter().any(is_manifest) {
+            found.push(entry);
+        } else if is_recursive && entry.is_dir() && !entry.is_symlink() {
+            found.extend(files(&entry, true)?);
+        }
+    }
+    Ok(found)
 }
 
 fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicObject, Error> {
@@ -102,6 +121,33 @@ fn dynamic_object(Manifest { origin, mut object }: Manifest) -> Result<DynamicOb
 /// # Errors
 /// If the API server rejects the object, for example because of an unknown field.
 pub async fn apply(client: &Client, namespace: &str, object: &DynamicObject) -> Result<(), Error> {
+    patch(client, namespace, object, PatchParams::apply(APPLIER)).await
+}
+
+/// Lets the API server check an object as [`apply`] would, without storing it.
+///
+/// # Errors
+/// As for [`apply`].
+pub async fn dry_run(
+    client: &Client,
+    namespace: &str,
+    object: &DynamicObject,
+) -> Result<(), Error> {
+    patch(
+        client,
+        namespace,
+        object,
+        PatchParams::apply(APPLIER).dry_run(),
+    )
+    .await
+}
+
+async fn patch(
+    client: &Client,
+    namespace: &str,
+    object: &DynamicObject,
+    parameters: PatchParams,
+) -> Result<(), Error> {
     let kind = GroupVersionKind::try_from(object.types.clone().unwrap_or_default());
     let kind = kind.map_err(|error| Error::Refused(error.to_string()))?;
     let (resource, capabilities) = pinned_kind(client, &kind).await?;
@@ -111,7 +157,7 @@ pub async fn apply(client: &Client, namespace: &str, object: &DynamicObject) -> 
         Scope::Cluster => Api::all_with(client.clone(), &resource),
         Scope::Namespaced => Api::namespaced_with(client.clone(), namespace, &resource),
     };
-    let parameters = PatchParams::apply(APPLIER).force().validation_strict();
+    let parameters = parameters.force().validation_strict();
     api.patch(&object.name_any(), &parameters, &Patch::Apply(object))
         .await?;
     Ok(())
@@ -140,6 +186,15 @@ mod tests {
             json!(metadata),
             json!([{"name": "a", "labels": {"x": ""}}, {"name": "b"}])
         );
+
+        fs::copy(
+            directory.path().join("b.json"),
+            directory.path().join("c.yaml/b.json"),
+        )
+        .unwrap();
+        std::os::unix::fs::symlink("..", directory.path().join("c.yaml/loop")).unwrap();
+        assert_eq!(read(directory.path()).unwrap().len(), 2);
+        assert_eq!(read_recursively(directory.path()).unwrap().len(), 3);
 
         write("d.yaml", b"kind: Secret\npassword: [hunter2");
         let error = read(directory.path()).unwrap_err().to_string();
