@@ -174,11 +174,13 @@ impl Nix {
 
 /// Returns whether an error reports a full disk, and does not come from a remote builder.
 fn says_disk_is_full(error: &str) -> bool {
-    const MESSAGES: [&str; 4] = [
+    const MESSAGES: [&str; 5] = [
         "no space left on device",
         "database or disk is full",
         "lack of free disk space",
         "out of diskspace",
+        // Git does not name the cause when it cannot check a file out.
+        "unable to write file",
     ];
     let error = error.to_lowercase();
     MESSAGES.iter().any(|it| error.contains(it)) && !error.contains(" on 'ssh")
