@@ -15,7 +15,7 @@ crds:
 # Environment variables listed in `nico operator --help`, such as `NIO_BUILD_ON: target`.
 env: {}
 
-# Settings for nix.conf. Without these garbage collection limits, the store grows with every commit.
+# Settings for nix.conf. The operator collects garbage daily; with these limits, Nix also does so during a build.
 nixConfig:
   min-free: 5G
   max-free: 15G
@@ -40,7 +40,8 @@ dashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# The operator runs one flake evaluation per core, and each can use NIO_EVAL_MEMORY (4Gi).
+# The operator runs up to one flake evaluation per core, as many as fit into the memory limit or else into the
+# node's available memory. Each uses 0.8Gi to 2.2Gi.
 resources:
   requests: {cpu: 100m, memory: 2Gi}
 
