@@ -1,4 +1,4 @@
-//! `nico machines`: lists, adds, accepts and blinks machines.
+//! `nico machines`: lists, adds, accepts, renames and blinks machines.
 
 mod list;
 mod remote;
@@ -36,6 +36,7 @@ pub(crate) struct Arguments {
 enum Command {
     Add(Add),
     Accept(Accept),
+    Rename(Rename),
     /// Identify a machine by blinking its disk activity light.
     ///
     /// Reads from the machine's disks for ten seconds.
@@ -50,7 +51,7 @@ enum Command {
 ///
 /// Prints the manifest of each Machine so that you can commit it to Git. If a host does not accept NICO's SSH
 /// key yet, your own `ssh` logs in, with your keys or a password, and adds NICO's key to root's authorized
-/// keys. Users other than root need passwordless sudo.
+/// keys. Users other than root need passwordless sudo or doas. A host that already has a Machine is not added again.
 #[derive(Args)]
 struct Add {
     /// IP address or host name. The forms `user@host` and `host:port` are also accepted.
@@ -88,6 +89,20 @@ struct Accept {
     connection: Connection,
 }
 
+/// Rename a Machine that belongs to no cluster.
+///
+/// Replaces the Machine with a copy under the new name, and does not change the host. Kubernetes cannot rename a
+/// Node, so remove a member from its cluster first.
+#[derive(Args)]
+struct Rename {
+    /// Current name of the Machine.
+    machine: MachineName,
+    /// New name. It is also used for the machine's flake output and its Node.
+    name: MachineName,
+    #[command(flatten)]
+    connection: Connection,
+}
+
 #[derive(Clone, Copy, ValueEnum)]
 enum Manifest {
     Yaml,
@@ -98,6 +113,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         None => return list::run(&arguments.list).await,
         Some(Command::Add(arguments)) => return add(&arguments).await,
         Some(Command::Accept(arguments)) => accept(&arguments).await?,
+        Some(Command::Rename(arguments)) => rename(&arguments).await?,
         Some(Command::Remote(command)) => return remote::run(command).await,
         Some(Command::Blink(remote::Target {
             machine,
@@ -182,6 +198,17 @@ async fn accept(arguments: &Accept) -> anyhow::Result<()> {
             false => Screen::new().say(&format!("{} accepted", machine.name_any()))?,
         }
     }
+    Ok(())
+}
+
+async fn rename(arguments: &Rename) -> anyhow::Result<()> {
+    let Rename { machine, name, .. } = arguments;
+    let fleet = arguments.connection.fleet().await?;
+    fleet.rename(machine.as_str(), name).await?;
+    Screen::new().say(&format!("{machine} renamed to {name}"))?;
+    Screen::remark(&format!(
+        "Use {name} in your flake and in any manifest that refers to {machine}."
+    ));
     Ok(())
 }
 

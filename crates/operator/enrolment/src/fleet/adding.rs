@@ -10,7 +10,10 @@ use nico_api::references::SecretReference;
 use nico_api::{Machine, MachineSpec, labels};
 use nico_cluster_plan::plan::configuration::SSH_KEY;
 use nico_process::Command;
-use nico_ssh::{ConnectError, Deadlines, HostKeys, PublicKey, Session, connect, encode, quote};
+use nico_ssh::{
+    ConnectError, Deadlines, FIND_ROOT_PROGRAM, HostKeys, NOT_ROOT, PublicKey, Session, connect,
+    encode, fingerprint, quote,
+};
 
 use super::{Destination, Fleet, SCRIPT_TIMEOUT};
 use crate::error::Error;
@@ -20,6 +23,10 @@ use crate::{edits, programs};
 pub const KEY_SECRET: &str = "nico-machines";
 
 const AUTHORIZE: &str = include_str!("authorize.sh");
+
+/// Prints the host name, the boot ID and the machine ID, one per line.
+const IDENTIFY: &[u8] = b"for file in /proc/sys/kernel/hostname /proc/sys/kernel/random/boot_id \
+    /etc/machine-id; do echo \"$(cat $file)\"; done 2>/dev/null\n";
 
 /// Default host names of installers, which do not identify a machine.
 const GENERIC_HOST_NAMES: [&str; 3] = ["localhost", "nixos", "nixos-installer"];
@@ -52,7 +59,8 @@ impl Fleet {
     /// authorize that key.
     ///
     /// # Errors
-    /// If neither NICO nor the user can log in, or the name is taken.
+    /// If neither NICO nor the user can log in, the host already has a Machine at another address, or the name
+    /// is taken.
     pub async fn add(
         &self,
         destination: &Destination,
@@ -68,25 +76,27 @@ impl Fleet {
             return Ok(same.clone());
         }
         let session = self.log_in(&machine, destination, ssh_arguments).await?;
-        let host_key = encode(session.host_key());
-        let output = session.run("uname -n", b"", SCRIPT_TIMEOUT).await?;
+        let host_key = session.host_key().clone();
+        let output = session.run("sh -s", IDENTIFY, SCRIPT_TIMEOUT).await?;
         session.close().await;
-        if let Some(same) = known
-            .iter()
-            .find(|it| it.spec.ssh_host_keys.contains(&host_key))
-        {
-            return Err(Error::Refused(format!(
-                "the host has the same SSH host key as Machine {}; if the host has moved, change the address of \
-                 that Machine, and if it is a clone, generate a new host key",
-                same.name_any()
-            )));
+        let output = String::from_utf8_lossy(&output.stdout);
+        // Read from the end, because the startup files of the login shell may print something first.
+        let mut lines = output.lines().rev();
+        let [machine_id, boot_id, host_name] = [(); 3].map(|()| lines.next().unwrap_or_default());
+        // Machines in other namespaces count too, if the user may list them.
+        let all = Api::<Machine>::all(self.client.clone());
+        let all = all.list(&ListParams::default()).await;
+        let others = all.as_ref().map_or(&known, |all| &all.items);
+        let host = (&host_key, boot_id, machine_id);
+        if let Some(refusal) = refusal(others, &self.namespace, host) {
+            return Err(Error::Refused(refusal));
         }
-        let own = name_from_host_name(&String::from_utf8_lossy(&output.stdout));
+        let own = name_from_host_name(host_name);
         let own = own.filter(|own| known.iter().all(|it| it.name_any() != own.as_str()));
         if let Some(name) = name.or(own.as_ref()) {
             machine.metadata.name = Some(name.to_string());
         }
-        machine.spec.ssh_host_keys = vec![host_key];
+        machine.spec.ssh_host_keys = vec![encode(&host_key)];
         let machine = self
             .machines()
             .create(&edits::post_params(), &machine)
@@ -151,6 +161,40 @@ impl Fleet {
     }
 }
 
+/// Explains why a host with this host key, boot ID and machine ID is not added, if one of `machines` refers to it.
+fn refusal(
+    machines: &[Machine],
+    namespace: &str,
+    (key, boot_id, machine_id): (&PublicKey, &str, &str),
+) -> Option<String> {
+    let name = |machine: &Machine| match machine.namespace().filter(|it| it != namespace) {
+        Some(other) => format!("{other}/{}", machine.name_any()),
+        None => machine.name_any(),
+    };
+    let originals = || machines.iter().filter(|it| it.duplicate().is_none());
+    let has_ids = |it: &&Machine| {
+        it.facts().boot_id() == Some(boot_id) && it.facts().machine_id() == Some(machine_id)
+    };
+    if let Some(same) = originals().find(has_ids) {
+        return Some(format!(
+            "the host already belongs to Machine {}; change the address of that Machine if the host has moved, or \
+             use `nico machines rename`",
+            name(same)
+        ));
+    }
+    let (encoded, fingerprint) = (encode(key), fingerprint(key));
+    let same = originals().find(|it| {
+        let mut status = it.status.iter();
+        it.spec.ssh_host_keys.contains(&encoded)
+            || status.any(|status| status.ssh_host_key_fingerprints.contains(&fingerprint))
+    })?;
+    Some(format!(
+        "the host has the same SSH host key as Machine {}; if the host has moved, change the address of that \
+         Machine, and if it is a clone, generate a new host key",
+        name(same)
+    ))
+}
+
 /// Authorizes `key` for root, like `ssh-copy-id`. Returns the host's SSH host keys, which can be trusted because
 /// the user's `ssh` verified the connection against its `known_hosts`.
 async fn authorize(
@@ -159,8 +203,14 @@ async fn authorize(
     ssh_arguments: &[String],
 ) -> Result<Vec<PublicKey>, Error> {
     let Destination { user, host, port } = destination;
-    let sudo = if user == "root" { "" } else { "sudo -n " };
-    let script = format!("{sudo}sh -c {} sh {}", quote(AUTHORIZE), quote(key));
+    let mut script = format!("sh -c {} sh {}", quote(AUTHORIZE), quote(key));
+    if user != "root" {
+        let as_root = format!(
+            "program=$({FIND_ROOT_PROGRAM}) || {{ echo \"{NOT_ROOT}; allow the user to run sudo or \
+             doas without a password, or log in as root\" >&2; exit 1; }}; exec $program -n -- \"$@\""
+        );
+        script = format!("sh -c {} sh {script}", quote(&as_root));
+    }
     let mut ssh = Command::new("ssh");
     ssh.args(ssh_arguments)
         .args(["-p", &port.to_string(), "-l", user, "--", host, &script]);

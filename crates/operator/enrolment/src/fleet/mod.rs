@@ -1,13 +1,14 @@
-//! Operations on the machines of one namespace: add, accept, identify, reboot, and trust a host key.
+//! Operations on the machines of one namespace: add, accept, rename, identify, reboot, and trust a host key.
 
 mod adding;
 mod destination;
 mod reboot;
+mod renaming;
 
 use std::time::Duration;
 
 use k8s_openapi::api::coordination::v1::Lease;
-use kube::api::{DeleteParams, ListParams};
+use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels, operator};
@@ -102,34 +103,12 @@ impl Fleet {
             edits::edit_unless_managed_from_git(&api, pending, "/f:spec/f:maintenance", accept)
                 .await?
         } else {
-            let renamed = self
-                .recreate(Self::accepted(&machine, name, changes))
-                .await?;
-            api.delete(pending, &DeleteParams::default()).await?;
-            renamed
+            self.replace(&machine, Self::accepted(&machine, name, changes))
+                .await?
         };
         let note = format!("accepted {pending} as Machine {}", accepted.name_any());
         edits::record(&self.events, &accepted, "Accepted", note).await;
         Ok(accepted)
-    }
-
-    async fn recreate(&self, desired: Machine) -> Result<Machine, Error> {
-        edits::reject_if_managed_from_git(&desired, "/f:spec")?;
-        let name = desired.name_any();
-        match self.machines().get_opt(&name).await? {
-            Some(same) if same.spec == desired.spec => Ok(same),
-            Some(_) => Err(Error::Refused(format!(
-                "a Machine named {name} already exists; choose another name"
-            ))),
-            None => {
-                let mut machine = Machine::new(&name, desired.spec);
-                machine.metadata.labels = desired.metadata.labels;
-                Ok(self
-                    .machines()
-                    .create(&edits::post_params(), &machine)
-                    .await?)
-            }
-        }
     }
 
     /// Reads a host's disks in bursts for ten seconds, so that the activity light identifies the host.
