@@ -19,7 +19,9 @@ use crate::output::Screen;
 /// Validate a flake before you apply it.
 ///
 /// Evaluates the latest commit and checks that each machine has a configuration and a reset configuration (the
-/// flake output `minimal`), that both accept NICO's SSH key, and that the inputs are locked. Nothing is built.
+/// flake output `minimal`), that both accept NICO's SSH key, and that the inputs are locked. For a machine that
+/// keeps its disks, both systems are compared with what the running host needs to boot. For a machine that will be
+/// installed from scratch, the disk layout is evaluated. Nothing is built, and no machine is changed.
 ///
 /// Exit codes: 0 all checks passed, 3 a check failed, 1 the checks could not be run.
 #[derive(Args)]

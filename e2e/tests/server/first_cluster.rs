@@ -15,8 +15,8 @@ use serde_json::json;
 use crate::browser::{self, Browser, ENTER};
 use crate::laptop::Laptop;
 
-/// What `nixos-generate-config` leaves on a machine.
-const NIXOS: &str = r#"mkdir /etc/nixos && cd /etc/nixos
+/// What an installation of NixOS leaves on a machine.
+const NIXOS: &str = r#"mkdir -p /etc/nixos /boot/EFI/systemd && cd /etc/nixos
 echo '{ fileSystems."/".device = "/dev/sda1"; }' >hardware-configuration.nix
 printf '{\n  boot.loader.systemd-boot.enable = true;\n  system.stateVersion = "25.05"; # Keep.\n}\n' >configuration.nix"#;
 
@@ -198,6 +198,46 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
     server.stop().await
 }
 
+/// Makes a host look as if it had started its own kernel, with the ESP at /boot/efi.
+const BOOTED: &str = r#"set -e; mkdir -p /booted /boot/efi; : >/booted/kernel; echo init=/booted/init >/booted/cmdline
+mount --bind /booted/cmdline /proc/cmdline; mount -t tmpfs empty /sys/class/block
+mount -t tmpfs esp /boot/efi; mv /boot/EFI /boot/efi
+echo '{ boot.initrd.network.enable = true; users.users.a.password = "hunter2"; }' >/etc/nixos/more.nix"#;
+
+fn boot_settings_are_kept_and_checked(laptop: &Laptop) -> Result<()> {
+    let host = &laptop.sandbox()?.hosts()[1];
+    let prepared = host.run(BOOTED)?;
+    ensure!(prepared.status.success(), "{prepared:?}");
+    let fix = r#"boot.loader.efi.efiSysMountPoint = "/boot/efi";"#;
+    laptop.expect("preflight clusters", 3, "w: #w would not boot")?;
+    let skip = "kubectl --kubeconfig data/admin.kubeconfig annotate machine w nio.homystack.com/skip-boot-check";
+    shell(laptop, &format!("{skip}=true"))?;
+    laptop.expect("preflight clusters", 0, "efiSysMountPoint")?;
+    shell(laptop, &format!("{skip}-"))?;
+
+    let init = format!("init second --repository {}", repositories(laptop));
+    laptop.expect(&init, 0, "boot.initrd.network.enable")?;
+    ensure!(fs::read_to_string(laptop.path("second/hosts/w.nix"))?.contains(fix));
+    let copies = shell(laptop, "grep -rl hunter2 second")?;
+    ensure!(
+        copies.trim() == "second/.git/nico/etc-nixos/w/more.nix",
+        "{copies}"
+    );
+    laptop.expect("preflight second", 3, "TO DO in hosts/w.nix")?;
+    shell(
+        laptop,
+        "cd second && sed -i '/assertion = false/d' hosts/w.nix && git commit -qam done",
+    )?;
+    // The fake ESP is no FAT file system, which is only a warning.
+    laptop.expect("preflight second", 0, "w: #w evaluates")?;
+    ensure!(
+        host.run("umount /proc/cmdline /sys/class/block")?
+            .status
+            .success()
+    );
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_changes_no_machine()
 -> Result<()> {
@@ -213,6 +253,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     add_machines(&laptop)?;
     laptop.nico("machines accept cp w")?;
     let init = init(&laptop).await?;
+    boot_settings_are_kept_and_checked(&laptop)?;
     for (mistake, words) in [
         (
             "echo ssh-ed25519 AAAA >authorized_keys",
@@ -352,5 +393,17 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         module.contains(r#"device = "/dev/disk/by-id/ata-SSD";"#),
         "{module}"
     );
-    laptop.expect("preflight clusters", 0, "cp: #cp evaluates")
+    ensure!(laptop.path("clusters/hosts/hardware/cp.nix").exists());
+    laptop.expect(
+        "preflight clusters",
+        0,
+        "cp: the disk layout of #cp evaluates",
+    )?;
+    let without_layout =
+        r#"{ fileSystems."/".device = "/dev/sda1"; boot.loader.systemd-boot.enable = true; }"#;
+    shell(
+        &laptop,
+        &format!("cd clusters && echo '{without_layout}' >hosts/cp.nix && git commit -qam mistake"),
+    )?;
+    laptop.expect("preflight clusters", 3, "#cp has no disk layout")
 }

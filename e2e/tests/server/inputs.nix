@@ -37,7 +37,10 @@
         in
         {
           config = config // {
-            system.build.toplevel = builtins.seq config.system.build.toplevel (toplevel config arguments);
+            system.build = {
+              toplevel = builtins.seq config.system.build.toplevel (toplevel config arguments);
+              ${if config ? disko then "diskoScript" else null} = builtins.deepSeq config.disko.devices package;
+            };
           };
         };
     };

@@ -36,7 +36,7 @@ pub(super) struct Host {
 
 /// Returns the script whose output [`describe`] reads.
 pub(super) fn survey() -> String {
-    format!("{}\n{}", include_str!("survey.sh"), nico_boot::SCRIPT)
+    format!("{}\n{}", nico_boot::SCRIPT, include_str!("survey.sh"))
 }
 
 /// Generates the files of a machine.

@@ -1,6 +1,9 @@
 //! `nico preflight`: evaluates the last commit of a flake as the operator would for a cluster.
 //!
-//! The checks run in a clone, with placeholders for the secrets. Nothing is built, and no host is contacted.
+//! The checks run in a clone, with placeholders for the secrets. Nothing is built, and hosts are only read.
+
+mod findings;
+mod systems;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,14 +14,12 @@ use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::nixos_configuration::Delivery;
 use nico_api::{KubernetesCluster, Machine};
-use nico_cluster_plan::plan::topology::{MachineEntry, Topology, quote, with_join};
-use serde::de::DeserializeOwned;
+use nico_cluster_plan::plan::topology::{MachineEntry, Topology, with_join};
 
 use crate::error::Error;
 use crate::fleet::Fleet;
+use crate::init;
 use crate::programs::{AUTHOR, git, nix};
-
-const OUTPUT: &str = include_str!("output.nix");
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -57,31 +58,11 @@ pub async fn check(
     let clone = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
     let flake = prepare(directory, clone.path(), cluster, &planes).await?;
     report(check_lock_file(&flake).await);
-    let outputs: Vec<String> = match evaluate(&flake, "builtins.attrNames").await {
-        Ok(outputs) => outputs,
-        Err(error) => {
-            report(Finding::Failed(format!(
-                "cannot evaluate the flake: {error}"
-            )));
-            return Ok(());
-        }
-    };
-    for machine in planes.iter().flatten() {
-        let (name, keys) = (machine.name_any(), fleet.public_keys(machine).await?);
-        for choices in [
-            vec![name.clone()],
-            vec![format!("minimal-{name}"), "minimal".to_owned()],
-        ] {
-            report(match choices.iter().find(|it| outputs.contains(it)) {
-                Some(output) => check_output(&flake, output, machine, &keys).await,
-                None => Finding::Failed(format!(
-                    "{name}: nixosConfigurations has no {}",
-                    choices.join(" or ")
-                )),
-            });
-        }
+    if let Some(advice) = init::outdated(&flake) {
+        report(Finding::Warning(advice));
     }
-    Ok(())
+    let mode = cluster.spec.install_mode;
+    systems::check(fleet, &flake, mode, &planes.concat(), &mut report).await
 }
 
 /// Removes the machines that `plane` selects from `all` and returns them. For a selector, every accepted machine that
@@ -117,7 +98,7 @@ fn take_members(
 }
 
 /// Clones the repository and commits the files that the operator adds. Returns the directory of the flake.
-async fn prepare(
+pub(crate) async fn prepare(
     directory: &Path,
     clone: &Path,
     cluster: &KubernetesCluster,
@@ -216,47 +197,4 @@ async fn check_lock_file(flake: &Path) -> Finding {
         Err(_) if before.is_none() => Finding::Failed(format!("there is no flake.lock: {REMEDY}")),
         Err(error) => Finding::Failed(format!("cannot check flake.lock: {error}")),
     }
-}
-
-/// Checks that a flake output evaluates and authorizes one of NICO's SSH `keys`.
-async fn check_output(flake: &Path, output: &str, machine: &Machine, keys: &[String]) -> Finding {
-    let (name, user) = (machine.name_any(), &machine.spec.ssh_user);
-    let function = format!("({OUTPUT}) {} {}", quote(user), quote(output));
-    let is_ours = |line: &str| {
-        !line.trim_start().starts_with('#') && keys.iter().any(|key| line.contains(key))
-    };
-    match (
-        evaluate::<Option<String>>(flake, &function).await,
-        keys.first(),
-    ) {
-        (Err(error), _) => Finding::Failed(format!("{name}: cannot evaluate #{output}: {error}")),
-        (Ok(Some(authorized)), _) if authorized.lines().any(is_ours) => Finding::Passed(format!(
-            "{name}: #{output} evaluates and accepts NICO's SSH key"
-        )),
-        (Ok(Some(_)), Some(key)) => Finding::Failed(format!(
-            "{name}: #{output} does not accept NICO's SSH key; authorize this key for {user}: {key}"
-        )),
-        (Ok(_), _) => Finding::Warning(format!(
-            "{name}: #{output} evaluates, but NICO's SSH access cannot be verified"
-        )),
-    }
-}
-
-/// Applies a function to `nixosConfigurations`.
-async fn evaluate<T: DeserializeOwned>(flake: &Path, function: &str) -> Result<T, Error> {
-    let output = nix(
-        flake,
-        &[
-            "eval",
-            "--json",
-            ".#nixosConfigurations",
-            "--apply",
-            function,
-        ],
-    )
-    .await?;
-    serde_json::from_str(&output).map_err(|error| Error::Program {
-        program: "nix".to_owned(),
-        said: error.to_string(),
-    })
 }

@@ -142,6 +142,7 @@ in
 
     # system/boot/loader/efi.nix
     boot.loader.efi.canTouchEfiVariables = flag;
+    boot.loader.efi.efiSysMountPoint = withDefault types.str "/boot";
 
     # system/boot/loader/systemd-boot/systemd-boot.nix
     boot.loader.systemd-boot.enable = flag;

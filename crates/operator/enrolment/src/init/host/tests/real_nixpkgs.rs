@@ -113,6 +113,8 @@ fn problems(survey: &str, host: &Host, module: &str, whole: bool) -> Vec<Problem
 #[test]
 #[ignore = "needs NICO_NIXPKGS and NICO_DISKO"]
 fn every_kind_of_host_evaluates_and_has_no_problems() {
+    // The generated modules list the common drivers, so only a rare one shows that the scan is used.
+    let scan = SCAN.replace("usbhid", "mvsas");
     for architecture in ["x86_64", "aarch64"] {
         for (survey, ..) in installed_hosts() {
             let host = describe(&machine("a", ("nixos", ""), architecture), &survey);
@@ -129,7 +131,7 @@ fn every_kind_of_host_evaluates_and_has_no_problems() {
         for (os, survey) in [
             (
                 ("nixos", "installer"),
-                not_installed(&format!("disk nvme0n1 /dev/nvme0n1\n{SCAN}"), ZFS),
+                not_installed(&format!("disk nvme0n1 /dev/nvme0n1\n{scan}"), ZFS),
             ),
             (
                 ("debian", ""),
@@ -140,7 +142,9 @@ fn every_kind_of_host_evaluates_and_has_no_problems() {
             let declared = evaluate(&host.module, &host.hardware.unwrap(), true).unwrap();
             let text = json!(declared).to_string();
             assert_contains(&text, &["/dev/disk/by-partlabel/disk-0123abcd-root"]);
-            assert_eq!(text.contains("\"vmd\""), os.0 == "nixos");
+            if os.0 == "nixos" {
+                assert_contains(&text, &["\"mvsas\"", "\"vmd\""]);
+            }
             assert_eq!(text.contains("vmw_pvscsi"), architecture == "x86_64");
         }
     }

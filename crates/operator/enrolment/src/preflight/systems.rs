@@ -1,0 +1,134 @@
+//! Evaluates the systems of all machines at once, and asks their hosts what they need to boot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use futures::future::{join, join_all};
+use futures::stream::FuturesOrdered;
+use futures::{FutureExt, StreamExt};
+use kube::ResourceExt;
+use nico_api::Machine;
+use nico_api::kubernetes_cluster::InstallMode;
+use nico_api::machine::OperatingSystem;
+use nico_boot::{DECLARED, Facts, settings};
+use nico_cluster_plan::plan::installation::{self, Installation};
+use nico_evaluation::{Evaluator, Flake, Request};
+use tokio::sync::Semaphore;
+
+use super::Finding;
+use super::findings::{Member, Outcome, System};
+use crate::error::Error;
+use crate::fleet::Fleet;
+
+const OUTPUT: &str = include_str!("output.nix");
+
+/// The number of hosts that are asked concurrently.
+const CONCURRENCY: usize = 16;
+
+/// Checks the configuration and the reset configuration of each machine, and reports in the order of `machines`.
+pub(super) async fn check(
+    fleet: &Fleet,
+    directory: &Path,
+    mode: InstallMode,
+    machines: &[Machine],
+    report: &mut impl FnMut(Finding),
+) -> Result<(), Error> {
+    let users = BTreeSet::from_iter(machines.iter().map(|it| it.spec.ssh_user.as_str()));
+    let details = format!("(\n{OUTPUT}\n) (\n{DECLARED}\n) {}", settings::list(users));
+    let url = directory.to_string_lossy();
+    let (evaluator, flake) = (Evaluator::interactive(), Flake::new(&url, &details));
+    let outputs = match evaluator.outputs(&flake).await {
+        Ok(outputs) => outputs,
+        Err(error) => {
+            report(Finding::Failed(format!(
+                "cannot evaluate the flake: {error}"
+            )));
+            return Ok(());
+        }
+    };
+    let (connections, mut evaluations) = (&Semaphore::new(CONCURRENCY), BTreeMap::new());
+    let mut checks = FuturesOrdered::new();
+    for machine in machines {
+        let (name, installation) = (machine.name_any(), installation(mode, machine));
+        let choices = [
+            vec![name.clone()],
+            vec![format!("minimal-{name}"), "minimal".to_owned()],
+        ];
+        // Machines can share the output `minimal`, which is evaluated only once.
+        let systems = choices.map(|choices| {
+            let found = choices
+                .iter()
+                .find(|it| outputs.contains(*it))
+                .map(|output| {
+                    let disk_layout = installation == Installation::Full && *output == name;
+                    let evaluation = evaluations.entry(output.clone()).or_insert_with(|| {
+                        evaluate(&evaluator, &flake, output.clone(), disk_layout).shared()
+                    });
+                    (output.clone(), evaluation.clone())
+                });
+            async move {
+                match found {
+                    Some((output, evaluation)) => (output, evaluation.await),
+                    None => (choices.join(" or "), Outcome::Missing),
+                }
+            }
+        });
+        let keys = fleet.public_keys(machine).await?;
+        checks.push_back(async move {
+            let host = async {
+                if installation != Installation::OntoNixos {
+                    return Ok(Facts::default());
+                }
+                let _connection = connections.acquire().await;
+                let output = fleet.run(machine, nico_boot::SCRIPT).await;
+                output
+                    .map(|it| Facts::parse(&it))
+                    .map_err(|it| it.to_string())
+            };
+            let (host, systems) = join(host, join_all(systems)).await;
+            Member {
+                machine,
+                keys,
+                installation,
+                host,
+            }
+            .findings(&systems)
+        });
+    }
+    while let Some(findings) = checks.next().await {
+        findings.into_iter().for_each(&mut *report);
+    }
+    Ok(())
+}
+
+/// Predicts how a machine gets its next system. One that already has a configuration is past its installation.
+fn installation(mode: InstallMode, machine: &Machine) -> Installation {
+    let runs_nixos = machine.facts().operating_system() == Some(OperatingSystem::Nixos);
+    match runs_nixos && machine.has_configuration() {
+        true => Installation::OntoNixos,
+        false => installation::decide(mode, machine, None),
+    }
+}
+
+async fn evaluate(
+    evaluator: &Evaluator,
+    flake: &Flake<'_>,
+    output: String,
+    disk_layout: bool,
+) -> Outcome {
+    let mut request = Request::new(&output);
+    request.disk_layout = disk_layout;
+    match evaluator.evaluate(flake, request).await {
+        Ok(evaluated) => match serde_json::from_value::<System>(evaluated.details) {
+            Ok(system) => Outcome::Evaluated {
+                system: Box::new(system),
+                has_layout: disk_layout.then_some(evaluated.disk_layout.is_some()),
+            },
+            Err(error) => Outcome::Failed(error.to_string()),
+        },
+        Err(error @ nico_evaluation::Error::DiskLayout(_)) => {
+            Outcome::LayoutFailed(error.to_string())
+        }
+        Err(error) => Outcome::Failed(error.to_string()),
+    }
+}
