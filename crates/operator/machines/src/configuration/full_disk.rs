@@ -112,7 +112,8 @@ pub(super) fn check_boot<'a>(
         return Ok(Vec::new());
     };
     let is_copied = |path: &str, bytes: u64| {
-        let is_copy = |file: &&BootFile| file.size == bytes && origin(file) == store_hash(path);
+        // The copy of an initrd is larger if secrets were appended to it.
+        let is_copy = |file: &&BootFile| file.size >= bytes && origin(file) == store_hash(path);
         files.iter().any(is_copy)
     };
     let missing = space.new_files.iter();
