@@ -3,6 +3,8 @@
 
 mod balancer;
 mod etcd;
+mod manual_changes;
+mod outage;
 mod restore;
 mod token;
 mod unhealthy;
@@ -149,6 +151,8 @@ async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
             "{order:?}"
         );
 
+        manual_changes::drift_waits_for_its_turn(lab, &world.user).await?;
+        manual_changes::a_new_machine_id_removes_nothing(lab, &world.user).await?;
         token::is_lost(lab, &world.user).await?;
         restore::changes_nothing(lab, &world.user).await?;
         token::is_rotated(lab, &world.user).await?;
@@ -172,6 +176,7 @@ async fn a_rollout_stops_where_going_on_would_do_harm_and_says_why() -> Result<(
         unhealthy::stop_the_rollout(lab).await?;
         a_budget_that_holds_up_a_drain_is_named(lab, &world.user).await?;
         a_skip_of_two_minor_versions_is_refused(lab).await?;
+        outage::a_fix_reaches_a_stopped_control_plane(lab, &world.user).await?;
         a_deletion_in_the_middle_frees_everything(lab).await
     })
     .await
@@ -334,12 +339,8 @@ async fn a_skip_of_two_minor_versions_is_refused(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
+/// The rollout of the fix for the outage is still in progress.
 async fn a_deletion_in_the_middle_frees_everything(lab: &Lab) -> Result<()> {
-    let commit = push_version(lab, "1.33.3+k3s1").await?;
-    eventually("the first node runs the new commit", async || {
-        Ok((!applied(lab, &commit).await?.is_empty()).then_some(()))
-    })
-    .await?;
     lab.kubectl(&["delete", "kcluster", "home", "--timeout=120s"])
         .await?;
     lab.assert_nothing_is_left().await
