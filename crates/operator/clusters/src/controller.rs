@@ -228,10 +228,13 @@ async fn reconcile(cluster: Arc<GuardedCluster>, state: Arc<State>) -> Result<Ac
     state.unreadable.forget(&uid);
     state.wait_for_machine_cache().await?;
     let namespace = cluster.namespace().unwrap_or_default();
-    let requeue_after = state
-        .reconciler
-        .reconcile(&namespace, &cluster.name_any())
-        .await?;
+    let name = cluster.name_any();
+    let work = Box::pin(state.reconciler.reconcile(&namespace, &name));
+    // A plan must not outlive the leadership under which it was made, so it is dropped instead of paused.
+    let Some(result) = state.reconciler.context.fence.while_open(work).await else {
+        return Ok(Action::requeue(std::time::Duration::ZERO));
+    };
+    let requeue_after = result?;
     state.succeeded(&ObjectRef::from_obj(cluster.as_ref()));
     Ok(match requeue_after {
         Some(wait) => Action::requeue(wait.mul_f64(0.9 + 0.2 * rand::random::<f64>())),
