@@ -382,6 +382,10 @@ async fn exceeding_the_memory_limit_has_its_own_error() {
     if nix_is_missing() {
         return;
     }
+    let mut small = fixture(SEVERAL);
+    small.restart(|it| it.evaluate_memory = 400 << 20);
+    small.evaluate_with("a", &["b"]).await.unwrap();
+
     let hungry = "{ outputs = { self }: { nixosConfigurations.web.config.system.build.toplevel.drvPath = \
         builtins.concatStringsSep \"\" (builtins.genList (x: \"${toString x} of many\") 30000000); }; }";
     let mut fixture = fixture(hungry);

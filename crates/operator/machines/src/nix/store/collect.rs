@@ -98,7 +98,7 @@ impl Store {
 
     /// Deletes paths and returns their number. Nix stops at the first path that has come into use in
     /// the meantime, so a refused batch is halved until that path is found and can be skipped.
-    async fn delete(&self, mut garbage: Vec<String>) -> Result<usize, ProgramError> {
+    pub(super) async fn delete(&self, mut garbage: Vec<String>) -> Result<usize, ProgramError> {
         let (mut deleted, mut refusals, mut batch) = (0, 0, PATHS_PER_COMMAND);
         while !garbage.is_empty() {
             let size = batch.min(garbage.len());

@@ -115,6 +115,31 @@ async fn a_collection_keeps_what_is_in_use_and_what_the_user_added() {
     );
 }
 
+#[tokio::test]
+async fn a_path_that_comes_into_use_does_not_stop_a_collection() {
+    if nix_is_missing() {
+        return;
+    }
+    let fixture = fixture(&flake());
+    let mut garbage = Vec::new();
+    for output in ["old", "copying", "deployed"] {
+        let (system, root) = build(&fixture, output).await.unwrap();
+        if output != "copying" {
+            fs::remove_file(root).unwrap();
+        }
+        let library = fixture
+            .nix_store(&["--query", "--references", system.as_str()])
+            .await;
+        garbage.extend([system.to_string(), library]);
+    }
+    let store = &fixture.nix.store;
+    assert_eq!(store.delete(garbage.clone()).await.unwrap(), 4);
+    for path in garbage {
+        let exists = store.real(&path).await.exists();
+        assert_eq!(exists, path.ends_with("-copying"), "{path}");
+    }
+}
+
 /// A small file system that is unmounted on drop.
 struct Mount(PathBuf);
 
