@@ -200,7 +200,7 @@ async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() ->
 
 /// Makes a host look as if it had started its own kernel, with the ESP at /boot/efi.
 const BOOTED: &str = r#"set -e; mkdir -p /booted /boot/efi; : >/booted/kernel; echo init=/booted/init >/booted/cmdline
-mount --bind /booted/cmdline /proc/cmdline; mount -t tmpfs empty /sys/class/block
+mount --bind /booted/cmdline /proc/cmdline; mount -t tmpfs empty /sys/class/block; mv /run/systemd/container /booted
 mount -t tmpfs esp /boot/efi; mv /boot/EFI /boot/efi
 echo '{ boot.initrd.network.enable = true; users.users.a.password = "hunter2"; }' >/etc/nixos/more.nix"#;
 
@@ -231,7 +231,7 @@ fn boot_settings_are_kept_and_checked(laptop: &Laptop) -> Result<()> {
     // The fake ESP is no FAT file system, which is only a warning.
     laptop.expect("preflight second", 0, "w: #w evaluates")?;
     ensure!(
-        host.run("umount /proc/cmdline /sys/class/block")?
+        host.run("umount /proc/cmdline /sys/class/block && mv /booted/container /run/systemd")?
             .status
             .success()
     );

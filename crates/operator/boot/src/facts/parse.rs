@@ -136,7 +136,7 @@ impl Facts {
                 match (kind, fields) {
                     ("lower", [lower]) => device.lower.push((*lower).to_owned()),
                     ("mapped", [name, uuid, discards]) => {
-                        device.layer = mapped(name, uuid, discards)
+                        device.layer = mapped(name, uuid, discards);
                     }
                     ("raid", [level]) => {
                         let is_redundant = !["raid0", "linear"].contains(level);

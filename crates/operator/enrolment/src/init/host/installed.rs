@@ -110,7 +110,7 @@ pub(super) fn draft(
         .filter(|it| is_within(&it.path, "system.stateVersion"));
     match unique(versions.map(|it| &it.value))[..] {
         [Value::Text(version)] => {
-            draft.section("", [format!("system.stateVersion = {};", string(version))])
+            draft.section("", [format!("system.stateVersion = {};", string(version))]);
         }
         _ => draft.to_do.push(
             "set system.stateVersion to the value in the host's present configuration".to_owned(),

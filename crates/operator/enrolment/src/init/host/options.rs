@@ -51,7 +51,7 @@ pub(super) fn assignments(source: &str) -> Vec<Assignment> {
             Token::Symbol(';') if clauses > 0 => clauses -= 1,
             Token::Word("inherit") => open.push(("*".to_owned(), depth, index, found.len())),
             Token::Symbol('=') => {
-                open.push((name_before(&tokens[..index]), depth, index + 1, found.len()))
+                open.push((name_before(&tokens[..index]), depth, index + 1, found.len()));
             }
             Token::Symbol(';') if open.last().is_some_and(|it| it.1 == depth) => {
                 let path = Vec::from_iter(open.iter().map(|it| it.0.as_str())).join(".");
