@@ -9,4 +9,5 @@ mod examples;
 mod health_command;
 mod least_privilege;
 mod real_k3s;
+mod renaming;
 mod status_command;

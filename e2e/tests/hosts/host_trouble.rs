@@ -160,15 +160,15 @@ const PAM: &str = "auth required pam_permit.so\naccount required pam_permit.so\n
                    session required pam_permit.so\n";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_without_root_needs_sudo_and_is_enough_with_it() -> Result<()> {
+async fn a_user_without_root_needs_sudo_or_doas() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    if let Err(missing) = tools::check(&[("sudo", "sudo")]) {
+    if let Err(missing) = tools::check(&[("sudo", "sudo"), ("doas", "opendoas")]) {
         tools::skip(&missing.to_string());
         return Ok(());
     }
-    let one = OneHost::start(&[]).await?;
+    let mut one = OneHost::start(&[]).await?;
     one.on_host(
         "echo 'nico:x:1000:1000::/home/nico:/bin/sh' >>/etc/passwd && \
          echo 'nico:x:1000:' >>/etc/group && echo 'nico:*:19000:0:99999:7:::' >>/etc/shadow && \
@@ -194,5 +194,46 @@ async fn a_user_without_root_needs_sudo_and_is_enough_with_it() -> Result<()> {
     one.on_host("echo 'nico ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers")?;
     one.applied(&first).await?;
     ensure!(one.on_host("cat /var/user")? == "0");
+
+    // A host with doas and without sudo.
+    std::fs::write(etc.join("pam.d/doas"), PAM)?;
+    one.on_host(
+        "mount --bind /dev/null $(command -v sudo) && rm /var/user && \
+         echo 'permit nico' >/etc/doas.conf",
+    )?;
+    let second = one.push("second", "id -u >/var/user")?;
+    trouble(
+        &one,
+        "RootRequired",
+        &["sudo: not installed", "doas: ", "security.doas"],
+    )
+    .await?;
+    one.on_host("echo 'permit nopass nico' >/etc/doas.conf")?;
+    one.applied(&second).await?;
+    ensure!(one.on_host("cat /var/user")? == "0");
+
+    // Only root can read the machine ID now, so the probe must have used doas.
+    one.on_host("chmod 600 /etc/machine-id && echo 0123 >/etc/machine-id")?;
+    let reboot = json!({
+        "apiVersion": "nio.homystack.com/v1alpha1", "kind": "MachineOperation",
+        "metadata": {"name": "reboot"}, "spec": {"type": "Reboot", "machineRef": {"name": "m"}},
+    });
+    one.lab
+        .kubectl(&[
+            "annotate",
+            "machine",
+            "m",
+            "nio.homystack.com/reconcile-at=doas",
+            "--overwrite",
+        ])
+        .await?;
+    eventually("the facts are gathered as root", async || {
+        let machine = one.lab.machines().get("m").await?;
+        Ok((machine.facts().machine_id() == Some("0123")).then_some(()))
+    })
+    .await?;
+    one.no_guard_is_left().await?;
+    one.lab.apply(&reboot.to_string()).await?;
+    one.rebooted().await?;
     one.no_guard_is_left().await
 }

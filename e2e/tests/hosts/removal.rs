@@ -245,3 +245,52 @@ async fn a_machine_whose_flake_empties_it_is_free_at_once() -> Result<()> {
     ensure!(condition::find(&conditions, "NeedsCleanup").is_none());
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_host_that_another_configuration_has_taken_over_is_not_reset() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let mut one = OneHost::start(&[]).await?;
+    one.with_programs()?;
+    one.units(&[("k3s", K3S)])?;
+    one.write("nothing", "rm -rf /var/lib/rancher")?;
+    let first = one.push("first", "")?;
+    let files = json!([{"path": "a", "valueType": "Inline", "inline": "a", "deliver": "Host"}]);
+    // Another management cluster applies the same system, so only the host's record differs.
+    let take_over = "echo other nuc 1 site $(readlink -f /run/current-system) >/nix/var/nio/owner";
+    for (role, on_remove) in [
+        ("control-plane", "#minimal"),
+        ("worker", ""),
+        ("worker", "#minimal"),
+    ] {
+        one.configure(json!({"additionalFiles": files, "onRemoveFlake": on_remove}))
+            .await?;
+        one.applied(&first).await?;
+        one.until("grep -q '^default m .* web /nix/store/' /nix/var/nio/owner")
+            .await?;
+        one.join_cluster(role).await?;
+        if (role, on_remove) == ("worker", "#minimal") {
+            // The host is taken over while the reset configuration is being copied.
+            let script = format!("{take_over}; PATH=${{PATH#*:}} exec nix-store \"$@\"");
+            one.program("nix-store", &script)?;
+        } else {
+            one.on_host(take_over)?;
+        }
+        let switches = one.switches()?;
+        delete(&one, "web").await?;
+        let conditions = gone(&one, "web")
+            .await?
+            .status
+            .context("a status")?
+            .conditions;
+        let cleanup = condition::find(&conditions, "NeedsCleanup").context("NeedsCleanup")?;
+        ensure!(
+            cleanup.message.contains("other/site of Machine nuc"),
+            "{cleanup:?}"
+        );
+        ensure!(one.switches()? == switches, "{role} {on_remove}");
+        one.on_host("systemctl is-active k3s && ls /var/lib/rancher /var/lib/nio/files/a")?;
+    }
+    Ok(())
+}

@@ -6,6 +6,7 @@ use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::names::MachineName;
 use nico_api::{Machine, condition, labels};
 use nico_ssh::HostKeys;
+use serde_json::json;
 
 use super::Fleet;
 use crate::edits;
@@ -38,7 +39,19 @@ impl Fleet {
     /// Creates `desired` and deletes `old`. In between, the new Machine is a duplicate and so is not
     /// used.
     pub(super) async fn replace(&self, old: &Machine, desired: Machine) -> Result<Machine, Error> {
-        edits::reject_if_managed_from_git(&desired, "/f:spec")?;
+        edits::reject_if_managed_from_git(&desired, "/f:spec").map_err(|mut error| {
+            if let Error::OwnedByGit { object, yaml, .. } = &mut error {
+                *object = format!("Machine {}", old.name_any());
+                // Without this annotation, the new Machine could get a second full installation.
+                let key = labels::FULL_INSTALLATION_APPLIED;
+                if let Some(value) = old.annotations().get(key) {
+                    let annotated =
+                        format!("metadata:\n  annotations:\n    {key}: {}\n", json!(value));
+                    *yaml = yaml.replacen("metadata:\n", &annotated, 1);
+                }
+            }
+            error
+        })?;
         let (api, name) = (self.machines(), desired.name_any());
         let created = match api.get_opt(&name).await? {
             Some(same) if same.spec == desired.spec => same,
