@@ -411,6 +411,15 @@ impl<'a> Survey<'a> {
         for object in &all {
             let path = self.repository.path(object.node.at.file);
             if let Some(home) = folder_of(object).filter(|home| is_in(path, home)) {
+                // Its path may hold its own file by mistake: then a parent applies it, and it begins no cluster.
+                let file = object.node.at.file;
+                let is_included = self.folders.iter().any(|folder| {
+                    folder.files.contains(&file)
+                        && folders_above(home).any(|above| above == folder.path)
+                });
+                if is_included && folders_above(home).any(|above| folders.contains(above)) {
+                    continue;
+                }
                 roots.push(Root {
                     home: home.to_owned(),
                     object: object.clone(),

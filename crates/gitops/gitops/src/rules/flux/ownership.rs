@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use crate::finding::{Finding, Severity};
-use crate::graph::{Graph, Key, Kustomization};
+use crate::graph::{Graph, KUSTOMIZE_GROUP, Key, Kustomization, key_of};
 use crate::kustomize::{Id, Object};
 use crate::rules::{Context, Rule};
 use crate::yaml::Node;
@@ -43,7 +43,12 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         };
         let pair = (owner.key(), kustomization.key());
         if owner.key() != kustomization.key() && !same.contains(&pair) {
-            findings.push(two_owners(owner, object));
+            let is_own = object.is(KUSTOMIZE_GROUP, "Kustomization")
+                && [&pair.0, &pair.1].contains(&&key_of(object));
+            findings.push(match is_own {
+                true => applies_itself(object),
+                false => two_owners(owner, object),
+            });
         }
     }
     findings
@@ -53,6 +58,15 @@ fn two_owners(owner: &Kustomization, object: &Object) -> Finding {
     let (namespace, name) = owner.key();
     let message = format!("Kustomization {namespace}/{name} applies this object too");
     Finding::new(&FLX016, object.name_at(), message).about(object)
+}
+
+/// A Kustomization that its parent applies, and whose path also contains its own file.
+fn applies_itself(object: &Object) -> Finding {
+    let message = "its path contains its own file, so both it and its parent apply it";
+    Finding::new(&FLX016, object.spec_field_at("path"), message)
+        .about(object)
+        .severity(Severity::Warning)
+        .fix("point the path at a directory that does not contain this file")
 }
 
 /// The remote cluster of a Kustomization, by its `kubeConfig`; empty for its own one.
@@ -111,4 +125,25 @@ fn same_path(graph: &Graph) -> (Vec<Finding>, BTreeSet<(Key, Key)>) {
 fn makes(kustomization: &Kustomization, object: &Object) -> bool {
     let id = object.id();
     kustomization.objects.iter().any(|object| object.id() == id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Config;
+    use crate::graph::Clusters;
+    use crate::{disk, rules};
+
+    #[test]
+    fn a_kustomization_in_its_own_path_is_judged_with_what_its_parent_applies() {
+        let root = concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/tests/rules/FLX016-itself/wrong"
+        );
+        let repository = disk::load(std::path::Path::new(root)).unwrap();
+        let (clusters, settings) = (Clusters::of(&repository), Config::default().settings);
+        let findings = rules::check_for(&rules::all(), &repository, &clusters, &settings);
+        let found = Vec::from_iter(findings.iter().map(|it| (it.rule.id, it.severity)));
+        assert_eq!(found, [(FLX016.id, Severity::Warning)]);
+    }
 }
