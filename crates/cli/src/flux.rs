@@ -304,6 +304,10 @@ fn object(kind: &str, path: &str, namespace: Option<&str>) -> anyhow::Result<Obj
         ),
         ("HelmChart", &["helmchart", "helmcharts", "hc"]),
         ("Bucket", &["bucket", "buckets"]),
+        (
+            "ExternalArtifact",
+            &["externalartifact", "externalartifacts"],
+        ),
         ("Kustomization", &["kustomization", "kustomizations", "ks"]),
         ("HelmRelease", &["helmrelease", "helmreleases", "hr"]),
         ("Deployment", &["deployment", "deployments", "deploy"]),

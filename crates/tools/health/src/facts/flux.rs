@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::meta::{Condition, Object, condition, null_is_default};
 use crate::issue::ObjectRef;
 
-/// A GitRepository, OCIRepository, HelmRepository, HelmChart or Bucket.
+/// A GitRepository, OCIRepository, HelmRepository, HelmChart, Bucket or ExternalArtifact.
 pub type Source = Object<SourceSpec, FluxStatus>;
 
 /// A Kustomization.

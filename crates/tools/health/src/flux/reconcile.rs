@@ -93,10 +93,10 @@ pub async fn plan(
         if facts.is_suspended {
             return Err(ReconcileError::Suspended(at));
         }
-        match facts
-            .source
-            .filter(|source| with_source && !steps.contains(source))
-        {
+        // An ExternalArtifact is written by another controller, and cannot be asked to reconcile.
+        match facts.source.filter(|source| {
+            with_source && source.kind != "ExternalArtifact" && !steps.contains(source)
+        }) {
             // A HelmRepository of type `oci` is looked at by nobody.
             Some(source) => {
                 steps.insert(0, source.clone());

@@ -145,6 +145,7 @@ impl<'a> Walk<'a> {
             helm_repositories,
             helm_charts,
             buckets,
+            external_artifacts,
             kustomizations,
             helm_releases,
             deployments,

@@ -147,6 +147,7 @@ pub fn all_flux(world: &World) -> impl Iterator<Item = &dyn FluxObject> {
         &world.helm_repositories,
         &world.helm_charts,
         &world.buckets,
+        &world.external_artifacts,
     ];
     let sources = sources.into_iter().flatten();
     let sources = sources.map(|source| source as &dyn FluxObject);

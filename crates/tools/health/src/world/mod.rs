@@ -209,6 +209,8 @@ kinds! {
     helm_charts: Source = "HelmChart", "source.toolkit.fluxcd.io", ["v1", "v1beta2"], "helmcharts", Everywhere, false, Flux, ReadWhen::First;
     /// Buckets.
     buckets: Source = "Bucket", "source.toolkit.fluxcd.io", ["v1", "v1beta2"], "buckets", Everywhere, false, Flux, ReadWhen::IfNeeded(needed::buckets);
+    /// Artifacts that controllers other than source-controller produce.
+    external_artifacts: Source = "ExternalArtifact", "source.toolkit.fluxcd.io", ["v1"], "externalartifacts", Everywhere, false, Flux, ReadWhen::IfNeeded(needed::external_artifacts);
     /// Kustomizations.
     kustomizations: Kustomization = "Kustomization", "kustomize.toolkit.fluxcd.io", ["v1", "v1beta2"], "kustomizations", Everywhere, false, Flux, ReadWhen::First;
     /// Helm releases.
@@ -290,6 +292,17 @@ mod needed {
         of_kustomizations
             .chain(of_charts)
             .any(|source| source.kind == "Bucket")
+    }
+
+    pub(super) fn external_artifacts(world: &World) -> bool {
+        let of_kustomizations = world.kustomizations.iter().map(|one| &one.spec.source_ref);
+        let of_releases = world
+            .helm_releases
+            .iter()
+            .filter_map(|one| one.spec.chart_ref.as_ref());
+        of_kustomizations
+            .chain(of_releases)
+            .any(|source| source.kind == "ExternalArtifact")
     }
 
     pub(super) fn challenges(world: &World) -> bool {

@@ -35,6 +35,14 @@ async fn reconcile_annotates_as_flux_does_and_waits_until_flux_is_done() -> Resu
     let steps = reconcile::plan(&cluster.user, &object, true).await?;
     let repository = ObjectRef::new("GitRepository", "flux-system", "flux-system");
     assert_eq!(steps, [repository, object.clone()]);
+    let mut generated = kustomization("generated", None, &ready("True", "Done", ""));
+    generated["spec"]["sourceRef"]["kind"] = json!("ExternalArtifact");
+    cluster.create(&generated).await?;
+    let generated = ObjectRef::new("Kustomization", "flux-system", "generated");
+    assert_eq!(
+        reconcile::plan(&cluster.user, &generated, true).await?,
+        [generated]
+    );
 
     let now = jiff::Timestamp::now();
     let flux = async {

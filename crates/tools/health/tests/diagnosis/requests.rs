@@ -7,7 +7,7 @@ use nico_health::world::{KINDS, Kind, Outcome, Scope};
 use serde_json::{Value, json};
 
 /// As many requests as one look may take, that for the Lease of NICO's operator among them.
-const LIMIT: usize = 41;
+const LIMIT: usize = 42;
 /// Pods of the cluster for which that holds.
 const PODS: usize = 10_000;
 /// Kinds that the embedded API server does not serve, and others do: APIServices.
@@ -23,9 +23,11 @@ fn the_worst(has_challenge: bool) -> Result<Vec<Value>> {
         .collect();
     let mut from_bucket = kustomization("from-bucket", None, &ready("True", "Done", ""));
     from_bucket["spec"]["sourceRef"]["kind"] = json!("Bucket");
+    let mut from_artifact = kustomization("from-artifact", None, &ready("True", "Done", ""));
+    from_artifact["spec"]["sourceRef"]["kind"] = json!("ExternalArtifact");
     let mut cordoned = node("node-1", "True");
     cordoned["spec"]["unschedulable"] = json!(true);
-    objects.extend([from_bucket, cordoned]);
+    objects.extend([from_bucket, from_artifact, cordoned]);
     objects.extend(
         ["apps", "flux-system"].map(
             |name| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}),

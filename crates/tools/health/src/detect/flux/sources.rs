@@ -7,8 +7,8 @@ use crate::issue::Layer;
 pub(super) static DETECTOR: Detector = Detector {
     id: "source-not-ready",
     layer: Layer::Flux,
-    finds: "A GitRepository, OCIRepository, HelmRepository, HelmChart or Bucket cannot be fetched. \
-         The last fetched revision stays applied.",
+    finds: "A GitRepository, OCIRepository, HelmRepository, HelmChart, Bucket or ExternalArtifact \
+         cannot be fetched. The last fetched revision stays applied.",
     severity: "critical",
     fix: "check the source's URL, reference and credentials",
     detect,
