@@ -90,7 +90,7 @@ impl Talhelper {
         let mut file = yaml::single(yaml::parse(text, name)?, name)?;
         unknown::remove(&mut file, text, known::fields, files);
         let cluster = Cluster::read(&file, "endpoint", files)?;
-        let mut read_contents = |owner: &mut Yaml, list: &str, key: &str, files: &Files| {
+        let mut read_contents = |owner: &mut Yaml, list: &str, key: &str, files: &mut Files| {
             let items = owner.list(list)?.iter();
             let items =
                 items.map(|item| patches::with_content(item, key, files, &variables, &mut hidden));

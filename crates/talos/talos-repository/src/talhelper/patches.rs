@@ -113,7 +113,7 @@ fn referenced(item: &Yaml, path: &str, files: &Files) -> Result<(String, Content
 pub(super) fn with_content(
     item: &Yaml,
     key: &str,
-    files: &Files,
+    files: &mut Files,
     variables: &Variables,
     secrets: &mut Vec<String>,
 ) -> Result<Yaml, Error> {
@@ -147,12 +147,21 @@ pub(super) fn with_content(
             let word = text.trim();
             let is_word =
                 |letter: char| letter.is_ascii_alphanumeric() || "$_{}./:+=-".contains(letter);
-            if !word.chars().all(is_word) || word.starts_with(['{', '-']) {
+            let is_structured = |document: &Yaml| document.is_map() || document.is_list();
+            if word.chars().all(is_word) && !word.starts_with(['{', '-']) {
+                text = format!("{word}\n");
+            } else if yaml::parse(&text, &name).is_ok_and(|all| all.iter().all(is_structured)) {
+                files.warn(format!(
+                    "{}: talhelper reformats {name} and NICO keeps its layout, so a node that talhelper \
+                     configured can show a change",
+                    field.place()
+                ));
+            } else {
                 return Err(field.unsupported(
-                    "content from a file without `skipEnvsubst: true`, which talhelper would reformat",
+                    "content that is not YAML without `skipEnvsubst: true`, which talhelper would damage",
                 ));
             }
-            text = variables.in_file(&format!("{word}\n"), &name, secrets)?;
+            text = variables.in_file(&text, &name, secrets)?;
         }
         *field = field.with_text(text);
     }

@@ -280,7 +280,7 @@ fn what_is_not_understood_is_refused_with_its_line() {
         ),
         ("patches: ['a: {{ now }}']", "the function `now`"),
         (
-            "inlineManifests: [{name: a, contents: '@talconfig.yaml'}]",
+            "inlineManifests: [{name: a, contents: '@../age.key'}]",
             "skipEnvsubst",
         ),
     ] {
@@ -446,5 +446,21 @@ fn a_missing_version_is_the_running_one_or_else_fits_the_other() {
     assert_eq!(
         (repository.talos, repository.kubernetes),
         (version("1.12.6"), version("1.33.2"))
+    );
+}
+
+#[test]
+fn a_manifest_from_a_file_has_its_variables_substituted() {
+    let folder = Folder::with_node("inlineManifests: [{name: a, contents: '@a.yaml'}]");
+    folder.write(
+        "talos/a.yaml",
+        "kind: A\ndata:\n  b: ${FROM_OUTSIDE}\n  c: |\n    # kept\n",
+    );
+    let main = document(&folder.configuration("1.12.6"), "v1alpha1");
+    let expected = "kind: A\ndata:\n  b: hunter2-of-environment\n  c: |\n    # kept\n";
+    assert_eq!(main["cluster"]["inlineManifests"][0]["contents"], expected);
+    assert_has(
+        &folder.read().warnings.join("\n"),
+        &["talhelper reformats talos/a.yaml"],
     );
 }
