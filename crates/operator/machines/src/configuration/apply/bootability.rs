@@ -5,6 +5,7 @@ use nico_api::labels::SKIP_BOOT_CHECK;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::ActivationAction;
 use nico_boot::Declared;
+use nico_runtime::events::{Event, EventKind};
 use nico_ssh::Session;
 
 use super::super::install::Installation;
@@ -20,7 +21,8 @@ impl Run<'_> {
             && self.installation() == Installation::Skip
     }
 
-    /// Compares the system with what the running host needs in order to boot.
+    /// Compares the system with what the running host needs in order to boot. A difference that may
+    /// be harmless is only reported as an Event.
     pub(super) async fn check_bootable(
         &self,
         session: &Session,
@@ -37,12 +39,21 @@ impl Run<'_> {
             return Ok(());
         }
         let facts = host::boot_facts(session).await?;
-        match nico_boot::refusal(&nico_boot::compare(&facts, &built.boot)) {
-            Some(problems) => Err(StepError::Unbootable {
-                machine: machine.name_any(),
-                problems,
-            }),
-            None => Ok(()),
+        let problems = nico_boot::compare(&facts, &built.boot);
+        let machine = machine.name_any();
+        if let Some(problems) = nico_boot::refusal(&problems) {
+            return Err(StepError::Unbootable { machine, problems });
         }
+        for problem in problems {
+            let event = Event {
+                kind: EventKind::Warning,
+                reason: "BootCheckWarning",
+                action: "CheckBoot",
+                note: format!("check Machine {machine} before its next reboot: {problem}"),
+            };
+            let events = &self.reconciler.context.events;
+            events.publish(self.configuration, event).await;
+        }
+        Ok(())
     }
 }
