@@ -22,8 +22,9 @@ const MAX_DOWNLOAD_MIB: u64 = 64;
 ///
 /// Equivalent to `kubectl apply --server-side --force-conflicts`. No objects are deleted.
 ///
-/// If the manifests start a full install, the command first lists the disks that will be erased. In a terminal, it
-/// then asks for confirmation. Scripts get the list on standard error and are not asked.
+/// If the manifests start a full install, the command first lists the disks that will be erased. It then asks for
+/// confirmation if standard input and standard output are a terminal. Otherwise, as in a script or a pipeline, it
+/// prints the list to standard error and continues.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// A YAML or JSON file, a directory of such files, an HTTP or HTTPS URL, or `-` for standard input.
@@ -140,7 +141,7 @@ async fn erasure_warning(
         Screen::remark("Evaluating the disk layouts...");
         erasure::layouts(&erasures).await
     } else {
-        vec![Disks::Unknown("--dry-run names them".to_owned()); erasures.len()]
+        vec![Disks::Unknown("run with --dry-run to list them".to_owned()); erasures.len()]
     };
     let lines =
         (erasures.iter().zip(&layouts)).flat_map(|(erasure, disks)| erasure.describe(disks));

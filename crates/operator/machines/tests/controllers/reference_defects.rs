@@ -533,7 +533,7 @@ async fn defect_14_a_host_file_is_not_in_any_store_or_on_the_operators_disk() {
     let Some(lab) = Lab::start().await else {
         return;
     };
-    // The key appears in grep's command line on the host, so it must be unique to this test.
+    // Use a unique key: `places_with` searches all command lines, including those of concurrent tests.
     let key = format!("private-key-{}", std::process::id());
     let cluster = &lab.cluster;
     cluster.secret("key", "key", &key).await;
