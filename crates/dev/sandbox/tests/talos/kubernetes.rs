@@ -231,7 +231,8 @@ async fn without_a_cni_only_workloads_on_the_network_of_the_host_become_ready() 
     })
     .await;
     let (cluster, folder) = start(Options::empty("1.13", 1, 0)).await;
-    let text = other.first_configuration("cp-1");
+    let [theirs, ours] = [&other, &cluster].map(|it| it.address("cp-1").to_string());
+    let text = other.first_configuration("cp-1").replace(&theirs, &ours);
     let text = text.replace(&other.vip().to_string(), &cluster.vip().to_string());
     let address = cluster.address("cp-1").to_string().parse().unwrap();
     let dial = async || crate::dialer(&other, "os:admin").dial(&address).await;

@@ -279,10 +279,6 @@ fn what_is_not_understood_is_refused_with_its_line() {
             "`.MachineConfig.MachineToken`",
         ),
         ("patches: ['a: {{ now }}']", "the function `now`"),
-        (
-            "inlineManifests: [{name: a, contents: '@../age.key'}]",
-            "skipEnvsubst",
-        ),
     ] {
         assert_has(
             &Folder::with_node(rest).error(),
@@ -462,5 +458,14 @@ fn a_manifest_from_a_file_has_its_variables_substituted() {
     assert_has(
         &folder.read().warnings.join("\n"),
         &["talhelper reformats talos/a.yaml"],
+    );
+    folder.write("talos/a.yaml", "key = value\nother = value\n");
+    assert_has(
+        &folder.error(),
+        &[
+            "talos/talconfig.yaml:10: ",
+            "skipEnvsubst",
+            "--rendered DIR",
+        ],
     );
 }

@@ -6,3 +6,10 @@ metadata:
 spec:
   interval: 1h
   chartRef: {kind: OCIRepository, name: site}
+  install:
+    remediation: {retries: 3}
+  upgrade:
+    remediation: {retries: 3}
+  values:
+    resources:
+      requests: {memory: 64Mi}
