@@ -45,11 +45,16 @@ let
         "postResumeCommands"
         "postMountCommands"
       ];
-  mentions =
-    words:
-    orElse true (
-      any (command: builtins.replaceStrings words (map (_: "") words) command != command) (map text commands)
-    );
+  # The scripted initrd also contains the commands with which NixOS itself opens the declared volumes.
+  generated =
+    concatMap (it: [
+      "cryptsetup luksOpen ${text it.device} ${it.name}"
+      "cryptsetup luksChangeKey ${text it.device}"
+    ]) (filter (it: it ? device && it ? name) (attrValues luks))
+    ++ [ "/run/cryptsetup" "cryptsetup-askpass" "key slot with cryptsetup" ];
+  without = words: builtins.replaceStrings words (map (_: "") words);
+  custom = map (command: without generated (text command)) commands;
+  mentions = words: orElse true (any (command: without words command != command) custom);
 in
 builtins.mapAttrs (_: orElse null) {
   hasInitrd = config ? fileSystems && (initrd.enable or true) && !(boot.isContainer or false);
@@ -84,7 +89,8 @@ builtins.mapAttrs (_: orElse null) {
     || (luks == { } && (initrd.systemd.contents or { }) ? "/etc/crypttab")
     || mentions [ "cryptsetup" "mdadm" "vgchange" "lvchange" "losetup" ];
   createsDevices =
-    (initrd.systemd.repart.enable or false) || mentions [ "mkfs" "disko" "parted" "sgdisk" "sfdisk" ];
+    (initrd.systemd.repart.enable or false)
+    || mentions [ "mkfs" "disko" "parted" "sgdisk" "sfdisk" "zfs create" "zfs clone" "zfs rename" "zfs rec" ];
   mountsStore = mentions [ "/sysroot/nix" "/mnt-root/nix" "targetRoot/nix" ];
 
   kernelVersion = kernel.version or null;

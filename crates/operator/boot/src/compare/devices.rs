@@ -61,7 +61,7 @@ impl Stack<'_> {
                 if volumes.values().any(|it| self.is_below(it, device)) {
                     return None;
                 }
-                // A path that is unknown now may be this device with the new system's udev rules.
+                // A path that does not resolve now may still name this device under the new system's udev rules.
                 let is_another =
                     |it: &String| self.facts.resolve(it).is_some() || self.facts.lacks(it);
                 let opens_by_hand = volumes.is_empty() && self.lists("dm_crypt");

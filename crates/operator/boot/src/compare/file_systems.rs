@@ -54,6 +54,7 @@ fn check_entry(facts: &Facts, declared: &Declared, entry: &FileSystem) -> Vec<Pr
     if entry.fs_type == "zfs" {
         let mut problems = stack.check_all(&facts.pool_members(device), true);
         problems.extend(host_id(facts, declared, entry));
+        problems.extend(dataset(facts, declared, entry));
         return problems;
     }
     let problem = |message| Problem::warning(Kind::FileSystem, message, current(facts, path));
@@ -141,6 +142,19 @@ fn holder<'a>(facts: &'a Facts, encrypted: &str) -> Option<&'a str> {
         .filter(|(_, it)| matches!(it.layer, Layer::Luks { .. }));
     let found = volumes.find(|(_, it)| it.lower.iter().any(|it| it == lower));
     found.map(|(name, _)| name.as_str())
+}
+
+fn dataset(facts: &Facts, declared: &Declared, entry: &FileSystem) -> Option<Problem> {
+    let (path, name) = (&entry.mount_point, entry.device.split('@').next()?);
+    if facts.datasets.is_empty() || facts.datasets.contains(name) {
+        return None;
+    }
+    // A pool that is not imported now may still exist.
+    let is_imported = facts.datasets.contains(name.split('/').next()?);
+    let message =
+        format!("{path} is declared on the ZFS dataset {name}, which the host does not have");
+    let problem = Problem::warning(Kind::FileSystem, message, current(facts, path));
+    Some(problem.proven_if(is_imported && declared.creates_devices == Some(false)))
 }
 
 fn host_id(facts: &Facts, declared: &Declared, entry: &FileSystem) -> Option<Problem> {

@@ -226,6 +226,7 @@ fn file_systems_must_exist_and_lead_to_the_running_store() {
         json!({"fileSystems": mounts(&[&others, lines].concat())})
     };
     let nix = "LABEL=data /nix btrfs subvol=/@nix/";
+    let on_zfs = |line: &str| json!({"fileSystems": mounts(&[line, "rpool/nix /nix zfs"])});
     let by_default = BTRFS.replace("ID 5 (FS_TREE)", "ID 256 gen 9 top level 5 path @nix");
     check(&[
         (LUKS, root("/dev/vg/root / auto"), ""),
@@ -272,6 +273,8 @@ fn file_systems_must_exist_and_lead_to_the_running_store() {
             "FileSystem",
         ),
         (ZFS, root("rpool/root / zfs"), "FileSystem!"),
+        (ZFS, on_zfs("rpool/rooot / zfs"), "FileSystem!"),
+        (ZFS, on_zfs("exported/root / zfs"), "FileSystem"),
     ]);
 }
 

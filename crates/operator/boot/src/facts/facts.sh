@@ -106,6 +106,8 @@
   briefly btrfs subvolume get-default /nix/store | each default-subvolume
   if [ -d /sys/module/zfs ]; then
     briefly zpool list -vHP | each zpool
+    # A partial list would make datasets look missing.
+    datasets=$(briefly zfs list -H -t filesystem -o name) && printf '%s\n' "$datasets" | each dataset
     briefly zfs list -H -t filesystem -d 3 -o name,keylocation | grep :// | cut -f 1 | each zfs-key
   fi
   grep -E '^(ARRAY|DEVICE|HOMEHOST|MAILADDR)' /etc/mdadm.conf | each mdadm

@@ -48,6 +48,8 @@ pub struct Facts {
     pub default_subvolume: Option<String>,
     /// The paths of the devices of each imported ZFS pool.
     pub pools: BTreeMap<String, Vec<String>>,
+    /// All ZFS file systems of the imported pools.
+    pub datasets: BTreeSet<String>,
     /// ZFS datasets whose encryption key is read from a file or URL.
     pub datasets_with_key_file: Vec<String>,
     /// The lines of `mdadm.conf` that name arrays and the recipient of alerts.

@@ -127,6 +127,9 @@ impl Facts {
             ["default-subvolume", line] => {
                 self.default_subvolume = line.split_once(" path ").map(|(_, path)| path.to_owned());
             }
+            ["dataset", name] => {
+                self.datasets.insert(name.to_owned());
+            }
             ["zfs-key", dataset] => self.datasets_with_key_file.push(dataset.to_owned()),
             ["mdadm", ref fields @ ..] => self.mdadm.push(fields.join(" ")),
             [kind, name, ref fields @ ..] => {

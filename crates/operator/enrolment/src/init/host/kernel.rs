@@ -28,7 +28,8 @@ pub(super) fn add(draft: &mut Draft, facts: &Facts) {
         {
             Some(format!("pkgs.linuxPackages_{major}_{minor}"))
         }
-        // nixpkgs removes other kernels within months, so the newest is used until the default has caught up.
+        // nixpkgs drops non-LTS kernels within months, so use the latest kernel until the default is at least as new
+        // as the host's.
         ("linux", Some((major, minor))) => Some(format!(
             "lib.mkIf (lib.versionOlder pkgs.linux.version \"{major}.{minor}\") pkgs.linuxPackages_latest"
         )),

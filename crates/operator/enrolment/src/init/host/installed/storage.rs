@@ -90,6 +90,15 @@ pub(super) fn is_derived_luks_option(path: &str) -> bool {
     .contains(&name)
 }
 
+fn has_password(entry: &FileSystem) -> bool {
+    let options = ["pass", "passwd", "password", "password2", "secret"];
+    // CIFS also accepts `username=name%password`.
+    let mut users = ["user", "username"]
+        .into_iter()
+        .filter_map(|it| entry.option(it));
+    options.iter().any(|it| entry.option(it).is_some()) || users.any(|it| it.contains('%'))
+}
+
 fn layers<'a>(facts: &'a Facts, entry: &FileSystem) -> impl Iterator<Item = &'a Layer> + use<'a> {
     let devices = facts
         .stack(entry)
@@ -112,10 +121,7 @@ fn file_systems(draft: &mut Draft, facts: &Facts, mounts: &[&FileSystem], swap: 
     let mut lines = Vec::new();
     for entry in mounts {
         let path = &entry.mount_point;
-        if ["pass", "password", "password2", "secret"]
-            .iter()
-            .any(|it| entry.option(it).is_some())
-        {
+        if has_password(entry) {
             draft.to_do.push(format!(
                 "declare the file system {path}, whose options contain a password"
             ));

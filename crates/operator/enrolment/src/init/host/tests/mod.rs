@@ -199,6 +199,10 @@ fn whatever_cannot_be_derived_is_a_to_do_that_fails_the_evaluation() {
         ),
         (with_configuration(&share, ""), "options contain a password"),
         (
+            with_configuration(&share.replace(",password=", "%"), ""),
+            "options contain a password",
+        ),
+        (
             with_configuration(ZFS, "b.system.stateVersion = \"24.05\";"),
             "set system.stateVersion",
         ),
@@ -210,7 +214,13 @@ fn whatever_cannot_be_derived_is_a_to_do_that_fails_the_evaluation() {
         let host = installed(&survey);
         assert_contains(
             &host.module,
-            &["assertion = false", expected, "!=secret", "!/secret"],
+            &[
+                "assertion = false",
+                expected,
+                "!=secret",
+                "!%secret",
+                "!/secret",
+            ],
         );
         assert_contains(&host.note, &["TO DO", expected, ".git/nico/etc-nixos/a"]);
         assert_eq!(host.originals[0].0, "configuration.nix");

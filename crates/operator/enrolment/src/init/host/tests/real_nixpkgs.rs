@@ -157,6 +157,10 @@ fn a_host_is_refused_without_a_setting_and_accepted_with_the_fix() {
     let is_refusal = |it: &Problem| it.severity == Severity::Unbootable;
     for ((survey, word, kind), replacement) in [
         ((luks.0.clone(), "efiSysMountPoint", Kind::Esp), ""),
+        (
+            luks.clone(),
+            r#"boot.initrd.systemd.enable = false; boot.initrd.luks.devices.a.device = "/dev/disk/by-uuid/0";"#,
+        ),
         (luks, ""),
         (raid, ""),
         ((zfs.0.clone(), "\"vmd\"", Kind::Driver), ""),
