@@ -115,7 +115,9 @@ async fn a_renamed_worker_leaves_under_its_old_name_before_it_joins_under_the_ne
         has_nodes(lab, ["cp-01", "nuc"]).await?;
 
         let host = lab.stack.sandbox().host("w-02").context("the host")?;
-        let log = host.run("cut -d- -f4- /var/log/activations | uniq")?.stdout;
+        let log = host
+            .run("cut -d- -f4- /var/log/activations | sed 's/-sandbox.*//' | uniq")?
+            .stdout;
         let log = String::from_utf8(log)?;
         let systems = Vec::from_iter(log.lines());
         ensure!(systems == ["w-02", "minimal", "nuc"], "{log}");

@@ -28,8 +28,8 @@ const APPLETS: &[&str] = &[
 ];
 
 impl Root {
-    /// Creates a root with the given busybox applets in `directory`. Returns `None` and reports the
-    /// test as skipped without busybox, dash or permission to chroot.
+    /// Creates a root with the given busybox applets in `directory`. If busybox or dash is missing,
+    /// or the test is not running as root, reports the test as skipped and returns `None`.
     fn new(shell: Shell, directory: &str, applets: &[&str]) -> Option<Self> {
         let find = |name: &str| nico_process::find(Path::new(name));
         let is_root = rustix::process::geteuid().is_root();

@@ -11,7 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::{Machine, labels};
 
-/// The IDs of a Machine's host, and the Machine's right to it.
+/// The IDs of a Machine's host, and the fields that decide which Machine keeps a shared host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Host {
     pub(super) uid: String,
@@ -178,7 +178,9 @@ impl Host {
 impl Ids {
     /// Returns whether both sets of IDs were read from the same host during the same boot.
     pub(super) fn is_same_host(&self, other: &Self) -> bool {
-        agree(&self.boot_id, &other.boot_id) == Some(true)
+        // Clones of a running virtual machine differ only in the firmware UUID.
+        agree(&self.system_uuid, &other.system_uuid) != Some(false)
+            && agree(&self.boot_id, &other.boot_id) == Some(true)
             && agree(&self.machine_id, &other.machine_id).unwrap_or_else(|| self.shares_key(other))
     }
 
@@ -198,8 +200,8 @@ impl Duplicate {
     pub(super) fn message(&self) -> String {
         match self {
             Self::Proven(other) => format!(
-                "the host already belongs to Machine {other}; delete this Machine, or to rename the \
-                 host, remove {other} from its cluster, wait until it is released, and delete {other}"
+                "the host already belongs to Machine {other}; delete this Machine. To rename the host \
+                 instead, remove {other} from its cluster, wait until it is released, then delete it"
             ),
             Self::Presumed(other) => format!(
                 "the host appears to be that of Machine {other}, which is unreachable; if the host \

@@ -179,7 +179,7 @@ async fn a_stalled_leader_resumes_its_work_unless_another_has_taken_over() {
     let late = write(fence.guard(&client), "late");
     drop(stalled);
     timeout(DEADLINE, lost.cancelled()).await.unwrap();
-    // The name is still free.
+    // The fence blocked the old leader's write, so creating ConfigMap `late` still succeeds.
     write(client, "late").await.unwrap();
     assert!(!late.is_finished());
 }

@@ -27,7 +27,7 @@ pub(in super::super) enum LeaveError {
     /// The host files could not be removed.
     #[error(transparent)]
     Files(#[from] DeliveryError),
-    /// The host runs the configuration that the text describes.
+    /// The host runs another configuration. The string describes which one.
     #[error("the host runs {0}")]
     Foreign(String),
 }

@@ -35,6 +35,7 @@ fn a_new_machine_is_compared_by_all_its_ids() {
         ("boards with one firmware UUID", "bbbba", Different),
         ("containers on one kernel", "bbbaa", Different),
         ("a cloned virtual machine", "baabb", Different),
+        ("a clone of a running virtual machine", "baaab", Different),
         ("a reboot with a new address, or a clone", "baab-", PRESUME),
         ("the same, with a new machine ID", "babba", PRESUME),
         ("an image with a host key", "babb-", ASK),
