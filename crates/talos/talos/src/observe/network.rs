@@ -34,7 +34,7 @@ pub(super) fn notes(active: &Configuration, wanted: &Configuration, links: &[Lin
             _ if name.contains("%d") => is_certain = false,
             [card] if configured.contains(name) => others.retain(|it| it.name != card),
             [] if is_new && is_certain => {
-                notes.push(format!("The alias {name} matches no network card."))
+                notes.push(format!("The alias {name} matches no network card."));
             }
             [_, _, ..] if is_new => notes.push(format!(
                 "The alias {name} matches {}. Talos skips an alias that matches several cards, so \
