@@ -27,8 +27,8 @@ const SALT: &str = "salt";
 
 pub(crate) struct Cache {
     directory: PathBuf,
-    /// A random part of every key. All users can read the names of roots in `/nix/var/nix/gcroots/auto`, and must
-    /// not be able to test guesses of the secrets that a flake's digest covers.
+    /// Salts every key. Root names are world-readable, so an unsalted key would let local users test guesses of a
+    /// flake's secrets.
     salt: String,
 }
 

@@ -174,6 +174,10 @@ impl Evaluator {
     ) -> Result<Evaluated, Error> {
         let known = self.known(flake);
         let inputs = known.inputs.get_or_try_init(|| self.resolve(flake)).await?;
+        if self.cache.is_some() && inputs.hash.is_none() {
+            // The failure may be temporary, so the next request resolves the inputs again.
+            lock(&self.flakes).remove(flake.digest);
+        }
         let resolved = inputs.hash.as_deref().unwrap_or_default();
         let key = &hash(&[flake.digest, resolved, expression::GROUP, flake.details]);
         let cache = self.cache.as_ref().filter(|_| inputs.hash.is_some());

@@ -140,8 +140,8 @@ impl Program {
 
 /// Sets up an evaluation for one core and the given heap size, and returns the limit for its address space.
 fn tune(command: &mut Command, version: &str, heap: u64, limit: Option<u64>) -> Option<u64> {
-    // By default, Nix and Lix collect garbage from 384 MiB on, which wastes time, and Determinate Nix from half of
-    // the host's free memory on, which ignores control groups and other processes.
+    // By default, Nix and Lix start collecting at 384 MiB, which is too early. Determinate Nix starts at half of
+    // the host's free memory, which ignores cgroups.
     let heap = limit.map_or(heap, |limit| heap.min(limit / 2));
     command.env("GC_INITIAL_HEAP_SIZE", heap.to_string());
     // The other cores have their own processes, and each marker thread takes address space.

@@ -129,6 +129,8 @@ impl Nix {
         command.env("TMPDIR", temporary);
         command.env("XDG_CONFIG_HOME", self.settings.home.join(".config"));
         command.env("XDG_CACHE_HOME", self.settings.home.join(".cache"));
+        // Without /nix, Nix keeps the store of a user other than root in this directory.
+        command.env("XDG_DATA_HOME", self.settings.home.join(".local/share"));
         pass_environment(&mut command);
         // A private key never leaves this process. A password is passed in the environment of this
         // one command, as `nixos-anywhere` requires.

@@ -36,7 +36,7 @@ pub struct Settings {
     pub copies: usize,
     /// Maximum number of concurrent full installations.
     pub installations: usize,
-    /// The paths that are deleted from the store.
+    /// Which unused store paths the operator deletes: its own, all or none.
     pub garbage_collection: GarbageCollection,
     /// Memory limit of one evaluation, in bytes.
     pub evaluate_memory: u64,

@@ -173,7 +173,7 @@ impl Store {
         }
     }
 
-    /// Keeps a system until its attempt has ended, and has recorded it in the status if it succeeded.
+    /// Keeps a system rooted while attempts are running, because no status names it yet.
     pub(super) fn built(&self, system: &StorePath) {
         lock(&self.recently_built).insert(system.clone(), Instant::now());
     }
@@ -218,7 +218,13 @@ impl Store {
             let mut command = self.command("nix");
             command.args(setup::SHOW_CONFIG);
             let config = run(command).await?;
-            Ok::<_, ProgramError>(root_of(setup::setting(&config, "store")).to_owned())
+            Ok::<_, ProgramError>(match setup::setting(&config, "store") {
+                // Without /nix, Nix creates a store in the home directory of a user other than root.
+                "auto" if !Path::new("/nix").exists() && !rustix::process::getuid().is_root() => {
+                    self.home.join(".local/share/nix/root")
+                }
+                store => root_of(store).to_owned(),
+            })
         };
         let root = self.root.get_or_try_init(find).await;
         let root = root.map_or(Path::new("/"), PathBuf::as_path);

@@ -103,7 +103,8 @@ impl Store {
         while !garbage.is_empty() {
             let size = batch.min(garbage.len());
             let mut command = self.command("nix-store");
-            // These settings have already been applied to find the dead paths.
+            // `--print-dead` has already honored these settings. Turn them off so that they cannot
+            // block a deletion.
             command.args(["--option", "keep-outputs", "false"]);
             command.args(["--option", "keep-derivations", "false"]);
             command.arg("--delete").args(&garbage[..size]);

@@ -10,8 +10,8 @@ use super::super::error::NixError;
 use super::super::local::Nix;
 use super::{GarbageCollection, lock};
 
-/// A file system with this many free bytes did not cause a failure. The limit is high because Nix
-/// removes the files of a failed build, so the space cannot be measured at the time of the failure.
+/// A file system with at least this much free space is never blamed. The threshold is high because
+/// Nix deletes a failed build's files before the space can be measured.
 const AMPLE: u64 = 10 << 30;
 
 /// The bytes that must be freed before a retry, or a twentieth of a smaller file system.
@@ -136,7 +136,7 @@ impl Nix {
             })
         });
         let suspects: Vec<Place> = suspects.collect();
-        // Comparing megabytes blames the store if all places are on one busy file system.
+        // Round to MiB so that directories on one file system tie. The store comes first and wins the tie.
         let place = suspects.iter().min_by_key(|it| it.space.free >> 20)?;
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         let blocked = Blocked {

@@ -51,7 +51,13 @@ async fn a_change_to_an_unlocked_input_is_evaluated() {
         }}"#,
         input.path().display()
     ));
-    for (name, evaluations) in [("one", 1), ("one", 0), ("two", 1)] {
+    // A failure to resolve the input must not turn the cache off.
+    fs::remove_dir(input.path()).unwrap();
+    fixture.evaluate("web").await.unwrap_err();
+    fs::create_dir(input.path()).unwrap();
+    fs::write(input.path().join("name"), "zero").unwrap();
+    fixture.evaluate("web").await.unwrap();
+    for (name, evaluations) in [("zero", 0), ("one", 1), ("one", 0)] {
         fs::write(input.path().join("name"), name).unwrap();
         fixture.restart(|_| ());
         let derivation = fixture.evaluate("web").await.unwrap();
