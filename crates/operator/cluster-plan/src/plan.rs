@@ -8,7 +8,7 @@
 //! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
 //! - [`configuration`]: the NixosConfiguration of each machine
 //! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
-//!   [`host`]: the state of a machine's host; [`disk`]: reinstalled hosts; [`drift`]: hosts that were
+//!   [`host`]: the state of a machine's host; `disk`: reinstalled hosts; [`drift`]: hosts that were
 //!   changed by hand
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig

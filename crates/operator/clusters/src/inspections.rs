@@ -36,7 +36,7 @@ struct Entry {
     inspected_at: Option<Instant>,
     /// Whether the machine's configuration was applied in the last snapshot.
     was_applied: bool,
-    /// The time of the first of the latest consecutive inspections that found the API server not ready.
+    /// When an inspection first found the API server not ready. Any other result resets it to `None`.
     failing_since: Option<Instant>,
 }
 
@@ -123,7 +123,8 @@ impl Inspections {
         }
     }
 
-    /// Adds the inspections of workers to a snapshot that has the response of the workload cluster.
+    /// Adds the workers' inspections to a snapshot. Call this after querying the workload cluster, because
+    /// the state of its Nodes determines which workers are inspected.
     pub async fn add_workers_to(&self, observed: &mut Observed, hosts: &dyn Hosts, now: Timestamp) {
         let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.workers));
         let snapshot = &*observed;

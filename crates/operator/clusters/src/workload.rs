@@ -14,7 +14,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Client;
 use nico_distribution::Distribution;
 
-use crate::kubeconfig::{self, Contents};
+use crate::kubeconfig;
 use crate::observed::{Node, Problem, View, Workload};
 use nico_runtime::causes::chain;
 
@@ -102,9 +102,7 @@ impl Workloads {
                 is_rejected,
                 message,
             }) => {
-                let server = Contents::read(query.kubeconfig)
-                    .ok()
-                    .and_then(|it| it.server());
+                let server = server_of(query.kubeconfig);
                 let at = server.map_or_else(String::new, |server| format!(" at {server}"));
                 Workload::Unreachable {
                     since: contact.failed(now),
@@ -184,6 +182,12 @@ impl CachedCluster {
         self.client = Some((version.to_owned(), client.clone()));
         Ok(client)
     }
+}
+
+/// Returns the URL of the API server. A published kubeconfig has exactly one.
+fn server_of(kubeconfig: &str) -> Option<String> {
+    let mut document = kube::config::Kubeconfig::from_yaml(kubeconfig).ok()?;
+    document.clusters.pop()?.cluster?.server
 }
 
 /// Whether the server was reachable, but rejected the credentials or presented an untrusted

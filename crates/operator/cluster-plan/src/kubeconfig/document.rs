@@ -132,11 +132,6 @@ impl Contents {
         }
     }
 
-    /// The URL of the API server.
-    pub fn server(&self) -> Option<String> {
-        Parts::of(&self.text).ok()?.cluster.server
-    }
-
     /// The CA certificate, as base64-encoded PEM.
     pub fn ca(&self) -> &str {
         &self.ca

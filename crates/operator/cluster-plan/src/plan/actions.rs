@@ -207,7 +207,8 @@ fn change(
         Some(configuration)
     };
     let current_spec = || existing.map(|existing| without_user_fields(&existing.spec));
-    // Marks a change that gets no drain and no health check, so that it skips a host that has drifted.
+    // Marks a change that gets no drain or health check. The configuration controller refuses it on a
+    // drifted host.
     let nondisruptive = |mut configuration: Box<NixosConfiguration>| {
         let generation = existing.and_then(|it| it.metadata.generation).unwrap_or(0) + 1;
         let annotation = (
@@ -319,7 +320,7 @@ fn change(
                 ..annotations
             };
             Some(Action::RecordFailure {
-                configuration: desired(existing.spec.hold, &annotations)?,
+                configuration: with_spec(without_user_fields(&existing.spec), &annotations)?,
                 failure: failure.clone(),
             })
         }),

@@ -51,8 +51,8 @@ pub(super) fn of(
         .iter()
         .any(|it| it.peer_of(machine).is_some());
     let host = inventory.inspected(machine);
-    // A distribution that NICO does not know leaves no trace that the inspection finds, so an empty host
-    // proves nothing while it runs the applied system.
+    // The inspection cannot see unknown distributions. An empty result means data loss only if the
+    // distribution is known or the host no longer runs the applied system.
     let has_lost_data = host.is_some_and(|host| {
         host.is_empty() && (!runs_own_system || inventory.distribution.is_some())
             || host.etcd == LocalEtcd::NoData && has_member

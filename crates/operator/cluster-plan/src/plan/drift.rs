@@ -26,7 +26,8 @@ pub(super) fn awaits_repair(configuration: &NixosConfiguration) -> bool {
     let status = configuration.status.as_ref();
     let current = status.filter(|it| it.observed_generation == configuration.metadata.generation);
     let ready = current.and_then(|status| condition::find(&status.conditions, READY));
-    // During a turn the report may be the one that started it, unless the controller has repeated it.
+    // During a turn, ignore the drift report that led to the turn. Count only one written for the
+    // current generation.
     let is_turn = configuration.annotations().contains_key(CHANGING_SINCE);
     is_reported(configuration)
         && !configuration.spec.hold

@@ -100,13 +100,14 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
 /// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,
 /// so the interval is short only while a change waits for the result or a control plane node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
-    const AWAITED: [BlockerReason; 6] = [
+    const AWAITED: [BlockerReason; 7] = [
         BlockerReason::ControlPlaneUnhealthy,
         BlockerReason::EtcdMemberRemains,
         BlockerReason::EtcdMemberUnhealthy,
         BlockerReason::EtcdQuorumAtRisk,
         BlockerReason::HealthCheck,
         BlockerReason::NodeUnhealthy,
+        BlockerReason::StateUnknown,
     ];
     let is_awaited = observed.cluster.status.as_ref().is_some_and(|status| {
         let is_worker = |blocker: &BlockerStatus| {

@@ -206,10 +206,12 @@ impl MachineState {
 
     /// Whether the machine needs another join target before its next change.
     pub fn has_stale_join_target(&self) -> bool {
-        let runs_something = matches!(
-            self.configuration,
-            ConfigurationState::Applied | ConfigurationState::Behind(_)
-        );
+        let runs_something = match &self.configuration {
+            ConfigurationState::Applied => true,
+            // A new spec would retry the failed activation outside the machine's turn.
+            ConfigurationState::Behind(progress) => !progress.error.is_failure(),
+            _ => false,
+        };
         // The repair of drift brings the desired join target with it.
         let is_left_alone = self.updated && !self.is_on_hold && !self.has_drifted;
         self.disk.has_old_join_target && is_left_alone && runs_something

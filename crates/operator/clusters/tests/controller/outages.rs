@@ -37,13 +37,14 @@ async fn the_start_of_an_outage_and_the_time_of_recovery_are_recorded() {
             since,
             last_nodes,
             is_rejected,
-            ..
+            message,
         } = query(second).await
         else {
             panic!("the cluster is reachable");
         };
         assert_eq!((since, last_nodes), (at(10), Some(vec![])));
         assert!(!is_rejected);
+        assert!(message.contains("://127.0.0.1:"), "{message}");
     }
     refused.remove();
     assert_eq!(recovered_at(query(80).await), Some(at(80)));

@@ -224,6 +224,9 @@ impl Run<'_> {
         {
             return Ok(Delivery::Refused(why));
         }
+        if self.attempt.only_verifies() {
+            return Ok(Delivery::Active(built.system));
+        }
         if installation != Installation::Skip {
             self.enter(Step::Install).await?;
             self.install(&installation, &built, &workspace).await?;

@@ -142,12 +142,13 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
 }
 
 fn plan_install(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
-    if let Some(plan) = identity::plan(observed, policy, now) {
-        return plan;
-    }
     let configuration = &observed.configuration;
+    // This check comes first, because any status that is written hides that the object was restored.
     if turn::awaits_adoption(configuration) {
         return Plan::idle(Some(jittered_interval(policy)));
+    }
+    if let Some(plan) = identity::plan(observed, policy, now) {
+        return plan;
     }
     let purpose = Purpose::Install;
     let (machine, desired) = match ready_to_start(observed, purpose) {
@@ -366,7 +367,7 @@ fn next_attempt(
             failures,
             resumed_from: last.step,
         },
-        // A failed activation is no reason to delay the staging of the same system.
+        // Staging skips the backoff that follows a failed activation.
         (Some(_), ..) if desired.request.hold && last.step >= Some(Step::Activate) => new,
         (Some(Outcome::Failed | Outcome::RolledBack), _, Some(finished_at)) => {
             if condition::is_true(&status.conditions, STALLED) {

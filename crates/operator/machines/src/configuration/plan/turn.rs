@@ -150,6 +150,11 @@ impl Apply {
         self.permission != Permission::Any
     }
 
+    /// Returns whether the attempt ends without an activation once [`Self::refusal`] has found nothing.
+    pub(in super::super) fn only_verifies(&self) -> bool {
+        self.permission == Permission::Verify
+    }
+
     /// Returns the reason why `system` must not be activated on a host in this state.
     pub(in super::super) fn refusal(&self, host: &HostState, system: &StorePath) -> Option<String> {
         let status = self.progress.status();
@@ -159,24 +164,32 @@ impl Apply {
             system
                 .is_some_and(|it| runs(&it) || may_await_reboot && host.runs_before(&it).is_some())
         };
-        let runs_applied = has(
-            status.system_path.as_ref(),
-            status.running_system_path.is_some(),
-        );
+        // A manual change of only the boot default is not drift, so it must not cause a refusal either.
+        let current = host.current.as_ref().map(ToString::to_string);
+        let runs_applied = current.is_some() && current == status.system_path
+            || has(
+                status.system_path.as_ref(),
+                status.running_system_path.is_some(),
+            );
         let is_mid_update = host.record.is_some()
             || host.has_failed
             || has(status.staged.as_ref().map(|it| &it.system_path), true);
         let files = status.additional_files_hash.as_ref();
+        let has_other_files = files.is_some_and(|files| *files != self.desired.files_hash)
+            || host.files.is_none() && !self.desired.files.host.is_empty();
         let cause = match self.permission {
             Permission::Any => return None,
             Permission::Turn | Permission::Nondisruptive if runs(system) || runs_applied => {
                 return None;
             }
             Permission::Turn if is_mid_update => return None,
-            Permission::Verify if runs(system) => {
-                files.filter(|files| **files != self.desired.files_hash)?;
-                "the additional files differ from those that were applied".to_owned()
+            Permission::Verify if runs(system) && (host.has_failed || host.is_guarded) => {
+                "the last activation on the machine has not succeeded".to_owned()
             }
+            Permission::Verify if runs(system) && has_other_files => {
+                "the machine does not have the desired additional files".to_owned()
+            }
+            Permission::Verify if runs(system) => return None,
             Permission::Turn | Permission::Nondisruptive | Permission::Verify => {
                 format!("the machine does not run {system}: {}", host.describe())
             }

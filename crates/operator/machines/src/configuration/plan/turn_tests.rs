@@ -147,11 +147,38 @@ fn a_restored_configuration_waits_for_its_cluster_and_then_only_verifies_the_hos
         ..AdditionalFile::default()
     }];
     assert_eq!(actions(&node, 200), [""; 0]);
+    let probed = node.machine.replace(Machine::default());
+    assert_eq!(actions(&node, 200), [""; 0], "before the first probe");
+    node.machine = probed;
     let metadata = &mut node.configuration.metadata;
     metadata
         .owner_references
         .get_or_insert_default()
         .resize_with(1, Default::default);
     metadata.annotations = Some([(RESTORED.to_owned(), "true".to_owned())].into());
-    assert!(planned(&node, 200).is_restricted());
+    let apply = planned(&node, 200);
+    assert!(apply.only_verifies());
+    for has_failed in [false, true] {
+        let host = HostState {
+            profile: NEW.parse().ok(),
+            current: NEW.parse().ok(),
+            has_failed,
+            ..HostState::default()
+        };
+        let refusal = apply.refusal(&host, &NEW.parse().unwrap());
+        assert_eq!(refusal.is_some(), has_failed);
+    }
+}
+
+#[test]
+fn another_boot_default_does_not_keep_a_host_from_its_turn() {
+    let mut node = node(&[(CHANGING_SINCE, "1970-01-01T00:01:00Z")]);
+    set_hold(&mut node, false, 'b');
+    let host = HostState {
+        profile: MANUAL.parse().ok(),
+        current: APPLIED.parse().ok(),
+        ..HostState::default()
+    };
+    let refusal = planned(&node, 200).refusal(&host, &NEW.parse().unwrap());
+    assert_eq!(refusal, None);
 }
