@@ -160,6 +160,10 @@ pub(super) fn for_templates(configuration: &Configuration) -> serde_json::Value 
         "MachineConfig": {
             "MachineType": machine["type"],
             "MachineNodeLabels": machine["nodeLabels"],
+            "MachineNodeAnnotations": machine["nodeAnnotations"],
+            "MachineNodeTaints": machine["nodeTaints"],
+            "MachineCertSANs": machine["certSANs"],
+            "MachineKubelet": {"KubeletImage": text(&machine["kubelet"]["image"])},
             "MachineInstall": {
                 "InstallImage": text(&machine["install"]["image"]),
                 "InstallDisk": text(&machine["install"]["disk"]),
@@ -168,7 +172,12 @@ pub(super) fn for_templates(configuration: &Configuration) -> serde_json::Value 
         },
         "ClusterConfig": {
             "ClusterName": text(&cluster["clusterName"]),
+            "ControlPlane": {"Endpoint": cluster["controlPlane"]["endpoint"]},
+            "APIServerConfig": {"ContainerImage": cluster["apiServer"]["image"]},
+            "ControllerManagerConfig": {"ContainerImage": cluster["controllerManager"]["image"]},
+            "SchedulerConfig": {"ContainerImage": cluster["scheduler"]["image"]},
             "ClusterNetwork": {
+                "CNI": {"CNIName": cluster["network"]["cni"]["name"]},
                 "DNSDomain": cluster["network"]["dnsDomain"],
                 "PodSubnet": cluster["network"]["podSubnets"],
                 "ServiceSubnet": cluster["network"]["serviceSubnets"],

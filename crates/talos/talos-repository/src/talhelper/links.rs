@@ -252,7 +252,8 @@ fn services(name: &str, link: &Yaml) -> Result<Vec<Yaml>, Error> {
         }
     }
     if let Some(vip) = link.field("vip") {
-        let ip = vip.only("ip")?.required("ip")?;
+        // talhelper drops the settings of cloud providers.
+        let ip = vip.only("ip hcloud equinixMetal")?.required("ip")?;
         documents.push(named(
             "Layer2VIPConfig",
             ip.as_text()?,

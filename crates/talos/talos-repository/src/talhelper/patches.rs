@@ -86,6 +86,21 @@ impl Source {
     }
 }
 
+/// The one line that YAML makes of a paragraph of unquoted text.
+fn folded(text: &str) -> Option<String> {
+    let first = text
+        .lines()
+        .map(str::trim)
+        .find(|line| !line.is_empty() && !line.starts_with('#'))?;
+    let documents = yaml::parse(text, "").ok()?;
+    let [document] = documents.as_slice() else {
+        return None;
+    };
+    let line = document.text()?;
+    (!first.starts_with(['"', '\'', '|', '>', '!', '&']) && !line.contains('\n'))
+        .then(|| line.to_owned())
+}
+
 fn is_empty(text: &str) -> bool {
     yaml::parse(text, "").is_ok_and(|documents| documents.is_empty())
 }
@@ -156,6 +171,15 @@ pub(super) fn with_content(
                      configured can show a change",
                     field.place()
                 ));
+            } else if let Some(line) = folded(&text) {
+                if line != word {
+                    files.warn(format!(
+                        "{}: as in talhelper, {name} loses its line breaks and comments; set \
+                         `skipEnvsubst: true` to keep them",
+                        field.place()
+                    ));
+                }
+                text = format!("{line}\n");
             } else {
                 return Err(field.unsupported(
                     "content that is not YAML without `skipEnvsubst: true`, which talhelper would damage",

@@ -1,10 +1,12 @@
 //! The functions of Go's templates and of sprig.
 //!
 //! Left out are those that use the clock, random numbers or the network: with them, every plan would
-//! show a change. So are the functions for dates, certificates and encryption.
+//! show a change. So are the functions for certificates and encryption.
 
 mod collections;
+mod dates;
 mod format;
+mod layout;
 mod numbers;
 mod texts;
 mod versions;
@@ -20,6 +22,9 @@ pub(super) const FAILS: &str = "fail: ";
 
 /// The most items or repetitions that a function makes.
 const MAX_COUNT: usize = 100_000;
+
+/// Functions whose result differs between runs, besides `rand…` and `gen…`.
+const CHANGING: &str = "now ago shuffle uuidv4 getHostByName bcrypt htpasswd encryptAES";
 
 /// The name of a function without `must`. Every failure is an error here, so the two are the same.
 fn plain_name(name: &str) -> String {
@@ -53,6 +58,14 @@ pub(super) fn call(
     environment: &BTreeMap<String, String>,
 ) -> Result<Value, String> {
     let unknown = || format!("the function `{name}` with these arguments");
+    if name.starts_with("rand")
+        || name.starts_with("gen")
+        || CHANGING.split(' ').any(|it| it == name)
+    {
+        return Err(format!(
+            "the function `{name}`: its result differs between runs, so a plan could not show what is sent"
+        ));
+    }
     let name = &*plain_name(name);
     Ok(match (name, arguments) {
         ("and" | "or", [.., last]) => last.clone(),
@@ -111,6 +124,8 @@ pub(super) fn call(
             let groups = [
                 format::call,
                 texts::call,
+                layout::call,
+                dates::call,
                 numbers::call,
                 collections::call,
                 versions::call,

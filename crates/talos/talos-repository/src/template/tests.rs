@@ -124,6 +124,22 @@ const CASES: &[(&str, &str)] = &[
         r#"{{ b64dec "YQ==" }} {{ b32enc "abc" }} {{ b32dec "MFRGG===" }} {{ sha1sum "" | trunc 8 }} {{ sha256sum "" | trunc 8 }} {{ adler32sum "a" }} {{ base "/a/b.c" }} {{ dir "/a/b.c" }} {{ ext "/a/b.c" }} {{ clean "a/../../b/" }} {{ $u := urlParse "https://[::1]:6443/a?b" }}{{ $u.hostname }} {{ $u.host }} {{ $u.path }}"#,
         "a MFRGG=== abc da39a3ee e3b0c442 6422626 b.c /a .c ../b ::1 [::1]:6443 /a",
     ),
+    (
+        r#"{{ hello }} {{ html "<a b='c'>&\"" 1 }} {{ js "<a='b'>\\\n é" }} {{ urlquery "a b/é~+" }} {{ urlParse "https://u:p@a:1/b?c=d#e" | urlJoin }} {{ dict "host" "a" "path" "b c" | urlJoin }}"#,
+        "Hello! &lt;a b=&#39;c&#39;&gt;&amp;&#34;1 \\u003Ca\\u003D\\'b\\'\\u003E\\\\\\u000A é a+b%2F%C3%A9~%2B https://u:p@a:1/b?c=d#e //a/b%20c",
+    ),
+    (
+        r#"{{ wrap 5 "a b c  defghijk l mnopqrs" }}|{{ wrapWith 3 "/" "a bcdefgh i" }}|{{ range list 0 5 12 }}{{ abbrevboth . 10 "1234 5678 9123 456" }} {{ end }}"#,
+        "a b c\ndefghijk\nl\nmnopqrs|a/bcd/efg/h i|1234 56... ...5678... ...123 456 ",
+    ),
+    (
+        r#"{{ range list "0" "95" "-3600" "x" }}{{ duration . }} {{ end }}{{ range list "2h10m5s" "1h" "-1.5m" "2400h" "5" }}{{ durationRound . }} {{ end }}"#,
+        "0s 1m35s -1h0m0s 0s 2h 60m 1m 3mo 0s ",
+    ),
+    (
+        r#"{{ $d := toDate "2006-01-02T15:04:05Z07:00" "2024-02-28T23:04:05Z" }}{{ $d }} {{ unixEpoch $d }} {{ dateInZone "Mon Jan _2 3:04PM 06 MST Z07:00 -0700 5.000" (dateModify "-1h30m" $d) "UTC" }} {{ htmlDateInZone 86400 "UTC" }} {{ toDate "2006-01-02" "2017-12-31" | date "02/01/2006" }} {{ mustToDate "2 January 2006" "3 May 2020" | htmlDate }} {{ toDate "2006-01-02 15:04 -0700" "2020-01-01 02:00 +0200" | unixEpoch }}"#,
+        "2024-02-28 23:04:05 +0000 UTC 1709161445 Wed Feb 28 9:34PM 24 UTC Z +0000 5.000 1970-01-02 31/12/2017 2020-05-03 1577836800",
+    ),
 ];
 
 #[test]
@@ -178,7 +194,10 @@ fn go_agrees_with_the_expected_texts() {
 #[test]
 fn anything_else_is_refused_with_its_line() {
     for (template, expected) in [
-        ("{{ randAlpha 8 }}", "the function `randAlpha`"),
+        (
+            "{{ randAlpha 8 }}",
+            "`randAlpha`: its result differs between runs",
+        ),
         ("{{ .Map.typo }}", "`.Map.typo`, which has no value"),
         ("{{ template \"a\" }}", "the undefined template"),
         (

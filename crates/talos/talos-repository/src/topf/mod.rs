@@ -3,6 +3,7 @@
 //! The order is that of `internal/topf/nodes.go` in postfinance/topf: Talos' own generation, the installer image,
 //! then the patches in `all/`, in the folder of the role, and in `node/HOST/`.
 
+mod programs;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -21,16 +22,17 @@ use crate::secrets_file::{self, SecretsFile};
 use crate::template::Context;
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
-use sources::{Source, documents, is_empty, refuse_references};
+use sources::{Source, documents, is_empty};
 
-const FIELDS: &str = "clusterName clusterEndpoint patchesDir secretsPath nodes";
+const FIELDS: &str =
+    "clusterName clusterEndpoint patchesDir secretsPath secretsProvider nodesProvider nodes";
 const NODE_FIELDS: &str = "host ip role";
 
 /// Fields of the cluster that a node can have too.
 const SHARED: &str = "talosVersion kubernetesVersion schematicId factory platform secureboot data";
 
-/// Fields that topf knows, and that are not supported: it runs these programs, and refuses the last field.
-const UNSUPPORTED: &str = "secretsProvider nodesProvider configDir";
+/// A field that topf knows and refuses.
+const UNSUPPORTED: &str = "configDir";
 
 /// From this version on, the installation has a document of its own.
 const INSTALL_DOCUMENT: Series = Series::new(1, 14);
@@ -62,6 +64,7 @@ impl Topf {
     ) -> Result<Self, Error> {
         let (documents, hidden) = documents(files, path)?;
         let mut file = yaml::single(documents, &files.name(path))?;
+        add_provided_nodes(&mut file, &files.folder).map_err(|error| error.without(&hidden))?;
         let known = |parent: &str, own: &str| match (parent, own) {
             ("", "") => Some(format!("{FIELDS} {SHARED} {UNSUPPORTED}")),
             ("", "nodes") => Some(format!("{NODE_FIELDS} {SHARED}")),
@@ -83,9 +86,16 @@ impl Topf {
         let path = files
             .folder
             .join(file.text_of("secretsPath")?.unwrap_or("secrets.yaml"));
-        let secrets = if secrets_file::is_there(&path) {
+        let secrets = if let Some(field) = provider(&file, "secretsProvider") {
+            let arguments = ["secrets", "get", cluster.name.as_str()];
+            let document = programs::provided(field, &arguments, &files.folder)?.ok_or_else(|| {
+                field.invalid("the provider has no secrets for this cluster; restore them, or create those of a new cluster with topf")
+            })?;
+            SecretsFile::of(files, files.folder.join(field.as_text()?), &document)
+                .map(|secrets| SecretsFile { path, ..secrets })?
+        } else if secrets_file::is_there(&path) {
             let mut document = SecretsFile::document(files, &path)?;
-            refuse_references(&mut document)?;
+            programs::resolve(std::slice::from_mut(&mut document), "vals", &files.folder)?;
             SecretsFile::of(files, path, &document)?
         } else {
             SecretsFile::missing(path)?
@@ -277,6 +287,31 @@ impl Topf {
             },
         }))
     }
+}
+
+/// The field that names a provider, unless it is empty.
+fn provider<'a>(file: &'a Yaml, key: &str) -> Option<&'a Yaml> {
+    file.field(key).filter(|field| field.text() != Some(""))
+}
+
+/// Appends the nodes that `nodesProvider` prints to `nodes`.
+fn add_provided_nodes(file: &mut Yaml, folder: &Path) -> Result<(), Error> {
+    let Some(field) = provider(file, "nodesProvider") else {
+        return Ok(());
+    };
+    let arguments = ["nodes", file.required("clusterName")?.as_text()?];
+    let Some(provided) = programs::provided(field, &arguments, folder)? else {
+        return Ok(());
+    };
+    let Value::List(more) = &provided.value else {
+        return Err(field.invalid("the provider must print a list of nodes"));
+    };
+    let nodes = field.with(Value::List([file.list("nodes")?, more.as_slice()].concat()));
+    let mut fields = file.as_fields()?.to_vec();
+    fields.retain(|(name, _)| name != "nodes");
+    fields.push(("nodes".to_owned(), nodes));
+    file.value = Value::Map(fields);
+    Ok(())
 }
 
 /// The version in a field of a node, or else the cluster's.

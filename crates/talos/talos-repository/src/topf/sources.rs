@@ -1,22 +1,18 @@
 //! The files of topf: plain, encrypted, or templates.
 
 use std::path::Path;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use nico_talos_config::Origin;
-use regex::Regex;
 
+use super::programs;
 use crate::error::Error;
 use crate::files::Files;
 use crate::template::{self, Context};
-use crate::yaml::{Checked as _, Value, Yaml};
+use crate::yaml::{Value, Yaml};
 
 /// The limit for folders in folders, which links could make endless.
 const MAX_DEPTH: usize = 20;
-
-/// A reference of helmfile/vals, which topf resolves.
-static REFERENCE: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"ref\+[a-z0-9]+://").expect("the expression is valid"));
 
 /// The content of a patch or of a schematic.
 pub(super) enum Source {
@@ -46,20 +42,12 @@ impl Source {
     }
 }
 
-/// The documents of a file that is no template, and the values in them that were encrypted.
+/// The documents of a file that is no template, and the values in them that were encrypted or
+/// come from vals.
 pub(super) fn documents(files: &Files, path: &Path) -> Result<(Vec<Yaml>, Vec<String>), Error> {
-    let (mut documents, secrets) = files.documents(path)?;
-    documents.iter_mut().try_for_each(refuse_references)?;
+    let (mut documents, mut secrets) = files.documents(path)?;
+    secrets.extend(programs::resolve(&mut documents, "vals", &files.folder)?);
     Ok((documents, secrets))
-}
-
-pub(super) fn refuse_references(document: &mut Yaml) -> Result<(), Error> {
-    document.walk(&mut |node| match node.text() {
-        Some(text) if REFERENCE.is_match(text) => {
-            Err(node.unsupported("a vals reference (`ref+…://`)"))
-        }
-        _ => Ok(()),
-    })
 }
 
 /// True for `{}` and `[]`.

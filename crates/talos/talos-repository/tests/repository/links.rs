@@ -108,8 +108,8 @@ fn in_both_forms_a_change_names_its_line() {
 fn an_interface_that_cannot_become_documents_is_an_error() {
     for (device, expected) in [
         (
-            "{interface: a, vip: {ip: 192.0.2.9, hcloud: {}}}",
-            "the field `hcloud`",
+            "{interface: a, vip: {ip: 192.0.2.9, typo: {}}}",
+            "the field `typo`",
         ),
         (
             "{interface: a, addresses: [192.0.2.1/33]}",

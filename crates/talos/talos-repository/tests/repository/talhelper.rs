@@ -271,10 +271,6 @@ domain: home.local
 fn what_is_not_understood_is_refused_with_its_line() {
     for (rest, expected) in [
         (
-            "    networkInterfaces: [{interface: a, vip: {ip: 192.0.2.9, hcloud: {}}}]",
-            "the field `hcloud`",
-        ),
-        (
             "    nodeLabels: {a: '{{ .MachineConfig.MachineToken }}'}",
             "`.MachineConfig.MachineToken`",
         ),
@@ -460,6 +456,14 @@ fn a_manifest_from_a_file_has_its_variables_substituted() {
         &["talhelper reformats talos/a.yaml"],
     );
     folder.write("talos/a.yaml", "key = value\nother = value\n");
+    let main = document(&folder.configuration("1.12.6"), "v1alpha1");
+    let folded = "key = value other = value\n";
+    assert_eq!(main["cluster"]["inlineManifests"][0]["contents"], folded);
+    assert_has(
+        &folder.read().warnings.join("\n"),
+        &["loses its line breaks"],
+    );
+    folder.write("talos/a.yaml", "[table]\nkey = value\n");
     assert_has(
         &folder.error(),
         &[
@@ -468,4 +472,14 @@ fn a_manifest_from_a_file_has_its_variables_substituted() {
             "--rendered DIR",
         ],
     );
+}
+
+#[test]
+fn templates_read_the_generated_configuration() {
+    let folder = Folder::with_node(
+        "    nodeAnnotations: {a: '{{ .ClusterConfig.ControlPlane.Endpoint }} {{ .MachineConfig.MachineKubelet.KubeletImage }}'}",
+    );
+    let main = document(&folder.configuration("1.12.6"), "v1alpha1");
+    let text = main["machine"]["nodeAnnotations"]["a"].as_str().unwrap();
+    assert_has(text, &["https://", "/kubelet:v"]);
 }

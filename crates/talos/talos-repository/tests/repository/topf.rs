@@ -254,7 +254,7 @@ fn what_cannot_be_read_is_named() {
         (
             "secretsPath:",
             "secretsProvider:",
-            "talos/topf.yaml:5: nico does not support the field `secretsProvider`",
+            "talos/topf.yaml:5: cannot run `secrets.sops.yaml`",
         ),
         (
             "secretsPath: secrets.sops.yaml",
@@ -263,8 +263,8 @@ fn what_cannot_be_read_is_named() {
         ),
         (
             "gateway: 192.0.2.254",
-            "gateway: 'ref+vault://a'",
-            "talos/topf.yaml:7: nico does not support a vals reference",
+            "gateway: 'ref+file://missing'",
+            "talos/topf.yaml:7: cannot run `vals`",
         ),
         (
             "role: worker",
@@ -362,4 +362,32 @@ cluster: {proxy: {disabled: true}}
         ];
         assert_has(&repository.warnings.join("\n"), &expected);
     }
+}
+
+#[test]
+fn providers_add_nodes_and_supply_the_secrets() {
+    let folder = repository();
+    let script = r#"#!/bin/sh
+case "$*" in
+"nodes home") echo '[{host: three, ip: 192.0.2.3, role: worker, data: {disk: /dev/vda, serial: "", mac: "02:00:00:00:00:03", mtu: 1500, modules: []}}]' ;;
+"secrets get home") cat bundle ;;
+*) exit 1 ;;
+esac
+"#;
+    let providers = "secretsProvider: ./provider\nnodesProvider: ./provider";
+    folder
+        .write("talos/script", script)
+        .write("talos/bundle", plain_secrets())
+        .replace(
+            "talos/topf.yaml",
+            "secretsPath: secrets.sops.yaml",
+            providers,
+        );
+    folder.run("install -m 755 talos/script talos/provider");
+    assert_eq!(folder.read().nodes.len(), 3);
+    folder.write("talos/bundle", "");
+    assert_has(
+        &folder.error(),
+        &["talos/topf.yaml:5: the provider has no secrets"],
+    );
 }

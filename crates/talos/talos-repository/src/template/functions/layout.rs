@@ -1,0 +1,178 @@
+//! Functions that escape, wrap or shorten a text, and those for durations.
+
+use regex::Regex;
+use serde_json::Value::{self, Object, String as Text};
+
+use super::count;
+
+/// The units of `durationRound`, in seconds.
+const ROUNDED: [(&str, u32); 6] = [
+    ("y", 31_536_000),
+    ("mo", 2_592_000),
+    ("d", 86_400),
+    ("h", 3600),
+    ("m", 60),
+    ("s", 1),
+];
+
+/// The units of Go's `time.ParseDuration`, in seconds.
+const UNITS: [(&str, f64); 7] = [
+    ("ns", 1e-9),
+    ("us", 1e-6),
+    ("µs", 1e-6),
+    ("ms", 1e-3),
+    ("s", 1.0),
+    ("m", 60.0),
+    ("h", 3600.0),
+];
+
+pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
+    let text = || match super::format::call("print", arguments) {
+        Some(Text(text)) => Some(text),
+        _ => None,
+    };
+    Some(Text(match (name, arguments) {
+        ("hello", []) => "Hello!".to_owned(),
+        ("html", _) => text()?.chars().map(html).collect(),
+        ("js", _) => text()?.chars().map(js).collect(),
+        ("urlquery", _) => percent_encoded(&text()?, " ").replace(' ', "+"),
+        ("urlJoin", [parts @ Object(_)]) => url(parts),
+        ("wrap", [width, Text(text)]) => wrap(text, count(width)?, "\n", false)?,
+        ("wrapWith", [width, Text(end), Text(text)]) => wrap(
+            text,
+            count(width)?,
+            if end.is_empty() { "\n" } else { end },
+            true,
+        )?,
+        ("abbrevboth", [left, width, Text(text)]) => {
+            abbreviated(text, count(left)?, count(width)?)?
+        }
+        // A number is refused: the result depends on whether Go holds it as `int` or as `int64`.
+        ("duration", [Text(seconds)]) => duration(seconds.parse().unwrap_or(0)),
+        ("durationRound", [Text(text)]) => {
+            let seconds = seconds(text).unwrap_or(0.0);
+            let unit = ROUNDED.iter().find(|(_, size)| seconds > f64::from(*size));
+            unit.map_or("0s".to_owned(), |(unit, size)| {
+                format!("{}{unit}", (seconds / f64::from(*size)).floor())
+            })
+        }
+        _ => return None,
+    }))
+}
+
+fn html(letter: char) -> String {
+    match letter {
+        '"' | '\'' => format!("&#{};", u32::from(letter)),
+        '&' => "&amp;".to_owned(),
+        '<' => "&lt;".to_owned(),
+        '>' => "&gt;".to_owned(),
+        '\0' => "\u{fffd}".to_owned(),
+        _ => letter.to_string(),
+    }
+}
+
+fn js(letter: char) -> String {
+    let is_hidden =
+        (letter.is_control() || letter.is_whitespace()) && !matches!(letter, ' ' | '\x7f');
+    match letter {
+        '\\' | '\'' | '"' => format!("\\{letter}"),
+        _ if is_hidden || "<>&=".contains(letter) => format!("\\u{:04X}", u32::from(letter)),
+        _ => letter.to_string(),
+    }
+}
+
+fn percent_encoded(text: &str, kept: &str) -> String {
+    let encoded = |byte: u8| match char::from(byte) {
+        it if it.is_ascii_alphanumeric() || "-_.~".contains(it) || kept.contains(it) => {
+            it.to_string()
+        }
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encoded).collect()
+}
+
+/// Go's `URL.String`.
+fn url(parts: &Value) -> String {
+    let part = |key: &str| parts[key].as_str().unwrap_or_default();
+    let around = |before: &str, text: &str, after: &str| match text {
+        "" => String::new(),
+        _ => format!("{before}{text}{after}"),
+    };
+    let scheme = around("", part("scheme"), ":");
+    let host = around("", part("userinfo"), "@") + part("host");
+    let path = percent_encoded(part("path"), "$&+,/:;=@");
+    let middle = match part("opaque") {
+        "" if host.is_empty() && scheme.is_empty() => path,
+        "" if host.is_empty() => around("//", &path, ""),
+        "" if path.is_empty() || path.starts_with('/') => format!("//{host}{path}"),
+        "" => format!("//{host}/{path}"),
+        opaque => opaque.to_owned(),
+    };
+    let fragment = percent_encoded(part("fragment"), "$&+,/:;=?@!()*");
+    [
+        scheme,
+        middle,
+        around("?", part("query"), ""),
+        around("#", &fragment, ""),
+    ]
+    .concat()
+}
+
+/// Lines of at most `width` bytes. With `cuts`, a longer word is cut.
+fn wrap(mut text: &str, width: usize, end: &str, cuts: bool) -> Option<String> {
+    let (width, mut lines) = (width.max(1), Vec::new());
+    while text.len() > width {
+        let space = text.as_bytes()[..=width].iter().rposition(|it| *it == b' ');
+        let (stop, next) = match space {
+            _ if text.starts_with(' ') => {
+                text = &text[1..];
+                continue;
+            }
+            Some(at) => (at, at + 1),
+            None if cuts => (width, width),
+            None => match text.find(' ') {
+                Some(at) => (at, at + 1),
+                None => break,
+            },
+        };
+        lines.push(text.get(..stop)?);
+        text = text.get(next..)?;
+    }
+    lines.push(text);
+    Some(lines.join(end))
+}
+
+/// At most `width` bytes around the position `left`, with dots for the rest.
+fn abbreviated(text: &str, left: usize, width: usize) -> Option<String> {
+    if width < 4 || (left > 0 && width < 7) || text.len() <= width {
+        return Some(text.to_owned());
+    }
+    let left = left.min(text.len() - (width - 3));
+    Some(if left <= 4 {
+        format!("{}...", text.get(..width - 3)?)
+    } else if left + width - 3 < text.len() {
+        format!("...{}", abbreviated(text.get(left..)?, 0, width - 3)?)
+    } else {
+        format!("...{}", text.get(left..)?)
+    })
+}
+
+fn duration(seconds: i64) -> String {
+    let (sign, all) = (if seconds < 0 { "-" } else { "" }, seconds.unsigned_abs());
+    match (all / 3600, all / 60 % 60, all % 60) {
+        (0, 0, seconds) => format!("{sign}{seconds}s"),
+        (0, minutes, seconds) => format!("{sign}{minutes}m{seconds}s"),
+        (hours, minutes, seconds) => format!("{sign}{hours}h{minutes}m{seconds}s"),
+    }
+}
+
+/// The length of a duration such as `1h30m`, without its sign.
+pub(super) fn seconds(text: &str) -> Option<f64> {
+    let text = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let part = Regex::new("([0-9.]*)([^0-9.]*)").ok()?;
+    let lengths = part.captures_iter(text).map(|found| {
+        let (_, size) = UNITS.iter().find(|(unit, _)| *unit == &found[2])?;
+        Some(found[1].parse::<f64>().ok()? * size)
+    });
+    lengths.sum()
+}
