@@ -17,6 +17,7 @@ pub mod refusals;
 pub mod removals;
 pub mod request;
 pub mod run;
+mod way;
 
 pub use action::{Action, Call, Next, Outcome, Stop};
 pub use cluster::Cluster;

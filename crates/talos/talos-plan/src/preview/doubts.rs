@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use nico_talos_config::Role;
 
-use super::plan::{Kind, NodePlan, Plan, Way};
+use super::Way;
+use super::plan::{Kind, NodePlan, Plan};
 use crate::cluster::Cluster;
 use crate::gate::{self, Disruption};
 use crate::request::{Goal, Request};

@@ -8,7 +8,8 @@ mod doubts;
 mod plan;
 mod steps;
 
-pub use plan::{Kind, NodePlan, Plan, Step, Versions, Way};
+pub use crate::way::Way;
+pub use plan::{Kind, NodePlan, Plan, Step, Versions};
 pub(crate) use steps::{describe_edit, describe_installation};
 
 use crate::cluster::{Cluster, Node};

@@ -2,7 +2,8 @@
 
 use nico_talos_config::{Edit, Role};
 
-use super::plan::{Kind, NodePlan, Step, Way};
+use super::Way;
+use super::plan::{Kind, NodePlan, Step};
 use crate::cluster::{Cluster, Drift, Machine, NextBoot, Node};
 use crate::gate;
 use crate::note::Work;

@@ -3,8 +3,8 @@
 use nico_talos_config::Effect;
 
 use crate::cluster::{Cluster, Host, Node};
-use crate::preview::Way;
 use crate::request::{Goal, Request};
+use crate::way::Way;
 
 pub(super) fn of_apply(
     cluster: &Cluster,

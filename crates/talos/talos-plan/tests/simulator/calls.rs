@@ -74,7 +74,7 @@ impl World {
             }
             Call::DeleteNode => machine.object = None,
             Call::PullInstaller(image) => {
-                machine.pulled = Some((Image::parse(image), now + IMAGE_LIFE))
+                machine.pulled = Some((Image::parse(image), now + IMAGE_LIFE));
             }
             Call::PullComponent(_) | Call::Snapshot | Call::SyncManifests => {}
             Call::Install(_) if !machine.has_lifecycle_service() => return failed("unimplemented"),
