@@ -610,6 +610,13 @@ spec:
                   `kubeadm`, or `unknown` for any other.
                 nullable: true
                 type: string
+              driftedMachines:
+                description: |-
+                  Machines that no longer run the system that NICO applied. The rollout repairs them in turn,
+                  unless the cluster is paused.
+                items:
+                  type: string
+                type: array
               etcd:
                 description: >-
                   The etcd cluster, as its members last reported it. Absent if NICO cannot

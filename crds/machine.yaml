@@ -218,7 +218,7 @@ spec:
                 type: integer
               sshUser:
                 default: root
-                description: SSH user. A user other than root needs passwordless `sudo`.
+                description: SSH user. A user other than root needs passwordless `sudo` or `doas`.
                 maxLength: 32
                 minLength: 1
                 pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
@@ -242,7 +242,9 @@ spec:
                 nullable: true
                 type: string
               conditions:
-                description: Conditions `Reachable`, `HardwareInspected`, `Ready` and `NeedsCleanup`.
+                description: >-
+                  Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and
+                  `Duplicate`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API

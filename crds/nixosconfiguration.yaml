@@ -371,6 +371,15 @@ spec:
                 description: The most recent attempt to apply the configuration.
                 nullable: true
                 properties:
+                  awaitedSpace:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: |-
+                      Set if the attempt failed because a disk is full: for each directory that was measured, the
+                      number of bytes that must be available there. The next attempt starts when one of them is
+                      reached.
+                    type: object
                   commit:
                     description: Git commit that was attempted.
                     nullable: true

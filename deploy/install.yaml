@@ -626,6 +626,13 @@ spec:
                   `kubeadm`, or `unknown` for any other.
                 nullable: true
                 type: string
+              driftedMachines:
+                description: |-
+                  Machines that no longer run the system that NICO applied. The rollout repairs them in turn,
+                  unless the cluster is paused.
+                items:
+                  type: string
+                type: array
               etcd:
                 description: >-
                   The etcd cluster, as its members last reported it. Absent if NICO cannot
@@ -1012,7 +1019,7 @@ spec:
                 type: integer
               sshUser:
                 default: root
-                description: SSH user. A user other than root needs passwordless `sudo`.
+                description: SSH user. A user other than root needs passwordless `sudo` or `doas`.
                 maxLength: 32
                 minLength: 1
                 pattern: ^[A-Za-z_][A-Za-z0-9._-]*\$?$
@@ -1036,7 +1043,9 @@ spec:
                 nullable: true
                 type: string
               conditions:
-                description: Conditions `Reachable`, `HardwareInspected`, `Ready` and `NeedsCleanup`.
+                description: >-
+                  Conditions `Reachable`, `HardwareInspected`, `Ready`, `NeedsCleanup` and
+                  `Duplicate`.
                 items:
                   description: >-
                     Condition contains details for one aspect of the current state of this API
@@ -1646,6 +1655,15 @@ spec:
                 description: The most recent attempt to apply the configuration.
                 nullable: true
                 properties:
+                  awaitedSpace:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    description: |-
+                      Set if the attempt failed because a disk is full: for each directory that was measured, the
+                      number of bytes that must be available there. The next attempt starts when one of them is
+                      reached.
+                    type: object
                   commit:
                     description: Git commit that was attempted.
                     nullable: true
