@@ -1,13 +1,14 @@
 //! The functions of Go's templates and of sprig.
 //!
 //! Left out are those that use the clock, random numbers or the network: with them, every plan would
-//! show a change. So are the functions for certificates and encryption.
+//! show a change. So are `buildCustomCert` and `call`.
 
 mod collections;
 mod dates;
 mod format;
 mod layout;
 mod numbers;
+mod secrets;
 mod texts;
 mod versions;
 
@@ -126,6 +127,7 @@ pub(super) fn call(
                 texts::call,
                 layout::call,
                 dates::call,
+                secrets::call,
                 numbers::call,
                 collections::call,
                 versions::call,

@@ -140,6 +140,10 @@ const CASES: &[(&str, &str)] = &[
         r#"{{ $d := toDate "2006-01-02T15:04:05Z07:00" "2024-02-28T23:04:05Z" }}{{ $d }} {{ unixEpoch $d }} {{ dateInZone "Mon Jan _2 3:04PM 06 MST Z07:00 -0700 5.000" (dateModify "-1h30m" $d) "UTC" }} {{ htmlDateInZone 86400 "UTC" }} {{ toDate "2006-01-02" "2017-12-31" | date "02/01/2006" }} {{ mustToDate "2 January 2006" "3 May 2020" | htmlDate }} {{ toDate "2006-01-02 15:04 -0700" "2020-01-01 02:00 +0200" | unixEpoch }}"#,
         "2024-02-28 23:04:05 +0000 UTC 1709161445 Wed Feb 28 9:34PM 24 UTC Z +0000 5.000 1970-01-02 31/12/2017 2020-05-03 1577836800",
     ),
+    (
+        r#"{{ decryptAES "key" "MDEyMzQ1Njc4OWFiY2RlZnni0JvSQqvrJhwa1CakOOMb8J43ojQLp18rE0cQxqR6" }} {{ derivePassword 1 "long" "password" "user" "example.com" }}"#,
+        "longer than one block ZedaFaxcZaso9*",
+    ),
 ];
 
 #[test]
