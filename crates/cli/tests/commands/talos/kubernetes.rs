@@ -155,3 +155,21 @@ async fn a_critical_issue_of_the_cluster_comes_first_unless_it_is_accepted() {
         .await
         .has(0, &[]);
 }
+
+#[tokio::test]
+async fn a_manifest_that_does_not_become_ready_is_named_after_the_timeout() {
+    let workload = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: stuck, namespace: default}, spec: {\
+        selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {\
+        nodeSelector: {zone: nowhere}, containers: [{name: a, image: registry.invalid/a}]}}}}";
+    let lab = Lab::with(Options {
+        patches: vec![format!(
+            "cluster: {{inlineManifests: [{{name: a, contents: '{workload}'}}]}}"
+        )],
+        ..Options::new("1.13", 1, 0)
+    })
+    .await;
+    lab.talos.want(None, Some("v1.36.1")).unwrap();
+    lab.nico(&format!("{UPGRADE} --accept-issues --ready-timeout 4s"))
+        .await
+        .has(1, &["Deployment stuck is not ready after 4 s"]);
+}

@@ -139,7 +139,7 @@ const REFUSED: &[(&str, &str)] = &[
     ),
     (
         "- {op: add, path: /debug, value: true}",
-        "1: Talos does not accept JSON patches",
+        "1: Talos does not accept JSON patches for multi-document configurations, and this one also has a HostnameConfig",
     ),
 ];
 

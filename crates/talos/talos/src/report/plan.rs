@@ -181,3 +181,21 @@ fn ending(plan: &Plan) -> String {
     }
     sentences.join(" ")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_break_only_at_spaces_and_keep_all_of_the_text() {
+        let text = "machine.install.image: factory.talos.dev/metal-installer/abc:v1.11.6 -> v1.12.7 (was v1.11.6)";
+        for width in 0..120 {
+            let lines = Vec::from_iter(row("", Span::from(text), width).iter().map(Line::plain));
+            let words = lines.iter().flat_map(|it| it.split_whitespace());
+            assert_eq!(Vec::from_iter(words).join(" "), text, "{width}");
+            for line in lines.iter().filter(|it| it.trim().contains(' ')) {
+                assert!(line.len() <= width.max(KINDS + 20), "{width}: {line}");
+            }
+        }
+    }
+}

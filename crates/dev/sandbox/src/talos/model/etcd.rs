@@ -10,7 +10,7 @@ pub struct Member {
     /// The machine at its peer URL.
     pub machine: usize,
     pub learner: bool,
-    /// It runs, with its data.
+    /// It runs, with its data, and the other members can reach it.
     pub up: bool,
 }
 

@@ -72,10 +72,12 @@ impl World {
             data.any(|(id, _)| id == cluster.id)
         });
         for cluster in &mut self.clusters {
+            let is_alone = cluster.members.len() == 1;
             for member in &mut cluster.members {
                 let machine = &machines[member.machine];
                 let up = machine.disk.etcd == Some((cluster.id, member.id))
                     && machine.boot.as_ref().is_some_and(|boot| boot.etcd)
+                    && (is_alone || !machine.is_cut_off())
                     && !machine.has(&Defect::EtcdDown);
                 if up && !member.up {
                     member.name = machine.hostname().0;
@@ -159,7 +161,8 @@ impl World {
     /// Lets a control plane without data join as a learner, or promotes one.
     pub(super) fn join_etcd(&mut self, index: usize) -> bool {
         let machine = &self.machines[index];
-        if !machine.boot.as_ref().is_some_and(|boot| boot.etcd) || machine.has(&Defect::EtcdDown) {
+        let runs = machine.boot.as_ref().is_some_and(|boot| boot.etcd);
+        if !runs || machine.is_cut_off() || machine.has(&Defect::EtcdDown) {
             return false;
         }
         let Ok(found) = self.any_quorum(index) else {

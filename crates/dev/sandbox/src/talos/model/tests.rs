@@ -495,3 +495,23 @@ fn an_unsigned_system_is_installed_but_does_not_boot_with_secure_boot() {
         assert_eq!(world.machines[3].system.platform == "nocloud", boots);
     }
 }
+
+#[test]
+fn a_control_plane_without_an_address_has_no_vote_until_its_try_ends() {
+    let mut world = formed("1.13.9");
+    let without_address = |world: &mut World, index: usize| {
+        let link = "---\n{apiVersion: v1alpha1, kind: LinkConfig, name: enp2s0, mtu: 9000}";
+        let text = text(&format!("cp-{}", index + 1), "") + link;
+        world
+            .apply(index, text.as_bytes(), ApplyMode::Try, false, None)
+            .unwrap();
+        world.settle();
+    };
+    without_address(&mut world, 0);
+    assert!(world.serves_kubernetes(2) && !world.serves_kubernetes(0));
+    without_address(&mut world, 1);
+    assert!(!world.serves_kubernetes(2));
+    world.now += Duration::from_secs(3600);
+    world.run();
+    assert!((0..3).all(|index| world.serves_kubernetes(index)));
+}

@@ -67,7 +67,8 @@ pub fn pod_statuses(world: &World, index: usize) -> Vec<Item> {
 }
 
 /// Its version is the annotation `talos.dev/config-version` of the Pod. From 1.14 the Pod is made from
-/// a second resource, whose id begins with `final-`.
+/// a second resource, whose id begins with `final-`. The two count their versions separately, so they
+/// never agree here.
 pub fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
     let machine = &world.machines[index];
     let Some(pod) = machine.static_pods().into_iter().nth(number) else {
@@ -80,15 +81,16 @@ pub fn component(world: &World, index: usize, number: usize) -> Vec<Item> {
             [flag(1, true), field(2, &pod.image)].concat(),
         ),
     };
-    let prefixes = [""]
-        .into_iter()
-        .chain((machine.system.version.minor >= 14).then_some("final-"));
-    let resource = |prefix| Item {
+    let versions = match machine.system.version.minor {
+        ..14 => vec![("", pod.revision)],
+        _ => vec![("", pod.revision + 1), ("final-", pod.revision)],
+    };
+    let resource = |(prefix, version)| Item {
         proto: proto.clone(),
-        version: Some(pod.revision),
+        version: Some(version),
         ..item(format!("{prefix}{}", pod.component), &spec)
     };
-    prefixes.map(resource).collect()
+    versions.into_iter().map(resource).collect()
 }
 
 pub fn bootstrap_manifests(world: &World, index: usize) -> Vec<Item> {
