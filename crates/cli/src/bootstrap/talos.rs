@@ -106,7 +106,7 @@ async fn form(
         recovery: recovery.transpose()?,
         ..Backups::default()
     };
-    for warning in &repository.warnings {
+    for warning in &repository.all_warnings() {
         progress.tell(warning);
     }
     let dialer = dialer_of(&repository).unwrap_or_else(|| Ok(Dialer::anonymous()))?;
@@ -189,9 +189,11 @@ impl Machines<'_, '_> {
             .strip_prefix(&repository.root)
             .unwrap_or(file)
             .display();
-        let summary = match is_new {
-            true => format!("created {file} (encrypted); commit it"),
-            false => format!("{file} exists"),
+        let summary = match (is_new, repository.secrets_provider()) {
+            (true, None) => format!("created {file} (encrypted); commit it"),
+            (false, None) => format!("{file} exists"),
+            (true, Some(program)) => format!("created, and stored with {program}"),
+            (false, Some(program)) => format!("{program} provides them"),
         };
         self.progress.end(State::of(is_new), summary);
         Ok(())

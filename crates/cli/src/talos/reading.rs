@@ -141,8 +141,7 @@ impl Plan {
         let mut observer = self.source.observer(Some(&self.api), &mut request).await?;
         let cluster = observer.observe().await;
         let mut plan = nico_talos_plan::Plan::of(&cluster, &request);
-        plan.remarks
-            .extend(observer.repository().warnings.iter().cloned());
+        plan.remarks.extend(observer.repository().all_warnings());
         self.showing
             .print(&plan, |width| report::plan::lines(&plan, width))?;
         ensure!(

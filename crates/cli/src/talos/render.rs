@@ -35,9 +35,13 @@ impl Render {
     pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
         let start = self.repository.as_deref().unwrap_or(Path::new("."));
         let repository = Repository::read(start, &Keys::from_environment())?;
-        for warning in &repository.warnings {
-            Screen::remark(&printable(warning));
-        }
+        let warn = |warnings: &[String]| {
+            for warning in warnings {
+                Screen::remark(&printable(warning));
+            }
+        };
+        let first = repository.all_warnings();
+        warn(&first);
         let selected = &mut self.selection.nodes;
         resolve_names(&repository, selected)?;
         let (mut files, mut problems) = (Vec::new(), Vec::new());
@@ -68,6 +72,7 @@ impl Render {
             );
             files.push((path, configuration));
         }
+        warn(&repository.all_warnings()[first.len()..]);
         create(&self.directory)
             .with_context(|| format!("cannot create {}", self.directory.display()))?;
         for (path, configuration) in &files {

@@ -169,8 +169,7 @@ impl Writing {
         let mut observer = self.source.observer(api, &mut request).await?;
         let cluster = observer.observe().await;
         let mut plan = Plan::of(&cluster, &request);
-        plan.remarks
-            .extend(observer.repository().warnings.iter().cloned());
+        plan.remarks.extend(observer.repository().all_warnings());
         if request.goal == Goal::UpgradeKubernetes {
             preflight::check(&observer, &cluster, options.accepts_issues, &mut plan).await?;
         }

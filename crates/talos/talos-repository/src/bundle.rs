@@ -43,7 +43,7 @@ fn bundle(service_account: ServiceAccountKey) -> Made<Value> {
     let random = rand::random::<[u8; 32]>;
     let organization = |name, key| authority(DnType::OrganizationName, name, key);
     let service_account = match service_account {
-        ServiceAccountKey::Rsa => rsa_key()?,
+        ServiceAccountKey::Rsa => rsa_key(RSA_BITS)?,
         ServiceAccountKey::Ecdsa => PrivateKey::ecdsa()?.pem,
     };
     Ok(json!({
@@ -97,7 +97,7 @@ fn authority(part: DnType, name: &str, key: PrivateKey) -> Made<Value> {
 }
 
 /// PKCS#1.
-fn rsa_key() -> Made<String> {
-    let key = RsaPrivateKey::new(&mut rand::rng(), RSA_BITS)?;
+pub(crate) fn rsa_key(bits: usize) -> Made<String> {
+    let key = RsaPrivateKey::new(&mut rand::rng(), bits)?;
     Ok(pem("RSA PRIVATE KEY", key.to_pkcs1_der()?.as_bytes()))
 }

@@ -3,7 +3,7 @@
 //! [`Repository::read`] reads `talconfig.yaml` or `topf.yaml`, and [`Repository::configuration`] generates from it
 //! what the tool would. [`Repository::rendered`] takes finished machine configurations instead. A field that the
 //! tool would ignore is a warning, and anything else that is not understood is an error. Secrets are decrypted in memory, and only
-//! [`Repository::create_secrets`] writes a file.
+//! [`Repository::create_secrets`] stores anything.
 //!
 //! | Module | Job |
 //! |---|---|

@@ -15,6 +15,7 @@ use crate::rendered::Rendered;
 use crate::secrets_file::{self, SecretsFile};
 use crate::talhelper::Talhelper;
 use crate::topf::Topf;
+use crate::yaml::Yaml;
 use crate::{lag, search, talosconfig};
 
 /// The Talos cluster that a repository declares. It has all that it needs in memory: files that change later
@@ -30,7 +31,7 @@ pub struct Repository {
     pub kubernetes: Version,
     /// The nodes, in the order of the files; at least one. Names, disks and network cards may occur twice.
     pub nodes: Vec<Node>,
-    /// Things that are probably not meant as they are, one sentence each.
+    /// Things that are probably not meant as they are, one sentence each. See also [`Self::all_warnings`].
     pub warnings: Vec<String>,
     /// The folder of `talconfig.yaml`, `topf.yaml` or the rendered files.
     folder: PathBuf,
@@ -153,6 +154,17 @@ impl Repository {
         })
     }
 
+    /// [`Self::warnings`], followed by those of the templates that have run so far. Which parts of a
+    /// template run can depend on the version of Talos on a node.
+    pub fn all_warnings(&self) -> Vec<String> {
+        let of_templates = match &self.source {
+            Source::Talhelper(talhelper) => talhelper.memory.warnings(),
+            Source::Topf(topf) => topf.memory.warnings(),
+            Source::Rendered(_) => Vec::new(),
+        };
+        [self.warnings.clone(), of_templates].concat()
+    }
+
     /// The kind of files that was read.
     pub fn tool(&self) -> Tool {
         match self.source {
@@ -254,15 +266,24 @@ impl Repository {
         Some(&self.source.secrets()?.path)
     }
 
+    /// The program that keeps the secrets in place of [`Self::secrets_file`].
+    pub fn secrets_provider(&self) -> Option<&str> {
+        self.source.provider()?.1.text()
+    }
+
     /// The name of the secrets file, if it was not there.
     fn missing_secrets(&self) -> Option<String> {
         let file = self.source.secrets().filter(|file| !file.is_there)?;
-        Some(self.files(&Keys::default()).name(&file.path))
+        Some(match self.secrets_provider() {
+            Some(program) => format!("the output of `{program} secrets get {}`", self.name),
+            None => self.files(&Keys::default()).name(&file.path),
+        })
     }
 
     /// Makes the secrets of a new cluster, and writes them to [`Self::secrets_file`], encrypted by `.sops.yaml`:
     /// whole or not at all, only if these keys or the repository's decrypt them, and never over a file. False if
     /// there are secrets already, also if another process was faster. `self` stays as it was read.
+    /// With a [`Self::secrets_provider`], that program stores them instead.
     ///
     /// # Errors
     /// If no rule of `.sops.yaml` encrypts all of the file for a key at hand; if there is a file that cannot be
@@ -275,13 +296,20 @@ impl Repository {
         };
         // Secrets may have come since, also under another name that the tool takes.
         let now = Self::declared(declaration, keys, environment.clone())?;
-        match (now.missing_secrets(), now.secrets_file()) {
-            (Some(name), _) if file.is_there => Err(Error::NoSecrets(name)),
-            (Some(_), Some(path)) if secrets_file::create(&now.files(keys), path)? => Ok(true),
-            (Some(_), _) => {
+        match (
+            now.missing_secrets(),
+            now.secrets_file(),
+            now.source.provider(),
+        ) {
+            (Some(name), ..) if file.is_there => Err(Error::NoSecrets(name)),
+            (Some(_), _, Some((topf, field))) => topf
+                .store_new_secrets(field, &now.files(keys))
+                .map(|()| true),
+            (Some(_), Some(path), _) if secrets_file::create(&now.files(keys), path)? => Ok(true),
+            (Some(_), ..) => {
                 Self::read_with_environment(declaration, keys, environment.clone()).map(|_| false)
             }
-            (None, _) => Ok(false),
+            (None, ..) => Ok(false),
         }
     }
 
@@ -315,6 +343,13 @@ impl Repository {
 }
 
 impl Source {
+    fn provider(&self) -> Option<(&Topf, &Yaml)> {
+        match self {
+            Self::Topf(topf) => Some((topf, topf.secrets_provider()?)),
+            _ => None,
+        }
+    }
+
     fn secrets(&self) -> Option<&SecretsFile> {
         match self {
             Self::Talhelper(talhelper) => Some(&talhelper.secrets),

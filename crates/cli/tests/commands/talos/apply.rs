@@ -1,5 +1,7 @@
 //! `apply` for nodes that have a configuration.
 
+use std::time::Duration;
+
 use nico_sandbox::talos::Point;
 
 use super::lab::Lab;
@@ -41,8 +43,13 @@ async fn a_change_that_needs_a_reboot_is_staged_and_drained_also_after_a_kill() 
         .unwrap();
     lab.patch("file", FILE);
     let rebooting = lab.talos.hold("worker-1", Point::BeforeCall("Reboot"));
-    let first = lab.start("apply --yes");
+    let mut first = lab.start("apply --yes");
     rebooting.reached().await;
+    first.interrupt();
+    let acknowledged = first.until("interrupted: stopping after the current node");
+    tokio::time::timeout(Duration::from_secs(5), acknowledged)
+        .await
+        .expect("Ctrl-C is acknowledged while the call is still pending");
     lab.kill(first).await;
     lab.nico("status").await.has(
         3,
@@ -146,5 +153,22 @@ async fn a_cluster_whose_api_is_down_is_mended_only_on_nodes_that_are_accepted()
     lab.nico("apply --yes --accept cp-1,cp-2,cp-3")
         .await
         .has(0, &[]);
+    assert_eq!(lab.calls("ApplyConfiguration"), ["cp-1 NO_REBOOT"]);
+}
+
+#[tokio::test]
+async fn a_random_value_is_sent_as_the_plan_showed_it() {
+    let lab = Lab::new("1.13", 1, 0).await;
+    lab.patch("id", "machine: {nodeAnnotations: {id: '{{ uuidv4 }}'}}");
+    let ended = lab.nico("apply --yes").await;
+    let warning = "talos/patches/id.yaml:1: the result of `uuidv4` can change at each run";
+    ended.has(0, &[warning, "Done."]);
+    let sent = lab.talos.node("cp-1").persistent_configuration.unwrap();
+    let (_, rest) = sent.split_once("nodeAnnotations:").unwrap();
+    let id = rest.split_whitespace().nth(1).unwrap().trim_matches('"');
+    assert!(
+        id.len() == 36 && ended.output.contains(id),
+        "{id}: {ended:?}"
+    );
     assert_eq!(lab.calls("ApplyConfiguration"), ["cp-1 NO_REBOOT"]);
 }

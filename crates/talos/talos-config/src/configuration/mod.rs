@@ -11,8 +11,9 @@ mod validate;
 use std::fmt;
 
 use crate::document::{Document, LEGACY};
+use crate::path::Path;
 use crate::schema;
-use crate::secrecy::redact;
+use crate::secrecy::{self, redact};
 use crate::version::Version;
 use crate::yaml::{self, Node};
 use crate::yaml::{Error, Origin};
@@ -98,6 +99,18 @@ impl Configuration {
         // Within a block scalar, the lines of a text may have been indented or folded.
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         self.secret_texts.extend(lines.map(str::to_owned));
+    }
+
+    /// The values of the `v1alpha1` document that a plan hides because of their place, name or source.
+    pub fn secret_values(&self) -> Vec<String> {
+        let mut values = Vec::new();
+        for mut root in self.all(LEGACY).cloned() {
+            secrecy::mark(&mut root, &Path::default());
+            root.visit(&mut |node| {
+                values.extend(node.text().filter(|_| node.is_secret).map(str::to_owned));
+            });
+        }
+        values
     }
 
     /// The configuration without the documents that only a newer Talos knows, and their names.

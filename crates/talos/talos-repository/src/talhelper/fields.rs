@@ -1,7 +1,6 @@
 //! The fields of `talconfig.yaml` that go into the document `v1alpha1`, as small patches.
 
-use nico_talos_config::{Cni, Configuration, Input, Role, Secrets, Version};
-use serde_json::json;
+use nico_talos_config::{Cni, Input, Role, Secrets, Version};
 
 use crate::error::Error;
 use crate::node::Cluster;
@@ -132,7 +131,8 @@ pub(super) fn labels(node: &Yaml, context: &mut Context<'_>) -> Result<Vec<Yaml>
             continue;
         };
         let path = format!("machine.{key}");
-        if key == "nodeLabels" && context.data["MachineConfig"]["MachineNodeLabels"].is_object() {
+        let generated = context.data["MachineConfig"]["MachineNodeLabels"].as_object();
+        if key == "nodeLabels" && generated.is_some_and(|it| !it.is_empty()) {
             parts.push(map.with_text("delete").under("$patch").under(&path));
         }
         for (name, value) in map.as_fields()? {
@@ -145,43 +145,4 @@ pub(super) fn labels(node: &Yaml, context: &mut Context<'_>) -> Result<Vec<Yaml>
         }
     }
     Ok(parts)
-}
-
-/// The part of a configuration that templates can use, with the names of Talos' Go types.
-pub(super) fn for_templates(configuration: &Configuration) -> serde_json::Value {
-    let documents = configuration.documents();
-    let main = documents
-        .iter()
-        .find(|document| document.get("machine").is_some());
-    let main = main.unwrap_or(&serde_json::Value::Null);
-    let (machine, cluster) = (&main["machine"], &main["cluster"]);
-    let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
-    json!({
-        "MachineConfig": {
-            "MachineType": machine["type"],
-            "MachineNodeLabels": machine["nodeLabels"],
-            "MachineNodeAnnotations": machine["nodeAnnotations"],
-            "MachineNodeTaints": machine["nodeTaints"],
-            "MachineCertSANs": machine["certSANs"],
-            "MachineKubelet": {"KubeletImage": text(&machine["kubelet"]["image"])},
-            "MachineInstall": {
-                "InstallImage": text(&machine["install"]["image"]),
-                "InstallDisk": text(&machine["install"]["disk"]),
-            },
-            "MachineNetwork": {"NetworkHostname": text(&machine["network"]["hostname"])},
-        },
-        "ClusterConfig": {
-            "ClusterName": text(&cluster["clusterName"]),
-            "ControlPlane": {"Endpoint": cluster["controlPlane"]["endpoint"]},
-            "APIServerConfig": {"ContainerImage": cluster["apiServer"]["image"]},
-            "ControllerManagerConfig": {"ContainerImage": cluster["controllerManager"]["image"]},
-            "SchedulerConfig": {"ContainerImage": cluster["scheduler"]["image"]},
-            "ClusterNetwork": {
-                "CNI": {"CNIName": cluster["network"]["cni"]["name"]},
-                "DNSDomain": cluster["network"]["dnsDomain"],
-                "PodSubnet": cluster["network"]["podSubnets"],
-                "ServiceSubnet": cluster["network"]["serviceSubnets"],
-            },
-        },
-    })
 }

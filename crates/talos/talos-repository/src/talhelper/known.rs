@@ -1,7 +1,7 @@
 //! The fields that talhelper 3.1 knows, from `pkg/config/config.go` and the Talos types that it uses.
 
 use super::entry::{OWN, SHARED};
-use super::links::{DEVICE, OLD_FORM_ONLY};
+use super::links::{BOND, BOND_RENAMED, DEVICE, OLD_FORM_ONLY};
 
 /// The fields of the mapping under the key `own`, which is in the mapping under the key `parent`.
 pub(super) fn fields(parent: &str, own: &str) -> Option<String> {
@@ -31,6 +31,17 @@ pub(super) fn fields(parent: &str, own: &str) -> Option<String> {
         (_, "deviceSelector") => "hardwareAddr permanentAddr busPath driver pciID physical",
         (_, "routes") => "network gateway source metric mtu",
         (_, "vlans") => "vlanId addresses cidr routes mtu dhcp dhcpOptions vip",
+        (_, "vip") => "ip hcloud equinixMetal",
+        (_, "dhcpOptions") => "routeMetric ipv4 ipv6 duidv6",
+        (_, "bridge") => "interfaces stp vlan",
+        (_, "bond") => {
+            let renamed = BOND_RENAMED.map(|(old, _)| old).join(" ");
+            return Some(format!(
+                "interfaces deviceSelectors primary adActorSystem {BOND} {renamed}"
+            ));
+        }
+        (_, "wireguard") => "privateKey listenPort firewallMark peers",
+        ("wireguard", "peers") => "publicKey endpoint persistentKeepaliveInterval allowedIPs",
         _ => return None,
     };
     Some(fields.to_owned())

@@ -12,6 +12,10 @@ pub(super) const DEVICE: &str = "interface deviceSelector addresses routes mtu d
 /// Fields of an interface that have no part in talhelper's documents.
 pub(super) const OLD_FORM_ONLY: &str = "cidr ignore dummy bridgePort";
 
+/// The same for nested fields.
+const DROPPED: &str =
+    "vip.hcloud vip.equinixMetal bond.primary bond.adActorSystem dhcpOptions.duidv6";
+
 /// Fields of a selector, and what they match.
 const SELECTORS: [(&str, &str); 5] = [
     ("hardwareAddr", "mac(link.hardware_addr)"),
@@ -22,11 +26,11 @@ const SELECTORS: [(&str, &str); 5] = [
 ];
 
 /// Fields of a bond that keep their name.
-const BOND: &str = "xmitHashPolicy lacpRate arpValidate arpAllTargets primaryReselect failOverMac adSelect miimon \
+pub(super) const BOND: &str = "xmitHashPolicy lacpRate arpValidate arpAllTargets primaryReselect failOverMac adSelect miimon \
     updelay downdelay arpInterval minLinks lpInterval packetsPerSlave numPeerNotif allSlavesActive useCarrier \
     adActorSysPrio adUserPortKey";
 
-const BOND_RENAMED: [(&str, &str); 5] = [
+pub(super) const BOND_RENAMED: [(&str, &str); 5] = [
     ("mode", "bondMode"),
     ("arpIPTarget", "arpIpTargets"),
     ("resendIgmp", "resendIGMP"),
@@ -57,15 +61,37 @@ pub(super) fn warn_of_ignored_fields(devices: &[Yaml], files: &mut Files) {
         .iter()
         .flat_map(|device| device.items_at("vlans").iter().chain([device]));
     for link in links {
-        for key in OLD_FORM_ONLY.split(' ').filter(|key| *key != "ignore") {
-            if let Some(value) = link.field(key).filter(|value| !value.is_false()) {
-                files.warn(format!(
-                    "{}: talhelper ignores `{key}` for Talos 1.12 and later",
-                    value.place()
-                ));
-            }
+        let own = OLD_FORM_ONLY.split(' ').filter(|key| *key != "ignore");
+        let fields = own
+            .chain(DROPPED.split(' '))
+            .map(|path| (path, link.at(path)));
+        let endpoints = link.items_at("wireguard.peers").iter().map(|peer| {
+            let name = peer.field("endpoint").filter(|it| !is_socket_address(it));
+            ("endpoint", name)
+        });
+        for (path, value) in fields.chain(endpoints) {
+            let Some(value) = value.filter(|it| !it.is_false()) else {
+                continue;
+            };
+            let advice = match path {
+                "endpoint" => ", unless it is an IP address with a port",
+                _ if path.starts_with("vip.") => {
+                    ", so the provider is not told where the virtual IP is; configure it in a patch"
+                }
+                _ => "",
+            };
+            files.warn(format!(
+                "{}: talhelper ignores `{path}` for Talos 1.12 and later{advice}",
+                value.place()
+            ));
         }
     }
+}
+
+fn is_socket_address(value: &Yaml) -> bool {
+    value
+        .text()
+        .is_some_and(|it| it.parse::<SocketAddr>().is_ok())
 }
 
 pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
@@ -84,7 +110,9 @@ pub(super) fn documents(devices: &[Yaml]) -> Result<Vec<Yaml>, Error> {
             fields.extend(bond_fields(&name, bond, &mut documents)?);
             "BondConfig"
         } else if let Some(bridge) = device.field("bridge") {
-            bridge.only("interfaces stp")?;
+            bridge.as_fields()?;
+            let filtering = bridge.at("vlan.vlanFiltering").filter(|it| !it.is_false());
+            fields.push(("vlan", filtering.map(|it| it.under("filtering"))));
             fields.push(("links", bridge.field("interfaces").cloned()));
             fields.push(("stp", bridge.field("stp").cloned()));
             "BridgeConfig"
@@ -237,10 +265,7 @@ fn services(name: &str, link: &Yaml) -> Result<Vec<Yaml>, Error> {
     let mut documents = Vec::new();
     if link.flag("dhcp")? {
         let nothing = link.with(Value::Null);
-        let options = link
-            .field("dhcpOptions")
-            .unwrap_or(&nothing)
-            .only("routeMetric ipv4 ipv6")?;
+        let options = link.field("dhcpOptions").unwrap_or(&nothing);
         let has_ipv4 = options.field("ipv4").is_none() || options.flag("ipv4")?;
         for (kind, is_on) in [
             ("DHCPv4Config", has_ipv4),
@@ -252,8 +277,7 @@ fn services(name: &str, link: &Yaml) -> Result<Vec<Yaml>, Error> {
         }
     }
     if let Some(vip) = link.field("vip") {
-        // talhelper drops the settings of cloud providers.
-        let ip = vip.only("ip hcloud equinixMetal")?.required("ip")?;
+        let ip = vip.required("ip")?;
         documents.push(named(
             "Layer2VIPConfig",
             ip.as_text()?,
@@ -270,8 +294,6 @@ fn bond_fields(
     bond: &Yaml,
     documents: &mut Vec<Yaml>,
 ) -> Result<Fields<'static>, Error> {
-    let renamed = BOND_RENAMED.map(|(old, _)| old).join(" ");
-    bond.only(&format!("interfaces deviceSelectors {BOND} {renamed}"))?;
     let mut links = bond.list("interfaces")?.to_vec();
     for (index, selector) in bond.list("deviceSelectors")?.iter().enumerate() {
         let member = format!("{name}-m{index}");
@@ -288,19 +310,13 @@ fn bond_fields(
 }
 
 fn wireguard_fields(wireguard: &Yaml) -> Result<Fields<'static>, Error> {
-    let keys = "privateKey listenPort firewallMark peers";
-    for peer in wireguard.only(keys)?.list("peers")? {
-        let endpoint = peer
-            .only("publicKey endpoint persistentKeepaliveInterval allowedIPs")?
-            .field("endpoint");
-        if let Some(endpoint) = endpoint
-            && endpoint.as_text()?.parse::<SocketAddr>().is_err()
-        {
-            return Err(endpoint.unsupported("an `endpoint` that is not an IP address with a port"));
-        }
+    let keys = "privateKey listenPort firewallMark";
+    let mut peers = Vec::new();
+    for peer in wireguard.list("peers")? {
+        let mut fields = peer.as_fields()?.to_vec();
+        fields.retain(|(key, value)| key != "endpoint" || is_socket_address(value));
+        peers.push(peer.with(Value::Map(fields)));
     }
-    Ok(keys
-        .split(' ')
-        .map(|key| (key, not_zero(wireguard, key)))
-        .collect())
+    let fields = keys.split(' ').map(|key| (key, not_zero(wireguard, key)));
+    Ok(fields.chain([("peers", yaml::list_of(peers))]).collect())
 }

@@ -9,6 +9,7 @@ mod fields;
 mod known;
 mod links;
 mod patches;
+mod values;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -21,7 +22,7 @@ use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::{self, SecretsFile};
-use crate::template::{self, Context};
+use crate::template::{self, Context, Memory};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use patches::Source;
@@ -46,6 +47,7 @@ const NEWEST_FORM: Version = Version::new(1, 13, 0);
 pub(crate) struct Talhelper {
     pub(crate) cluster: Cluster,
     pub(crate) secrets: SecretsFile,
+    pub(crate) memory: Memory,
     /// `talconfig.yaml`, with variables substituted and file contents read.
     file: Yaml,
     /// The key of clusters from before Talos 1.3, which talhelper keeps beside the newer one.
@@ -115,7 +117,6 @@ impl Talhelper {
             }
             entries.push(Entry {
                 role,
-
                 schematic,
                 patches: sources(&fields, "patches", files)?,
                 manifests: sources(&fields, "extraManifests", files)?,
@@ -138,6 +139,7 @@ impl Talhelper {
         Ok(Self {
             cluster,
             secrets,
+            memory: Memory::default(),
             aescbc,
             patches: sources(&file, "patches", files)?,
             file,
@@ -191,11 +193,12 @@ impl Talhelper {
         index: usize,
         running: Version,
     ) -> Result<Configuration, Error> {
-        let mut context = Context {
-            data: serde_json::Value::Null,
-            environment: &self.variables.values,
-            secrets: self.hidden.clone(),
-        };
+        let mut context = Context::new(
+            serde_json::Value::Null,
+            &self.variables.values,
+            self.hidden.clone(),
+            self.memory.recall(index),
+        );
         let result = self.generate(&self.entries[index], running, &mut context);
         let mut configuration = result.map_err(|error| error.without(&context.secrets))?;
         for secret in &context.secrets {
@@ -229,12 +232,13 @@ impl Talhelper {
             &entry.fields,
             entry.schematic.as_ref(),
             self.cluster.talos,
+            context,
         )?;
         parts.push(image.under("machine.install.image"));
         parts.extend(fields::of_node(&entry.fields, has_documents)?);
         apply(&mut configuration, &parts)?;
 
-        context.data = fields::for_templates(&configuration);
+        values::provide(&configuration, context);
         let mut parts = fields::labels(&entry.fields, context)?;
         parts.extend(documents::of_node(&entry.fields)?);
         if has_documents {
@@ -249,7 +253,7 @@ impl Talhelper {
             (&self.patches, variables),
             (&entry.manifests, None),
         ] {
-            context.data = fields::for_templates(&configuration);
+            values::provide(&configuration, context);
             for source in sources {
                 configuration.patch(&source.to_patch(context, variables)?)?;
             }
@@ -302,6 +306,7 @@ fn installer(
     node: &Yaml,
     schematic: Option<&Schematic>,
     talos: Version,
+    context: &mut Context<'_>,
 ) -> Result<Yaml, Error> {
     let nothing = node.with(Value::Null);
     let machine = node.field("machineSpec").unwrap_or(&nothing);
@@ -322,20 +327,16 @@ fn installer(
         }
         return Ok(field.with_text(format!("{image}:v{talos}")));
     }
-    let mut context = Context {
-        data: json!({
-            "RegistryURL": factory.text_of("registryURL")?.unwrap_or("factory.talos.dev"),
-            "ID": schematic.cloned().unwrap_or_default().id(),
-            "Version": format!("v{talos}"),
-            "Mode": machine.text_of("mode")?.unwrap_or("metal"),
-            "Secureboot": machine.flag("secureboot")?,
-        }),
-        environment: &BTreeMap::new(),
-        secrets: Vec::new(),
-    };
+    context.data = json!({
+        "RegistryURL": factory.text_of("registryURL")?.unwrap_or("factory.talos.dev"),
+        "ID": schematic.cloned().unwrap_or_default().id(),
+        "Version": format!("v{talos}"),
+        "Mode": machine.text_of("mode")?.unwrap_or("metal"),
+        "Secureboot": machine.flag("secureboot")?,
+    });
     let default = node.with_text(INSTALLER);
     let template = factory.field("installerURLTmpl").unwrap_or(&default);
-    let image = template::expand(template.as_text()?, &template.place(), &mut context)?;
+    let image = template::expand(template.as_text()?, &template.place(), context)?;
     Ok(node
         .field("schematic")
         .unwrap_or(node)

@@ -86,19 +86,24 @@ impl Source {
     }
 }
 
-/// The one line that YAML makes of a paragraph of unquoted text.
-fn folded(text: &str) -> Option<String> {
-    let first = text
-        .lines()
-        .map(str::trim)
-        .find(|line| !line.is_empty() && !line.starts_with('#'))?;
-    let documents = yaml::parse(text, "").ok()?;
-    let [document] = documents.as_slice() else {
+/// What talhelper makes of a file that YAML reads as unquoted text: it joins the lines of each
+/// paragraph, and writes several paragraphs as a block.
+fn folded(text: &str, documents: &[Yaml]) -> Option<String> {
+    let mut lines = text.lines().map(str::trim);
+    let first = lines.find(|line| !line.is_empty() && !line.starts_with('#'))?;
+    let [document] = documents else {
         return None;
     };
-    let line = document.text()?;
-    (!first.starts_with(['"', '\'', '|', '>', '!', '&']) && !line.contains('\n'))
-        .then(|| line.to_owned())
+    let value = document
+        .text()
+        .filter(|_| !first.starts_with(['"', '\'', '|', '>', '!', '&']))?;
+    if !value.contains('\n') {
+        return Some(format!("{value}\n"));
+    }
+    let lines = value
+        .lines()
+        .map(|line| format!("  {line}").trim_end().to_owned() + "\n");
+    Some(format!("|-\n{}", String::from_iter(lines)))
 }
 
 fn is_empty(text: &str) -> bool {
@@ -151,9 +156,17 @@ pub(super) fn with_content(
                     (name, text.clone())
                 }
                 _ => {
-                    return Err(
-                        field.unsupported("encrypted YAML or JSON as the content of a file")
-                    );
+                    let documents = decrypted.documents.iter().map(|document| {
+                        if name.ends_with(".json") {
+                            format!("{:#}\n", document.to_json())
+                        } else {
+                            nico_yaml::write(document)
+                        }
+                    });
+                    let text = Vec::from_iter(documents).join("---\n");
+                    secrets.extend(decrypted.secrets.iter().cloned());
+                    warn_of_layout(field, &name, files);
+                    (name, text)
                 }
             },
         };
@@ -162,32 +175,37 @@ pub(super) fn with_content(
             let word = text.trim();
             let is_word =
                 |letter: char| letter.is_ascii_alphanumeric() || "$_{}./:+=-".contains(letter);
-            let is_structured = |document: &Yaml| document.is_map() || document.is_list();
             if word.chars().all(is_word) && !word.starts_with(['{', '-']) {
                 text = format!("{word}\n");
-            } else if yaml::parse(&text, &name).is_ok_and(|all| all.iter().all(is_structured)) {
-                files.warn(format!(
-                    "{}: talhelper reformats {name} and NICO keeps its layout, so a node that talhelper \
-                     configured can show a change",
-                    field.place()
-                ));
-            } else if let Some(line) = folded(&text) {
-                if line != word {
-                    files.warn(format!(
-                        "{}: as in talhelper, {name} loses its line breaks and comments; set \
-                         `skipEnvsubst: true` to keep them",
-                        field.place()
-                    ));
-                }
-                text = format!("{line}\n");
             } else {
-                return Err(field.unsupported(
-                    "content that is not YAML without `skipEnvsubst: true`, which talhelper would damage",
-                ));
+                let documents = yaml::parse(&text, &name).map_err(|_| {
+                    field.invalid(format!(
+                        "{name} is not YAML, which talhelper needs to substitute variables; set `skipEnvsubst: true`"
+                    ))
+                })?;
+                match folded(&text, &documents) {
+                    Some(new) if new.trim() == word => text = new,
+                    Some(new) => {
+                        files.warn(format!(
+                            "{}: as in talhelper, {name} is rewritten as a YAML string and loses its line \
+                             breaks and comments; set `skipEnvsubst: true` to keep the text as it is",
+                            field.place()
+                        ));
+                        text = new;
+                    }
+                    None => warn_of_layout(field, &name, files),
+                }
             }
             text = variables.in_file(&text, &name, secrets)?;
         }
         *field = field.with_text(text);
     }
     Ok(item.with(Value::Map(fields)))
+}
+
+fn warn_of_layout(field: &Yaml, name: &str, files: &mut Files) {
+    files.warn(format!(
+        "{}: talhelper reformats {name} in its own way, so a node that talhelper configured can show a change",
+        field.place()
+    ));
 }

@@ -1,13 +1,14 @@
 //! The functions of Go's templates and of sprig.
 //!
-//! Left out are those that use the clock, random numbers or the network: with them, every plan would
-//! show a change. So are `buildCustomCert` and `call`.
+//! Go's `call` is left out: it needs a function as a value, and neither tool gives templates one.
 
+mod certificates;
 mod collections;
 mod dates;
 mod format;
 mod layout;
 mod numbers;
+mod random;
 mod secrets;
 mod texts;
 mod versions;
@@ -24,10 +25,37 @@ pub(super) const FAILS: &str = "fail: ";
 /// The most items or repetitions that a function makes.
 const MAX_COUNT: usize = 100_000;
 
-/// Functions whose result differs between runs, besides `rand…` and `gen…`.
-const CHANGING: &str = "now ago shuffle uuidv4 getHostByName bcrypt htpasswd encryptAES";
+/// Whether a function makes random text that can serve as a password or a key.
+pub(super) fn makes_secret(name: &str) -> bool {
+    name.starts_with("rand")
+        || name.starts_with("gen")
+        || matches!(name, "bcrypt" | "htpasswd" | "encryptAES")
+}
 
-/// The name of a function without `must`. Every failure is an error here, so the two are the same.
+/// Whether the result of a call differs between runs.
+pub(super) fn is_changing(name: &str, arguments: &[Value]) -> bool {
+    makes_secret(name)
+        || matches!(name, "shuffle" | "uuidv4" | "getHostByName")
+        || dates::uses_clock(name, arguments)
+}
+
+/// Whether Go holds the result of a function as `int64`, and not as `int`.
+pub(super) fn gives_int64(name: &str) -> bool {
+    let names = "int64 toDecimal add1 add sub mul div mod max biggest min";
+    names.split(' ').any(|it| it == name)
+}
+
+/// The result of a function that ignores a failure, unlike its twin with `must`.
+fn despite_failure(name: &str, arguments: &[Value]) -> Option<Value> {
+    match (name, arguments) {
+        ("toDate", [Text(_), Text(_)]) => Some(dates::ZERO.into()),
+        ("dateModify" | "date_modify", [Text(_), date @ Text(_)]) => Some(date.clone()),
+        ("fromJson", [Text(_)]) => Some(Null),
+        _ => None,
+    }
+}
+
+/// The name of a function without `must`.
 fn plain_name(name: &str) -> String {
     match name
         .strip_prefix("must")
@@ -59,14 +87,7 @@ pub(super) fn call(
     environment: &BTreeMap<String, String>,
 ) -> Result<Value, String> {
     let unknown = || format!("the function `{name}` with these arguments");
-    if name.starts_with("rand")
-        || name.starts_with("gen")
-        || CHANGING.split(' ').any(|it| it == name)
-    {
-        return Err(format!(
-            "the function `{name}`: its result differs between runs, so a plan could not show what is sent"
-        ));
-    }
+    let is_lenient = !name.starts_with("must");
     let name = &*plain_name(name);
     Ok(match (name, arguments) {
         ("and" | "or", [.., last]) => last.clone(),
@@ -128,6 +149,8 @@ pub(super) fn call(
                 layout::call,
                 dates::call,
                 secrets::call,
+                random::call,
+                certificates::call,
                 numbers::call,
                 collections::call,
                 versions::call,
@@ -135,6 +158,7 @@ pub(super) fn call(
             groups
                 .iter()
                 .find_map(|call| call(name, arguments))
+                .or_else(|| despite_failure(name, arguments).filter(|_| is_lenient))
                 .ok_or_else(unknown)?
         }
     })

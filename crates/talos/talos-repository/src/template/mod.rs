@@ -1,20 +1,24 @@
 //! Go templates, as far as patches use them.
 //!
-//! All actions are understood, and the functions of Go and sprig that always give the same result; see
-//! [`functions`]. Anything else is an error, and so is a field without a value, as in topf.
+//! All actions are understood, and the [`functions`] of Go and sprig. Anything else is an error, and so
+//! is a field that does not exist, as in topf.
 
+mod call;
 mod functions;
+mod memory;
 mod parse;
 mod tokens;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use nico_talos_config::Origin;
 use serde_json::Value;
 
 use crate::error::Error;
 use crate::yaml::{self, Yaml};
-use parse::{Base, Block, Jump, MAX_DEPTH, Part, Pipeline, Term};
+pub(crate) use memory::Memory;
+use memory::Recall;
+use parse::{Block, Jump, MAX_DEPTH, Part, Pipeline, Term};
 
 /// The input of templates.
 pub(crate) struct Context<'a> {
@@ -24,6 +28,26 @@ pub(crate) struct Context<'a> {
     pub(crate) environment: &'a BTreeMap<String, String>,
     /// Secret texts. Values of `env` are added, and all that a function makes of a secret.
     pub(crate) secrets: Vec<String>,
+    /// Secret values in `data`. They are added to `secrets` when a template uses them.
+    pub(crate) guarded: BTreeSet<String>,
+    memory: Recall<'a>,
+}
+
+impl<'a> Context<'a> {
+    pub(crate) fn new(
+        data: Value,
+        environment: &'a BTreeMap<String, String>,
+        secrets: Vec<String>,
+        memory: Recall<'a>,
+    ) -> Self {
+        Self {
+            data,
+            environment,
+            secrets,
+            guarded: BTreeSet::new(),
+            memory,
+        }
+    }
 }
 
 /// The output of a template.
@@ -80,7 +104,9 @@ pub(crate) fn expand(
     let parts = parse::parse(text, start.line).map_err(failed)?;
     let data = context.data.clone();
     let mut run = Run {
+        file: &start.file,
         variables: Vec::new(),
+        int64: Vec::new(),
         context,
         output: Expanded {
             text: String::new(),
@@ -98,7 +124,10 @@ pub(crate) fn expand(
 
 struct Run<'a, 'b> {
     context: &'a mut Context<'b>,
+    file: &'a str,
     variables: Vec<(String, Value)>,
+    /// The numbers that functions have returned as Go's `int64`.
+    int64: Vec<Value>,
     output: Expanded,
     is_line_blank: bool,
     definitions: BTreeMap<&'a str, &'a [Part]>,
@@ -151,9 +180,15 @@ impl<'a> Run<'a, '_> {
                     }
                 }
                 Part::Action(pipeline) if pipeline.variables.is_empty() => {
-                    let text = functions::printed(&self.pipeline(pipeline, dot)?);
-                    let text = text.map_err(|what| Failure(pipeline.line, what))?;
-                    for text in text.split_inclusive('\n') {
+                    let value = self.pipeline(pipeline, dot)?;
+                    self.note_use(&value);
+                    if value.is_null() {
+                        self.context.memory.warn(format!(
+                            "{}:{}: a value that is not set is printed as `<no value>`; set it, or use `default`",
+                            self.file, pipeline.line
+                        ));
+                    }
+                    for text in functions::printed(&value).split_inclusive('\n') {
                         self.write(text, pipeline.line);
                     }
                 }
@@ -265,64 +300,6 @@ impl<'a> Run<'a, '_> {
         Ok(piped.unwrap_or_default())
     }
 
-    fn call(
-        &mut self,
-        name: &str,
-        terms: &[Term],
-        piped: Option<Value>,
-        dot: &Value,
-        line: usize,
-    ) -> Result<Value, Failure> {
-        let mut arguments = Vec::new();
-        for term in terms {
-            let value = self.term(term, dot, line)?;
-            // The arguments after the deciding one may be undefined.
-            if matches!(
-                (name, functions::is_true(&value)),
-                ("and", false) | ("or", true)
-            ) {
-                return Ok(value);
-            }
-            arguments.push(value);
-        }
-        arguments.extend(piped);
-        let result = functions::call(name, &arguments, self.context.environment)
-            .map_err(|what| Failure(line, what))?;
-        // In Go, these change the dictionary that they are given.
-        if let (true, Some(Term::Field(Base::Variable(variable), path))) =
-            (functions::changes_argument(name), terms.first())
-        {
-            let root = self.variable(variable, line)?;
-            if let Some(place) = path.iter().try_fold(root, |value, key| value.get_mut(key)) {
-                *place = result.clone();
-            }
-        }
-        let secrets = &mut self.context.secrets;
-        let is_secret = matches!(name, "env" | "expandenv")
-            || !functions::only_selects(name)
-                && arguments.iter().any(|value| has_secret(value, secrets));
-        if is_secret {
-            add_secrets(&result, secrets);
-        }
-        Ok(result)
-    }
-
-    fn term(&mut self, term: &Term, dot: &Value, line: usize) -> Result<Value, Failure> {
-        let (base, path) = match term {
-            Term::Literal(value) => return Ok(value.clone()),
-            Term::Function(name) => return self.call(name, &[], None, dot, line),
-            Term::Field(base, path) => (base, path),
-        };
-        let base = match base {
-            Base::Dot => dot,
-            Base::Variable(name) => &*self.variable(name, line)?,
-            Base::Group(pipeline) => &self.pipeline(pipeline, dot)?,
-        };
-        let found = path.iter().try_fold(base, |value, key| value.get(key));
-        let undefined = || Failure(line, format!("`.{}`, which has no value", path.join(".")));
-        found.cloned().ok_or_else(undefined)
-    }
-
     /// Writes a line or a part of one. A line of the output belongs to where its first word came from.
     fn write(&mut self, text: &str, line: usize) {
         if let (true, Some(last)) = (self.is_line_blank, self.output.lines.last_mut()) {
@@ -334,25 +311,6 @@ impl<'a> Run<'a, '_> {
             self.output.lines.push(line);
             self.is_line_blank = true;
         }
-    }
-}
-
-fn add_secrets(value: &Value, secrets: &mut Vec<String>) {
-    match value {
-        Value::Array(items) => items.iter().for_each(|item| add_secrets(item, secrets)),
-        Value::Object(fields) => fields.values().for_each(|item| add_secrets(item, secrets)),
-        Value::String(text) => secrets.push(text.trim().trim_matches(['"', '\'']).to_owned()),
-        _ => {}
-    }
-}
-
-fn has_secret(value: &Value, secrets: &[String]) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(|item| has_secret(item, secrets)),
-        Value::Object(fields) => fields.values().any(|item| has_secret(item, secrets)),
-        _ => functions::printed(value).is_ok_and(|text| {
-            (secrets.iter()).any(|secret| !secret.is_empty() && text.contains(secret))
-        }),
     }
 }
 

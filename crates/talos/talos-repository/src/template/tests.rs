@@ -4,14 +4,25 @@ use super::*;
 use crate::yaml::Checked as _;
 
 fn run(template: &str) -> Result<(Expanded, Vec<String>), String> {
-    let mut context = Context {
-        data: json!({
-            "Name": "k8s-1", "Mtu": 1500, "Off": false, "None": [], "List": ["a", "b"],
-            "Map": {"z": 1, "a": "<"}, "Password": "hunter2",
-        }),
-        environment: &[("TOKEN".to_owned(), "t0ken".to_owned())].into(),
-        secrets: vec!["hunter2".to_owned()],
-    };
+    run_with(&Memory::default(), 0, template)
+}
+
+fn run_with(
+    memory: &Memory,
+    entry: usize,
+    template: &str,
+) -> Result<(Expanded, Vec<String>), String> {
+    let data = json!({
+        "Name": "k8s-1", "Mtu": 1500, "Off": false, "None": [], "List": ["a", "b"],
+        "Map": {"z": 1, "a": "<"}, "Password": "hunter2",
+    });
+    let environment = [("TOKEN".to_owned(), "t0ken".to_owned())].into();
+    let mut context = Context::new(
+        data,
+        &environment,
+        vec!["hunter2".to_owned()],
+        memory.recall(entry),
+    );
     let expanded = expand(template, &Origin::new("a.tpl", 1), &mut context);
     Ok((
         expanded.map_err(|error| error.to_string())?,
@@ -144,6 +155,26 @@ const CASES: &[(&str, &str)] = &[
         r#"{{ decryptAES "key" "MDEyMzQ1Njc4OWFiY2RlZnni0JvSQqvrJhwa1CakOOMb8J43ojQLp18rE0cQxqR6" }} {{ derivePassword 1 "long" "password" "user" "example.com" }}"#,
         "longer than one block ZedaFaxcZaso9*",
     ),
+    (
+        r#"{{ $n := mul 19 5 }}{{ duration 95 }} {{ duration $n }} {{ int64 3600 | duration }} {{ int 7 | duration }} {{ durationRound 1.5 }} {{ int64 7300000000000 | durationRound }}"#,
+        "0s 1m35s 1h0m0s 0s 0s 2h",
+    ),
+    (
+        r#"{{ $d := toDate "2006-01-02 15:04:05 -07" "2024-02-03 04:05:06.120 +02" }}{{ dateInZone "Janet Month 789 __2 002 _2006 pm 05.00 05,999 .9x -07 Z07 -070000 Z07:00:00 %d" $d "Asia/Kolkata" }}|{{ dateInZone "15 Z07 MST" $d "No/Where" }}"#,
+        "Janet Month 789  34 034 _2024 am 06.12 06,12 .1x +05 +05 +053000 +05:30:00 %d|02 Z UTC",
+    ),
+    (
+        r#"{{ toDate "Mon, 02 Jan 06 3:04:05.000PM MST" "Mon, 03 Feb 99 1:02:03.500PM UTC" }}|{{ toDate "15:04Z07" "10:30Z" }}|{{ toDate "2006 002Z0700" "2024 060+0530" }}|{{ toDate "2006" "x" | dateModify "x" }}"#,
+        "1999-02-03 13:02:03.5 +0000 UTC|0000-01-01 10:30:00 +0000 UTC|2024-02-29 00:00:00 +0530 +0530|0001-01-01 00:00:00 +0000 UTC",
+    ),
+    (
+        r#"{{ randAlpha 9 | regexMatch "^[A-Za-z]{9}$" }} {{ randNumeric 3 | regexMatch "^[0-9]{3}$" }} {{ randAlphaNum 4 | len }} {{ randAscii 5 | len }} {{ randBytes 4 | len }} {{ randInt 3 4 }} {{ shuffle "aba" | splitList "" | sortAlpha }} {{ uuidv4 | len }} {{ eq uuidv4 uuidv4 }} {{ htpasswd "a" "b" | trunc 9 }} {{ encryptAES "k" "longer than one block" | decryptAES "k" }} {{ now | dateModify "-150m" | durationRound }} {{ now | dateModify "-2h" | ago | trunc 4 }} {{ date "2006" "x" | len }}"#,
+        "true true 4 5 8 3 [a a b] 36 false a:$2a$10$ longer than one block 2h 2h0m 4",
+    ),
+    (
+        r#"{{ $ca := genPrivateKey "ecdsa" | genCAWithKey "a" 1 }}{{ $ca = buildCustomCert (b64enc $ca.Cert) (b64enc $ca.Key) }}{{ $own := genPrivateKey "ed25519" | genSignedCertWithKey "b" nil (list "c") 1 $ca }}{{ trunc 27 $own.Cert }} {{ trunc 27 $own.Key }}"#,
+        "-----BEGIN CERTIFICATE----- -----BEGIN PRIVATE KEY-----",
+    ),
 ];
 
 #[test]
@@ -151,6 +182,13 @@ fn templates_give_what_go_gives() {
     for (template, expected) in CASES {
         assert_eq!(run(template).unwrap().0.text, *expected, "{template}");
     }
+}
+
+/// Not among the cases, because helm has a `fromJson` of its own.
+#[test]
+fn only_the_function_with_must_fails_on_invalid_json() {
+    assert_eq!(run("{{ fromJson `{` | empty }}").unwrap().0.text, "true");
+    assert!(run("{{ mustFromJson `{` }}").is_err());
 }
 
 #[test]
@@ -198,9 +236,11 @@ fn go_agrees_with_the_expected_texts() {
 #[test]
 fn anything_else_is_refused_with_its_line() {
     for (template, expected) in [
+        ("{{ mustToDate `2006` `x` }}", "the function `mustToDate`"),
+        ("{{ randInt 1 1 }}", "the function `randInt`"),
         (
-            "{{ randAlpha 8 }}",
-            "`randAlpha`: its result differs between runs",
+            "{{ buildCustomCert `YQ==` `YQ==` }}",
+            "the function `buildCustomCert`",
         ),
         ("{{ .Map.typo }}", "`.Map.typo`, which has no value"),
         ("{{ template \"a\" }}", "the undefined template"),
@@ -213,7 +253,6 @@ fn anything_else_is_refused_with_its_line() {
             "{{ semverCompare `>= 1` `latest` }}",
             "the function `semverCompare`",
         ),
-        ("{{ index .Map \"x\" }}", "not set"),
         ("{{ eq .Mtu \"1500\" }}", "the function `eq`"),
         ("{{ printf \"%d\" `a` }}", "the function `printf`"),
         ("{{ if .Off }}\n", "`if` without `end`"),
@@ -258,13 +297,65 @@ fn what_is_made_of_a_secret_is_secret() {
 
 #[test]
 fn a_template_that_is_cut_short_gives_text_or_an_error_with_its_line() {
+    // With one memory, the slow hashes and keys are computed once.
+    let memory = Memory::default();
     for (template, _) in CASES {
         for (end, _) in template.char_indices() {
             for tail in ["", "é}}", " }}"] {
-                if let Err(error) = run(&format!("{}{tail}", &template[..end])) {
+                if let Err(error) = run_with(&memory, 0, &format!("{}{tail}", &template[..end])) {
                     assert!(error.starts_with("a.tpl:"), "{error}");
                 }
             }
         }
     }
+}
+
+#[test]
+fn changing_values_are_computed_once_for_each_node_and_warned_about() {
+    let template = "{{ range 2 }}{{ randAlpha 20 }} {{ end }}\n{{ now }}\n{{ index .Map `x` }}";
+    let memory = Memory::default();
+    let text = |memory, entry| run_with(memory, entry, template).unwrap().0.text;
+    let (first, secrets) = run_with(&memory, 0, template).unwrap();
+    assert_eq!(text(&memory, 0), first.text);
+    assert_ne!(text(&memory, 1)[..20], first.text[..20]);
+    assert_ne!(first.text[..20], first.text[21..41]);
+    assert_eq!(secrets[1..], [&first.text[..20], &first.text[21..41]]);
+    assert!(first.text.ends_with("\n<no value>"));
+    let warnings = memory.warnings();
+    let expected = [
+        "1: the result of `randAlpha` can",
+        "2: the result of `now` can",
+        "3: a value that is not set",
+    ];
+    assert_eq!(warnings.len(), expected.len());
+    for (warning, expected) in warnings.iter().zip(expected) {
+        assert!(
+            warning.starts_with(&format!("a.tpl:{expected}")),
+            "{warning}"
+        );
+    }
+}
+
+#[test]
+fn a_signed_certificate_names_its_authority_and_its_addresses() {
+    let template = r#"{{ $ca := genPrivateKey "ecdsa" | genCAWithKey "root" 2 }}{{ $ca.Cert }}
+{{- (genPrivateKey "ecdsa" | genSignedCertWithKey "own" (list "192.0.2.1") (list "a.example") 3 $ca).Cert }}"#;
+    let text = run(template).unwrap().0.text;
+    let blocks = Vec::from_iter(x509_parser::pem::Pem::iter_from_buffer(text.as_bytes()).flatten());
+    let [authority, own] = [0, 1].map(|at| blocks[at].parse_x509().unwrap());
+    assert!(authority.is_ca() && !own.is_ca());
+    assert_eq!(own.issuer().as_raw(), authority.subject().as_raw());
+    let life = own.validity();
+    assert_eq!(
+        life.not_after.timestamp() - life.not_before.timestamp(),
+        3 * 86_400
+    );
+    let names = format!(
+        "{:?}",
+        own.subject_alternative_name().unwrap().unwrap().value
+    );
+    assert!(
+        names.contains("a.example") && names.contains("[192, 0, 2, 1]"),
+        "{names}"
+    );
 }

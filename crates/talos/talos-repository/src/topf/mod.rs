@@ -4,6 +4,7 @@
 //! then the patches in `all/`, in the folder of the role, and in `node/HOST/`.
 
 mod programs;
+mod secrets;
 mod sources;
 
 use std::collections::BTreeMap;
@@ -18,8 +19,8 @@ use serde_json::json;
 use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
-use crate::secrets_file::{self, SecretsFile};
-use crate::template::Context;
+use crate::secrets_file::SecretsFile;
+use crate::template::{Context, Memory};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use sources::{Source, documents, is_empty};
@@ -40,6 +41,7 @@ const INSTALL_DOCUMENT: Series = Series::new(1, 14);
 pub(crate) struct Topf {
     pub(crate) cluster: Cluster,
     pub(crate) secrets: SecretsFile,
+    pub(crate) memory: Memory,
     file: Yaml,
     environment: BTreeMap<String, String>,
     /// The values of `file` that were encrypted.
@@ -83,26 +85,11 @@ impl Topf {
         file.only(&format!("{FIELDS} {SHARED}"))?;
         let cluster = Cluster::read(&file, "clusterEndpoint", files)?;
         let entries = entries(files, &file)?;
-        let path = files
-            .folder
-            .join(file.text_of("secretsPath")?.unwrap_or("secrets.yaml"));
-        let secrets = if let Some(field) = provider(&file, "secretsProvider") {
-            let arguments = ["secrets", "get", cluster.name.as_str()];
-            let document = programs::provided(field, &arguments, &files.folder)?.ok_or_else(|| {
-                field.invalid("the provider has no secrets for this cluster; restore them, or create those of a new cluster with topf")
-            })?;
-            SecretsFile::of(files, files.folder.join(field.as_text()?), &document)
-                .map(|secrets| SecretsFile { path, ..secrets })?
-        } else if secrets_file::is_there(&path) {
-            let mut document = SecretsFile::document(files, &path)?;
-            programs::resolve(std::slice::from_mut(&mut document), "vals", &files.folder)?;
-            SecretsFile::of(files, path, &document)?
-        } else {
-            SecretsFile::missing(path)?
-        };
+        let secrets = secrets::read(files, &file, &cluster.name)?;
         Ok(Self {
             cluster,
             secrets,
+            memory: Memory::default(),
             file,
             environment,
             hidden: hidden.to_vec(),
@@ -117,7 +104,7 @@ impl Topf {
             let fields = &entry.fields;
             let host = fields.required("host")?.as_text()?;
             let addresses = vec![fields.text_of("ip")?.unwrap_or(host).to_owned()];
-            let (configuration, schematic) = self.working_configuration(entry, files)?;
+            let (configuration, schematic) = self.working_configuration(index, files)?;
             nodes.push((
                 Node::new(
                     host,
@@ -138,11 +125,15 @@ impl Topf {
     /// still be written for the minor version before the repository's.
     fn working_configuration(
         &self,
-        entry: &Entry,
+        index: usize,
         files: &mut Files,
     ) -> Result<(Configuration, Option<Schematic>), Error> {
-        let talos = version(&entry.fields, "talosVersion", self.cluster.talos)?;
-        let wanted = self.with_schematic(entry, talos);
+        let talos = version(
+            &self.entries[index].fields,
+            "talosVersion",
+            self.cluster.talos,
+        )?;
+        let wanted = self.with_schematic(index, talos);
         let problems = match &wanted {
             Ok((configuration, _)) => configuration
                 .validate(talos)
@@ -155,7 +146,7 @@ impl Topf {
             return wanted;
         }
         let previous = Version::new(talos.major, talos.minor.saturating_sub(1), 0);
-        let earlier = self.with_schematic(entry, previous).ok();
+        let earlier = self.with_schematic(index, previous).ok();
         let Some(earlier) = earlier.filter(|(it, _)| it.validate(previous).is_empty()) else {
             return wanted;
         };
@@ -174,19 +165,21 @@ impl Topf {
         index: usize,
         running: Version,
     ) -> Result<Configuration, Error> {
-        Ok(self.with_schematic(&self.entries[index], running)?.0)
+        Ok(self.with_schematic(index, running)?.0)
     }
 
     fn with_schematic(
         &self,
-        entry: &Entry,
+        index: usize,
         running: Version,
     ) -> Result<(Configuration, Option<Schematic>), Error> {
-        let mut context = Context {
-            data: self.data(entry, running)?,
-            environment: &self.environment,
-            secrets: self.hidden.clone(),
-        };
+        let entry = &self.entries[index];
+        let mut context = Context::new(
+            self.data(entry, running)?,
+            &self.environment,
+            self.hidden.clone(),
+            self.memory.recall(index),
+        );
         let result = self.generate(entry, running, &mut context);
         let (mut configuration, schematic) =
             result.map_err(|error| error.without(&context.secrets))?;

@@ -28,6 +28,26 @@ pub(super) fn provided(
     run(runner, field.as_text()?, arguments, folder, field)
 }
 
+/// Gives the secrets of a new cluster to the provider in `field`.
+pub(super) fn store(
+    field: &Yaml,
+    cluster: &str,
+    secrets: &str,
+    folder: &Path,
+) -> Result<(), Error> {
+    let runner = Runner::foreground()
+        .input(secrets.as_bytes())
+        .stderr(Stdio::inherit);
+    output(
+        runner,
+        field.as_text()?,
+        &["secrets", "put", cluster],
+        folder,
+        field,
+    )
+    .map(drop)
+}
+
 /// Replaces the vals references in the documents of a file, and returns the values that they stand for.
 ///
 /// Like topf, it runs the program only if a value starts with a reference.
@@ -84,14 +104,14 @@ pub(super) fn resolve(
     Ok(secrets)
 }
 
-/// The first document that a program prints, at the place of `cause`. No error quotes the output.
-fn run(
+/// What a program prints. No error quotes it.
+fn output(
     runner: Runner<'_>,
     program: &str,
     arguments: &[&str],
     folder: &Path,
     cause: &Yaml,
-) -> Result<Option<Yaml>, Error> {
+) -> Result<Vec<u8>, Error> {
     let failed = |reason: String| cause.invalid(format!("cannot run `{program}`: {reason}"));
     let folder =
         std::path::absolute(folder.join(".")).map_err(|error| failed(error.to_string()))?;
@@ -112,9 +132,25 @@ fn run(
             output.status
         )));
     }
-    let documents = (std::str::from_utf8(&output.stdout).ok())
+    Ok(output.stdout)
+}
+
+/// The first document that a program prints, at the place of `cause`.
+fn run(
+    runner: Runner<'_>,
+    program: &str,
+    arguments: &[&str],
+    folder: &Path,
+    cause: &Yaml,
+) -> Result<Option<Yaml>, Error> {
+    let printed = output(runner, program, arguments, folder, cause)?;
+    let documents = (std::str::from_utf8(&printed).ok())
         .and_then(|text| yaml::parse(text, program).ok())
-        .ok_or_else(|| failed("its output is not YAML; run it yourself to see it".to_owned()))?;
+        .ok_or_else(|| {
+            cause.invalid(format!(
+                "cannot run `{program}`: its output is not YAML; run it yourself to see it"
+            ))
+        })?;
     let mut document = documents.into_iter().next();
     if let Some(document) = &mut document {
         document.visit(&mut |node| node.origin = Some(cause.place()));

@@ -107,10 +107,7 @@ fn in_both_forms_a_change_names_its_line() {
 #[test]
 fn an_interface_that_cannot_become_documents_is_an_error() {
     for (device, expected) in [
-        (
-            "{interface: a, vip: {ip: 192.0.2.9, typo: {}}}",
-            "the field `typo`",
-        ),
+        ("{interface: a, vip: {typo: 192.0.2.9}}", "`ip`"),
         (
             "{interface: a, addresses: [192.0.2.1/33]}",
             "not an IP address with a prefix",
@@ -119,14 +116,66 @@ fn an_interface_that_cannot_become_documents_is_an_error() {
             "{interface: a, routes: [{gateway: router}]}",
             "not an IP address",
         ),
-        (
-            "{interface: a, wireguard: {peers: [{endpoint: 'example.com:1'}]}}",
-            "`endpoint`",
-        ),
         ("{dhcp: true}", "neither `interface` nor `deviceSelector`"),
         ("{deviceSelector: {}}", "the selector is empty"),
     ] {
         let error = Folder::with_node(&format!("    networkInterfaces: [{device}]")).error();
         assert_has(&error, &["talos/talconfig.yaml:10: ", expected]);
     }
+}
+
+#[test]
+fn settings_that_talhelper_drops_from_its_documents_are_warned_about() {
+    for (fields, path, dropped) in [
+        (
+            "vip: {ip: 192.0.2.9, hcloud: {apiToken: hunter2}}",
+            "vip.hcloud",
+            "hunter2",
+        ),
+        (
+            "vip: {ip: 192.0.2.9, equinixMetal: {apiToken: hunter2}}",
+            "vip.equinixMetal",
+            "hunter2",
+        ),
+        (
+            "bond: {mode: active-backup, interfaces: [b], primary: first}",
+            "bond.primary",
+            "primary:",
+        ),
+        (
+            "dhcp: true, dhcpOptions: {duidv6: '0a0b'}",
+            "dhcpOptions.duidv6",
+            "duid",
+        ),
+        (
+            "wireguard: {peers: [{publicKey: a, endpoint: 'peer.example:1'}]}",
+            "endpoint",
+            "peer.example",
+        ),
+    ] {
+        let folder = Folder::with_node(&format!(
+            "    networkInterfaces: [{{interface: a, {fields}}}]"
+        ));
+        let warning = format!("talos/talconfig.yaml:10: talhelper ignores `{path}`");
+        assert_has(&folder.read().warnings.join("\n"), &[&warning]);
+        assert!(
+            folder.configuration("1.11.6").to_yaml().contains(dropped),
+            "{path}"
+        );
+        assert!(
+            !folder.configuration("1.12.6").to_yaml().contains(dropped),
+            "{path}"
+        );
+    }
+}
+
+#[test]
+fn a_bridge_keeps_its_vlan_filtering() {
+    let folder = Folder::with_node(
+        "    networkInterfaces: [{interface: br0, bridge: {interfaces: [a], vlan: {vlanFiltering: true}}}]",
+    );
+    let configuration = folder.configuration("1.12.6");
+    let bridge = crate::folder::document(&configuration, "BridgeConfig/br0");
+    assert_eq!(bridge["vlan"]["filtering"], true);
+    folder.validate(&configuration);
 }

@@ -271,10 +271,10 @@ domain: home.local
 fn what_is_not_understood_is_refused_with_its_line() {
     for (rest, expected) in [
         (
-            "    nodeLabels: {a: '{{ .MachineConfig.MachineToken }}'}",
-            "`.MachineConfig.MachineToken`",
+            "    nodeLabels: {a: '{{ .MachineConfig.Typo }}'}",
+            "`.MachineConfig.Typo`",
         ),
-        ("patches: ['a: {{ now }}']", "the function `now`"),
+        ("patches: ['a: {{ toYaml . }}']", "the function `toYaml`"),
     ] {
         assert_has(
             &Folder::with_node(rest).error(),
@@ -463,14 +463,30 @@ fn a_manifest_from_a_file_has_its_variables_substituted() {
         &folder.read().warnings.join("\n"),
         &["loses its line breaks"],
     );
+    // As yq, which has talhelper's YAML library, rewrites them.
+    for (text, expected) in [
+        ("a b\nc\n\nd\n\n\ne # f\n", "|-\n  a b c\n  d\n\n  e\n"),
+        ("\"a b\"\n", "\"a b\"\n"),
+    ] {
+        let main = document(
+            &folder.write("talos/a.yaml", text).configuration("1.12.6"),
+            "v1alpha1",
+        );
+        assert_eq!(main["cluster"]["inlineManifests"][0]["contents"], expected);
+    }
     folder.write("talos/a.yaml", "[table]\nkey = value\n");
     assert_has(
         &folder.error(),
-        &[
-            "talos/talconfig.yaml:10: ",
-            "skipEnvsubst",
-            "--rendered DIR",
-        ],
+        &["talos/talconfig.yaml:10: ", "skipEnvsubst: true"],
+    );
+    folder.write("talos/a.yaml", data("talsecret.sops.yaml"));
+    let main = document(&folder.configuration("1.12.6"), "v1alpha1");
+    let contents = main["cluster"]["inlineManifests"][0]["contents"]
+        .as_str()
+        .unwrap();
+    assert_has(
+        contents,
+        &["trustdinfo:", main["machine"]["token"].as_str().unwrap()],
     );
 }
 
@@ -482,4 +498,23 @@ fn templates_read_the_generated_configuration() {
     let main = document(&folder.configuration("1.12.6"), "v1alpha1");
     let text = main["machine"]["nodeAnnotations"]["a"].as_str().unwrap();
     assert_has(text, &["https://", "/kubelet:v"]);
+}
+
+#[test]
+fn templates_read_tokens_and_certificates_and_a_plan_hides_them() {
+    let plain =
+        Folder::with_node("    nodeAnnotations: {a: a, b: b, c: c, d: d}").configuration("1.12.6");
+    let folder = Folder::with_node(
+        "    nodeAnnotations: {a: '{{ .MachineConfig.MachineToken }}', b: '{{ .ClusterConfig.ClusterSecret | sha256sum }}', \
+         c: '{{ .ClusterConfig.ClusterCA.Key | toString | b64enc }}', d: '{{ .ClusterConfig.ControlPlane.Endpoint.Hostname }}'}",
+    );
+    let configuration = folder.configuration("1.12.6");
+    let main = document(&configuration, "v1alpha1");
+    let annotations = &main["machine"]["nodeAnnotations"];
+    assert_eq!(annotations["a"], main["machine"]["token"]);
+    assert_eq!(annotations["c"], main["cluster"]["ca"]["key"]);
+    assert_eq!(annotations["d"], "192.0.2.10");
+    let found = differences(&plain, &configuration, "1.12.6");
+    let hidden = Vec::from_iter(found.iter().map(|it| it.ends_with(" secret")));
+    assert_eq!(hidden, [true, true, true, false], "{found:?}");
 }

@@ -1,7 +1,7 @@
 //! A repository for topf, in the manner of onedr0p/cluster-template.
 
 use nico_talos_config::{Configuration, Role, Schematic};
-use nico_talos_repository::{Disk, Tool};
+use nico_talos_repository::{Disk, Keys, Repository, Tool};
 use serde_json::json;
 
 use crate::folder::{
@@ -371,6 +371,7 @@ fn providers_add_nodes_and_supply_the_secrets() {
 case "$*" in
 "nodes home") echo '[{host: three, ip: 192.0.2.3, role: worker, data: {disk: /dev/vda, serial: "", mac: "02:00:00:00:00:03", mtu: 1500, modules: []}}]' ;;
 "secrets get home") cat bundle ;;
+"secrets put home") cat >"$(cat target)" ;;
 *) exit 1 ;;
 esac
 "#;
@@ -388,6 +389,18 @@ esac
     folder.write("talos/bundle", "");
     assert_has(
         &folder.error(),
-        &["talos/topf.yaml:5: the provider has no secrets"],
+        &["the output of `./provider secrets get home` is missing"],
     );
+
+    let keys = Keys::default();
+    let new = Repository::read_without_secrets(folder.path(""), &keys).unwrap();
+    folder.write("talos/target", "lost");
+    let error = new.create_secrets(&keys).unwrap_err().to_string();
+    assert_has(&error, &["talos/topf.yaml:5: cannot store the new secrets"]);
+    folder.write("talos/target", "bundle");
+    assert!(new.create_secrets(&keys).unwrap());
+    let stored = folder.text("talos/bundle");
+    assert!(!new.create_secrets(&keys).unwrap());
+    assert_eq!(folder.text("talos/bundle"), stored);
+    assert!(folder.read().secrets().is_some() && !folder.path("talos/secrets.yaml").exists());
 }

@@ -1,21 +1,82 @@
 //! Sprig's functions for dates. A date is held as the text that Go prints for it.
 
+use std::sync::LazyLock;
+
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp, Zoned, civil};
+use regex::Regex;
 use serde_json::Value::{self, String as Text};
 
-use super::layout::seconds;
+use super::layout::{duration, rounded, seconds};
 
-/// The parts of Go's layouts, each before those that it starts with, and the same for `strftime`.
-const PARTS: &str = "January=%B Jan=%b Monday=%A Mon=%a MST=%Z 2006=%Y 002=%j 01=%m 02=%d 03=%I 04=%M 05=%S \
-    06=%y 15=%H _2006=_%Y _2=%e 1=%-m 2=%-d 3=%-I 4=%-M 5=%-S PM=%p pm=%P -07:00=%:z -0700=%z Z07:00=%:z \
-    Z0700=%z .000000000=%.9f .000000=%.6f .000=%.3f .999999999=%.f %=%%";
+/// Go's zero time.
+pub(super) const ZERO: &str = "0001-01-01 00:00:00 +0000 UTC";
 
 const DAY: &str = "2006-01-02";
 
+/// The parts of Go's layouts, each before those that it starts with: the same for `strftime`, and the
+/// texts that it reads.
+const PARTS: [(&str, &str, &str); 22] = [
+    ("January", "%B", "[A-Za-z]+"),
+    ("Jan", "%b", "[A-Za-z]{3}"),
+    ("Monday", "%A", "[A-Za-z]+"),
+    ("Mon", "%a", "[A-Za-z]{3}"),
+    ("MST", "%Z", "[A-Z]{3,5}"),
+    ("2006", "%Y", "[0-9]{4}"),
+    ("002", "%j", "[0-9]{3}"),
+    ("__2", "%_j", " {0,2}[0-9]{1,3}"),
+    ("01", "%m", "[0-9]{2}"),
+    ("02", "%d", "[0-9]{2}"),
+    ("03", "%I", "[0-9]{2}"),
+    ("04", "%M", "[0-9]{2}"),
+    ("05", "%S", "[0-9]{2}(?:[.,][0-9]+)??"),
+    ("06", "%y", "[0-9]{2}"),
+    ("15", "%H", "[0-9]{1,2}"),
+    ("_2", "%e", " ?[0-9]{1,2}"),
+    ("1", "%-m", "[0-9]{1,2}"),
+    ("2", "%-d", "[0-9]{1,2}"),
+    ("3", "%-I", "[0-9]{1,2}"),
+    ("4", "%-M", "[0-9]{1,2}"),
+    ("5", "%-S", "[0-9]{1,2}(?:[.,][0-9]+)??"),
+    ("PM", "%p", "[AP]M"),
+];
+
+/// At the start of a layout: an offset, a fraction of a second, or text that only looks like a part.
+static SPECIAL: LazyLock<Regex> = LazyLock::new(|| {
+    let parts =
+        "^(?:([-Z]07(?::00:00|0000|:00|00)?)|([.,](?:0+|9+))(?:$|[^0-9])|(_)2006|(Jan|Mon)[a-z])";
+    Regex::new(parts).expect("the expression is valid")
+});
+
+enum Part<'a> {
+    Literal(&'a str),
+    /// The last two columns of [`PARTS`].
+    Field(&'static str, &'static str),
+    Offset(&'a str),
+    Fraction(&'a str),
+}
+
+/// Whether the result of a call depends on the time. Sprig takes the current time for what is no date.
+pub(super) fn uses_clock(name: &str, arguments: &[Value]) -> bool {
+    match (name, arguments) {
+        ("date" | "dateInZone" | "date_in_zone", [_, date, ..])
+        | ("htmlDate" | "htmlDateInZone", [date, ..]) => instant(date).is_none(),
+        ("durationRound", [Text(date)]) => held(date).is_some(),
+        _ => matches!(name, "now" | "ago"),
+    }
+}
+
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
+    let age = |date: Timestamp| Timestamp::now().duration_since(date).as_secs_f64();
     Some(Text(match (name, arguments) {
+        ("now", []) => printed(&Zoned::now())?,
+        ("ago", [date]) => duration(instant(date).map_or(0.0, age).round() as i64),
+        ("durationRound", [Text(text)]) => rounded(match held(text) {
+            Some(date) => age(date.timestamp()).abs(),
+            None => seconds(text).unwrap_or(0.0),
+        }),
+        ("durationRound", [_]) => rounded(0.0),
         ("date", [Text(layout), date]) => formatted(layout, date, "Local")?,
         ("dateInZone" | "date_in_zone", [Text(layout), date, Text(zone)]) => {
             formatted(layout, date, zone)?
@@ -33,50 +94,129 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     }))
 }
 
-/// A layout for `strftime`. None if it has a part that is not in the table.
-fn pattern(mut layout: &str, is_utc: bool) -> Option<String> {
-    let mut pattern = String::new();
+fn parts(mut layout: &str) -> Vec<Part<'_>> {
+    let mut parts = Vec::new();
     while let Some(letter) = layout.chars().next() {
-        let mut parts = PARTS.split(' ').filter_map(|it| it.split_once('='));
-        let (old, new) = match parts.find(|(old, _)| layout.starts_with(*old)) {
-            Some((old, _)) if is_utc && letter == 'Z' => (old, "Z"),
-            Some(part) => part,
-            None if letter.is_ascii_digit() => return None,
-            None => (&layout[..letter.len_utf8()], &layout[..letter.len_utf8()]),
+        let special = SPECIAL.captures(layout);
+        let special =
+            special.and_then(|all| (1..=4).find_map(|at| Some((at, all.get(at)?.as_str()))));
+        let mut fields = PARTS.iter().chain(&[("pm", "%P", "[ap]m")]);
+        let (text, part) = match (special, fields.find(|it| layout.starts_with(it.0))) {
+            (Some((1, text)), _) => (text, Part::Offset(text)),
+            (Some((2, text)), _) => (text, Part::Fraction(text)),
+            (Some((_, text)), field) if field.is_none_or(|it| it.0.len() <= 3) => {
+                (text, Part::Literal(text))
+            }
+            (_, Some(&(text, format, pattern))) => (text, Part::Field(format, pattern)),
+            _ => {
+                let text = &layout[..letter.len_utf8()];
+                (text, Part::Literal(text))
+            }
         };
-        pattern.push_str(new);
-        layout = &layout[old.len()..];
+        parts.push(part);
+        layout = &layout[text.len()..];
     }
-    Some(pattern)
+    parts
 }
 
-/// None for what is neither a date nor a number of seconds, for which sprig takes the current time.
+/// A date, or a number of seconds.
+fn instant(date: &Value) -> Option<Timestamp> {
+    match date {
+        Text(date) => Some(held(date)?.timestamp()),
+        _ => Timestamp::from_second(date.as_i64()?).ok(),
+    }
+}
+
 fn formatted(layout: &str, date: &Value, zone: &str) -> Option<String> {
-    let time = match date {
-        Text(date) => held(date)?.timestamp(),
-        _ => Timestamp::from_second(date.as_i64()?).ok()?,
-    };
-    let time = time.to_zoned(match zone {
+    let time = (instant(date).unwrap_or_else(Timestamp::now)).to_zoned(match zone {
         "Local" => TimeZone::system(),
-        "" | "UTC" => TimeZone::UTC,
-        _ => TimeZone::get(zone).ok()?,
+        _ => TimeZone::get(zone).unwrap_or(TimeZone::UTC),
     });
-    strtime::format(pattern(layout, time.offset() == Offset::UTC)?, &time).ok()
+    let text = |part| match part {
+        Part::Literal(text) => Some(text.to_owned()),
+        Part::Field(format, _) => strtime::format(format, &time).ok(),
+        Part::Offset(form) if form.starts_with('Z') && time.offset() == Offset::UTC => {
+            Some("Z".to_owned())
+        }
+        Part::Offset(form) => {
+            let mut full = strtime::format("%::z", &time).ok()?;
+            full.retain(|letter| letter != ':' || form.contains(':'));
+            full.get(..form.len()).map(str::to_owned)
+        }
+        Part::Fraction(form) => {
+            let mut text = format!("{}{:09}", &form[..1], time.subsec_nanosecond());
+            text.truncate(form.len());
+            if form.ends_with('9') {
+                text = text.trim_end_matches(['0', '.', ',']).to_owned();
+            }
+            Some(text)
+        }
+    };
+    parts(layout).into_iter().map(text).collect()
 }
 
 fn parsed(layout: &str, text: &str) -> Option<Zoned> {
-    let is_utc = layout.contains("Z07") && text.ends_with('Z');
-    let parts = BrokenDownTime::parse(pattern(layout, is_utc)?, text).ok()?;
-    let day = civil::Date::new(
-        parts.year()?,
-        parts.month().unwrap_or(1),
-        parts.day().unwrap_or(1),
-    );
-    let time = day.ok()?.to_datetime(parts.to_time().ok()?);
+    let parts = parts(layout);
+    let patterns = parts.iter().map(|part| match part {
+        Part::Literal(text) => format!("({})", regex::escape(text)),
+        Part::Field(_, pattern) => format!("({pattern})"),
+        Part::Offset(form) => format!("(Z|[-+][0-9:]{{{}}})", form.len() - 1),
+        Part::Fraction(_) => "((?:[.,][0-9]+)?)".to_owned(),
+    });
+    let found = Regex::new(&format!("^{}$", String::from_iter(patterns)));
+    let found = found.ok()?.captures(text)?;
+    // Without its zone and fraction, the date is rewritten into a form that jiff reads.
+    let (mut format, mut fields) = (String::new(), String::new());
+    let (mut zone, mut fraction) = (None, 0.0);
+    let decimals = |text: &str| format!("0.{}", text.get(1..).unwrap_or("0")).parse::<f64>();
+    for (part, text) in parts.iter().zip(found.iter().skip(1)) {
+        let text = text?.as_str().trim();
+        match part {
+            Part::Literal(_) | Part::Field("%a" | "%A", _) => {}
+            Part::Offset(_) | Part::Field("%Z", _) if matches!(text, "Z" | "UTC") => {
+                zone = Some(TimeZone::UTC);
+            }
+            // Go gives an abbreviation that is not the local one the offset 0.
+            Part::Field("%Z", _) => {
+                let local =
+                    [1, 7].map(|month| civil::date(2020, month, 1).to_zoned(TimeZone::system()));
+                let mut names = local
+                    .iter()
+                    .flatten()
+                    .map(|it| it.strftime("%Z").to_string());
+                if zone.is_none() && !names.any(|name| name == text) {
+                    zone = Some(TimeZone::UTC);
+                }
+            }
+            Part::Offset(_) => {
+                let digits = format!("{:0<7}", text.replace(':', ""));
+                zone = Some(TimeZone::fixed(
+                    BrokenDownTime::parse("%z", digits).ok()?.offset()?,
+                ));
+            }
+            Part::Fraction(_) => fraction += decimals(text).ok()?,
+            Part::Field(own, _) => {
+                let (whole, rest) = text.split_at(text.find(['.', ',']).unwrap_or(text.len()));
+                fraction += decimals(rest).ok()?;
+                format.extend([*own, "|"]);
+                fields.extend([whole, "|"]);
+            }
+        }
+    }
+    let read = BrokenDownTime::parse(format, fields).ok()?;
+    let day = read.to_date().or_else(|_| {
+        let (month, day) = (read.month().unwrap_or(1), read.day().unwrap_or(1));
+        civil::Date::new(read.year().unwrap_or(0), month, day)
+    });
+    let [hour, minute, second] =
+        [read.hour(), read.minute(), read.second()].map(Option::unwrap_or_default);
+    let time = civil::Time::new(hour, minute, second, (fraction * 1e9).round() as i32);
+    let time = day.ok()?.to_datetime(time.ok()?);
     let local = time.to_zoned(TimeZone::system()).ok()?;
-    match parts.offset() {
-        _ if is_utc => time.to_zoned(TimeZone::UTC).ok(),
-        Some(offset) if offset != local.offset() => time.to_zoned(TimeZone::fixed(offset)).ok(),
+    match zone {
+        Some(zone) if zone == TimeZone::UTC || zone.to_fixed_offset().ok()? != local.offset() => {
+            time.to_zoned(zone).ok()
+        }
         _ => Some(local),
     }
 }

@@ -48,11 +48,11 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     }))
 }
 
-/// The text of a value in the output. Go would print `<no value>` for one that is not set.
-pub(in crate::template) fn printed(value: &Value) -> Result<String, String> {
+/// The text of a value in the output.
+pub(in crate::template) fn printed(value: &Value) -> String {
     match value {
-        Null => Err("printing a value that is not set".to_owned()),
-        _ => Ok(text(value)),
+        Null => "<no value>".to_owned(),
+        _ => text(value),
     }
 }
 

@@ -47,14 +47,8 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
         ("abbrevboth", [left, width, Text(text)]) => {
             abbreviated(text, count(left)?, count(width)?)?
         }
-        // A number is refused: the result depends on whether Go holds it as `int` or as `int64`.
-        ("duration", [Text(seconds)]) => duration(seconds.parse().unwrap_or(0)),
-        ("durationRound", [Text(text)]) => {
-            let seconds = seconds(text).unwrap_or(0.0);
-            let unit = ROUNDED.iter().find(|(_, size)| seconds > f64::from(*size));
-            unit.map_or("0s".to_owned(), |(unit, size)| {
-                format!("{}{unit}", (seconds / f64::from(*size)).floor())
-            })
+        ("duration", [value]) => {
+            duration(value.as_str().and_then(|it| it.parse().ok()).unwrap_or(0))
         }
         _ => return None,
     }))
@@ -157,7 +151,14 @@ fn abbreviated(text: &str, left: usize, width: usize) -> Option<String> {
     })
 }
 
-fn duration(seconds: i64) -> String {
+pub(super) fn rounded(seconds: f64) -> String {
+    let unit = ROUNDED.iter().find(|(_, size)| seconds > f64::from(*size));
+    unit.map_or("0s".to_owned(), |(unit, size)| {
+        format!("{}{unit}", (seconds / f64::from(*size)).floor())
+    })
+}
+
+pub(super) fn duration(seconds: i64) -> String {
     let (sign, all) = (if seconds < 0 { "-" } else { "" }, seconds.unsigned_abs());
     match (all / 3600, all / 60 % 60, all % 60) {
         (0, 0, seconds) => format!("{sign}{seconds}s"),

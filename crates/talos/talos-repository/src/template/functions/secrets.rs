@@ -1,7 +1,7 @@
-//! Sprig's functions that decrypt or derive a secret.
+//! Sprig's functions that encrypt, decrypt or derive a secret.
 
 use aes_gcm::aes::Aes256;
-use aes_gcm::aes::cipher::{Array, BlockCipherDecrypt as _, KeyInit as _};
+use aes_gcm::aes::cipher::{Array, BlockCipherDecrypt as _, BlockCipherEncrypt as _, KeyInit as _};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ring::hmac;
 use serde_json::Value::{self, String as Text};
@@ -24,7 +24,8 @@ const PATTERNS: [(&str, &str); 6] = [
 
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     Some(Text(match (name, arguments) {
-        ("decryptAES", [Text(_), Text(text)]) if text.is_empty() => String::new(),
+        ("encryptAES" | "decryptAES", [Text(_), Text(text)]) if text.is_empty() => String::new(),
+        ("encryptAES", [Text(password), Text(text)]) => encrypted(password, text),
         ("decryptAES", [Text(password), Text(text)]) => decrypted(password, text)?,
         ("derivePassword", [counter, Text(kind), Text(password), Text(user), Text(site)]) => {
             derived(
@@ -39,10 +40,33 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     }))
 }
 
-/// AES-256 in CBC mode. The key is the password, cut or filled with zeros.
-fn decrypted(password: &str, text: &str) -> Option<String> {
+/// The key is the password, cut or filled with zeros.
+fn cipher(password: &str) -> Aes256 {
     let key: [u8; 32] = std::array::from_fn(|at| password.as_bytes().get(at).copied().unwrap_or(0));
-    let cipher = Aes256::new(&Array::from(key));
+    Aes256::new(&Array::from(key))
+}
+
+/// AES-256 in CBC mode, after the initialization vector.
+fn encrypted(password: &str, text: &str) -> String {
+    let (cipher, padding) = (cipher(password), 16 - text.len() % 16);
+    let mut previous = Array::from(rand::random::<[u8; 16]>());
+    let mut bytes = previous.to_vec();
+    for block in [text.as_bytes(), &vec![padding as u8; padding]]
+        .concat()
+        .chunks(16)
+    {
+        previous
+            .iter_mut()
+            .zip(block)
+            .for_each(|(one, other)| *one ^= other);
+        cipher.encrypt_block(&mut previous);
+        bytes.extend_from_slice(&previous);
+    }
+    BASE64_STANDARD.encode(bytes)
+}
+
+fn decrypted(password: &str, text: &str) -> Option<String> {
+    let cipher = cipher(password);
     let bytes = BASE64_STANDARD
         .decode(text.replace(['\r', '\n'], ""))
         .ok()?;
