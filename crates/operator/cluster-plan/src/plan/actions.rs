@@ -87,7 +87,7 @@ fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
 fn retries(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let cluster = &inventory.observed.cluster;
     let request = cluster.annotations().get(RECONCILE_AT);
-    let Some(request) = request.filter(|_| !cluster.spec.paused) else {
+    let Some(request) = request.filter(|_| !cluster.is_paused()) else {
         return vec![];
     };
     let stalled = assessment
@@ -144,7 +144,7 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
         OwnedSecret::Ours { .. } | OwnedSecret::Foreign => None,
         // No configuration may reference a token before its copy exists.
         OwnedSecret::Missing if observed.configurations.is_empty() && last_copy.is_none() => {
-            let may_create = !observed.has_token_on_machines() && !observed.cluster.spec.paused;
+            let may_create = !observed.has_token_on_machines() && !observed.cluster.is_paused();
             let create = may_create.then_some(Action::CreateJoinToken);
             return create.into_iter().collect();
         }
@@ -241,7 +241,8 @@ fn change(
         Move::Join => {
             desired(false, &RolloutAnnotations::default()).map(Action::UpdateConfiguration)
         }
-        Move::Unstage => desired(false, &RolloutAnnotations::default())
+        // The desired spec may have another join target, which has to pass the disruption check.
+        Move::Unstage => with_spec(annotations.previous()?, &RolloutAnnotations::default())
             .map(nondisruptive)
             .map(Action::UpdateConfiguration),
         Move::UpdateJoinTarget => desired(false, &annotations)

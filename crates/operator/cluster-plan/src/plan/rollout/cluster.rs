@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::MachineOperation;
-use nico_api::kubernetes_cluster::{Change, RolloutOrder, RolloutStrategy};
+use nico_api::kubernetes_cluster::{Change, Rollback, RolloutOrder, RolloutStrategy};
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 use nico_distribution::{Distribution, LocalEtcd};
@@ -51,6 +51,8 @@ pub struct RolloutInput<'a> {
     pub is_resolved: bool,
     /// The role that has gone first in this rollout so far.
     pub order_so_far: Option<RolloutOrder>,
+    /// The rollback that this rollout carries out, if it is one.
+    pub rollback: Option<&'a Rollback>,
     /// Whether no further change may start.
     pub paused: bool,
     /// The current time.
@@ -167,6 +169,16 @@ impl RolloutNode<'_> {
     /// Whether the node is being drained for its update, and still runs its previous revision.
     pub(super) fn is_draining(&self) -> bool {
         self.stage == Stage::Draining && self.active == Some(Change::Update)
+    }
+
+    /// Whether a healthy node is applying a spec that was written outside a rollout, such as a new join target.
+    pub(super) fn is_being_reconfigured(&self) -> bool {
+        let machine = self.machine;
+        let is_applying = matches!(&machine.configuration, ConfigurationState::Behind(it) if it.error == ApplyError::None);
+        self.stage == Stage::Current
+            && is_applying
+            && machine.host.is_available
+            && machine.is_alive()
     }
 
     /// Whether all updates have to wait until the revision is staged on this machine. Updates do not wait

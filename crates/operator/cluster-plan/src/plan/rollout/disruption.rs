@@ -1,6 +1,6 @@
 //! The disruption check, which decides whether a node may go down now.
 //!
-//! Updates, rollbacks, reboots and removals all call [`blockers`], and start only if it returns nothing.
+//! Every activation, reboot and removal calls [`blockers`], and starts only if it returns nothing.
 //! A healthy node may go down only while the cluster is known to be healthy without it. A node that
 //! is already down has to meet fewer conditions, because the change may repair it.
 
@@ -25,6 +25,9 @@ use super::{Stage, joining};
 pub(super) enum Disruption<'a> {
     /// The machine activates the desired revision.
     Update(&'a MachineState),
+    /// The machine activates its current revision with another join target, or with copies of its Secrets.
+    /// The generated flake restarts nothing for this, but a user's flake may.
+    Reconfigure(&'a MachineState),
     /// The machine returns to its previous revision.
     RollBack(&'a MachineState),
     /// The machine reboots, or restarts Kubernetes.
@@ -46,6 +49,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .chain(restart(cluster, machine))
                 .collect()
         }
+        Disruption::Reconfigure(machine) => reconfiguration(cluster, machine),
         // If the revision was activated, a rollback restarts the node, which can endanger the quorum.
         // Otherwise nothing restarts.
         Disruption::RollBack(machine) => match machine.configuration {
@@ -58,10 +62,37 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
             let updating = own.filter(|node| node.stage.is_in_progress());
             let updating = unless_empty(names(updating), after(Change::Update));
             let waits = departing.into_iter().chain(updating);
+            let waits = waits.chain(other_reconfigurations(cluster, machine));
             waits.chain(restart(cluster, machine)).collect()
         }
         Disruption::Remove(leaving) => removal(cluster, leaving),
     }
+}
+
+/// The blockers of a restart, except that control plane nodes that are not etcd members yet do not count as
+/// unhealthy. The init node would otherwise keep itself as its join target until the last of them has joined.
+fn reconfiguration(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let is_outside = |name: &MachineName| {
+        cluster.nodes.iter().any(|node| {
+            node.machine.machine == *name
+                && node.stage == Stage::Joining
+                && (node.machine.is_on_hold || node.machine.observed_node.is_none())
+                && cluster.input.peer_of(node.machine).is_none()
+        })
+    };
+    let mut blockers = restart(cluster, machine);
+    blockers.retain(
+        |it| !matches!(it, Blocker::ControlPlaneUnhealthy(names) if names.iter().all(is_outside)),
+    );
+    blockers.extend(other_reconfigurations(cluster, machine));
+    blockers
+}
+
+/// Blocks `machine` while another healthy node of its role is being reconfigured.
+fn other_reconfigurations(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let others = cluster.others(machine.role, machine);
+    let busy = names(others.filter(|node| node.is_being_reconfigured()));
+    unless_empty(busy, after(Change::Update))
 }
 
 /// The blockers of an update or a reboot, after which the node is expected to return.

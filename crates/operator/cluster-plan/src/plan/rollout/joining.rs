@@ -22,7 +22,8 @@ use crate::role::Role;
 
 use super::blocker::Blocker;
 use super::cluster::{ClusterState, RolloutInput, RolloutNode};
-use super::{Move, Planner, Stage, departure, disruption, membership};
+use super::disruption::{self, Disruption};
+use super::{Move, Planner, Stage, departure, membership};
 
 /// The time for which etcd must be connected to all voters before it accepts another member
 /// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
@@ -39,7 +40,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     for node in &nodes {
         let machine = node.machine;
         if machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine)) {
-            planner.push(machine, Move::UpdateJoinTarget);
+            reconfigure(planner, machine);
         }
         if node.stage != Stage::Joining {
             continue;
@@ -55,6 +56,18 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     }
     for node in &nodes {
         forget_earlier_installation(planner, node);
+    }
+}
+
+/// Updates a machine's join target and its references to Secrets once the disruption check allows it. Waiting
+/// is not reported, because the cluster works without the change.
+fn reconfigure(planner: &mut Planner<'_>, machine: &MachineState) {
+    let has_turn = machine.annotations.changing_since.is_some();
+    if has_turn {
+        planner.push(machine, Move::UpdateJoinTarget);
+    } else if disruption::blockers(&planner.cluster, Disruption::Reconfigure(machine)).is_empty() {
+        planner.cluster.start(machine, Change::Update);
+        planner.push(machine, Move::UpdateJoinTarget);
     }
 }
 

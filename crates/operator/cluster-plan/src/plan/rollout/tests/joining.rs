@@ -123,6 +123,35 @@ fn the_init_node_gets_a_new_join_target_while_the_next_node_joins() {
 }
 
 #[test]
+fn a_new_join_target_passes_the_disruption_check() {
+    let (ready, down) = ("current ready", "current down");
+    for (states, stale, expected) in [
+        ([ready; 5], &[0][..], &["retarget cp-01"][..]),
+        ([ready, down, ready, ready, ready], &[0], &[]),
+        ([ready; 5], &[0, 1], &["retarget cp-01"]),
+        (
+            [ready, down, ready, ready, ready],
+            &[0, 1],
+            &["retarget cp-02"],
+        ),
+        (
+            [ready, ready, ready, down, down],
+            &[3, 4],
+            &["retarget w-01"],
+        ),
+    ] {
+        let names = ["cp-01", "cp-02", "cp-03", "w-01", "w-02"];
+        let lines = names.iter().zip(states);
+        let lines = Vec::from_iter(lines.map(|(name, state)| format!("{name} {state}")));
+        let mut case = Case::of(&Vec::from_iter(lines.iter().map(String::as_str)));
+        for &index in stale {
+            case.members[index].disk.has_old_join_target = true;
+        }
+        assert_eq!(case.moves(), expected, "{states:?} {stale:?}");
+    }
+}
+
+#[test]
 fn the_node_of_an_earlier_installation_is_removed_once_it_is_down() {
     for (state, expected) in [("ready", &[][..]), ("down", &["delete node of cp-02"])] {
         let line = format!("cp-02 changing {state}");
