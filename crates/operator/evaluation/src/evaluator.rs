@@ -278,24 +278,29 @@ impl Evaluator {
         }
         let _permit = self.small_processes.acquire().await;
         let mut writing = self.nix.writing();
-        let arguments = ["--dry-run", "--json", "--", flake.url];
-        let archive = (self.nix).nix(flake, &["flake", "archive"], &arguments, SMALL_HEAP);
-        let tree: Value = match archive.await {
-            Ok(stdout) => parse(&stdout)?,
-            // An error in the flake is reported by the evaluation. Some versions of Nix also fail here for flakes
-            // that they can evaluate, such as those with relative inputs.
-            Err(error @ ProgramError::Failed { .. }) if !error.was_killed() => {
-                tracing::debug!(%error, "cannot resolve the inputs; results stay in memory");
-                return Ok(Inputs::default());
-            }
-            Err(error) => return Err(error.into()),
-        };
-        collect_sources(&tree, &mut writing.paths);
-        let version = self.nix.version().await?;
-        Ok(Inputs {
-            hash: Some(hash(&[version, &tree["inputs"].to_string()])),
-            sources: writing.paths.clone(),
-        })
+        // Some versions of Nix cannot archive a flake that has relative inputs. Its lock identifies the inputs
+        // just as well, but does not name their store paths.
+        let archive = (&["flake", "archive", "--dry-run"][..], "inputs");
+        for (subcommand, field) in [archive, (&["flake", "metadata"], "locks")] {
+            let arguments = ["--json", "--", flake.url];
+            let tree: Value = match (self.nix.nix(flake, subcommand, &arguments, SMALL_HEAP)).await
+            {
+                Ok(stdout) => parse(&stdout)?,
+                // An error in the flake is reported by the evaluation.
+                Err(error @ ProgramError::Failed { .. }) if !error.was_killed() => {
+                    tracing::debug!(%error, "cannot resolve the inputs");
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            collect_sources(&tree, &mut writing.paths);
+            let version = self.nix.version().await?;
+            return Ok(Inputs {
+                hash: (tree.get(field)).map(|inputs| hash(&[version, &inputs.to_string()])),
+                sources: writing.paths.clone(),
+            });
+        }
+        Ok(Inputs::default())
     }
 
     fn known(&self, flake: &Flake<'_>) -> Arc<Known> {
