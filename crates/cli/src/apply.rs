@@ -1,6 +1,5 @@
 //! `nico apply`: applies manifests without `kubectl`, and asks before disks are erased.
 
-use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use kube::api::DynamicObject;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
 
-use crate::confirm;
+use crate::confirm::Terminal;
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
 
@@ -22,9 +21,9 @@ const MAX_DOWNLOAD_MIB: u64 = 64;
 ///
 /// Equivalent to `kubectl apply --server-side --force-conflicts`. No objects are deleted.
 ///
-/// If the manifests start a full install, the command first lists the disks that will be erased. It then asks for
-/// confirmation if standard input and standard output are a terminal. Otherwise, as in a script or a pipeline, it
-/// prints the list to standard error and continues.
+/// If the manifests start a full install, the command first lists the disks that will be erased. In a terminal, it
+/// then asks for confirmation, also as a part of a pipeline. Without a terminal, as in CI, it prints the list to
+/// standard error and continues.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// A YAML or JSON file, a directory of such files, an HTTP or HTTPS URL, or `-` for standard input.
@@ -55,18 +54,17 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     ensure!(!objects.is_empty(), "no objects to apply");
     let management = arguments.connection.open().await?;
     let is_dry_run = arguments.dry_run.is_some();
-    let asks =
-        !is_dry_run && !arguments.yes && io::stdin().is_terminal() && io::stdout().is_terminal();
-    match erasure_warning(&management, &objects, asks || is_dry_run).await {
-        Some(warning) if asks || is_dry_run => {
-            Screen::new().say(&warning)?;
-            ensure!(
-                is_dry_run || confirm::is_meant("Apply the manifests?")?,
+    let terminal = Terminal::open().filter(|_| !is_dry_run && !arguments.yes);
+    let is_reviewed = is_dry_run || terminal.is_some();
+    if let Some(warning) = erasure_warning(&management, &objects, is_reviewed).await {
+        match terminal {
+            Some(terminal) => ensure!(
+                terminal.confirms(&format!("{warning}\nApply the manifests?"))?,
                 "canceled; nothing was applied"
-            );
+            ),
+            None if is_dry_run => Screen::new().say(&warning)?,
+            None => Screen::remark(&warning),
         }
-        Some(warning) => Screen::remark(&warning),
-        None => {}
     }
     let Management {
         client,

@@ -17,11 +17,11 @@ const FLAKE: &str = r#"{
   };
 }"#;
 
-/// Runs `nico apply` in a terminal, and types `$1` once the question appears.
+/// Runs the command `$2` in a terminal, and types `$1` once the question appears.
 const ANSWER: &str = r#"answer() {
     rm -f screen
     { timeout 100 sh -c 'until grep -qs y/N screen; do sleep 0.1; done'; echo "$1"; } |
-        script --quiet --return --flush --command 'nico apply -R manifests' screen
+        script --quiet --return --flush --command "$2" screen
 }"#;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,13 +62,15 @@ async fn the_disks_in_the_pushed_layout_are_listed_and_confirmed_before_they_are
             && preview.contains("KubernetesCluster home applied (dry run)"),
         "{preview}"
     );
-    let declined = run("answer n || echo exit code $?")?;
+    let declined = run("answer n 'nico apply -R manifests' || echo exit code $?")?;
     ensure!(
         declined.contains("by-id/pushed") && declined.contains("exit code 1"),
         "{declined}"
     );
+    let piped = run("answer n 'cat manifests/home/* | nico apply - | cat'")?;
+    ensure!(piped.contains("by-id/pushed"), "{piped}");
     ensure!(!exists()?, "the cluster was created without confirmation");
-    run("answer y")?;
+    run("answer y 'nico apply -R manifests >/dev/null'")?;
     ensure!(exists()?);
 
     // A script is not asked, and its standard output has only the applied objects.
