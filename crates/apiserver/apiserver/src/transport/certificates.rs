@@ -9,6 +9,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
+use nico_apiserver_storage::Cipher;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
@@ -111,7 +112,11 @@ impl Certificates {
     ///
     /// # Errors
     /// If a name cannot be in a certificate, or the directory cannot be used.
-    pub fn keep(directory: &Path, names: &[String]) -> Result<Self, CertificateError> {
+    pub fn keep(
+        directory: &Path,
+        names: &[String],
+        cipher: Option<&dyn Cipher>,
+    ) -> Result<Self, CertificateError> {
         let file = directory.join(FILE);
         let failed = |source| CertificateError::Keep {
             file: file.clone(),
@@ -127,7 +132,7 @@ impl Certificates {
             // Only its owner can read it, and nobody sees it half written.
             let mut temporary = NamedTempFile::new_in(directory).map_err(failed)?;
             let written = temporary
-                .write_all(made.to_pem().as_bytes())
+                .write_all(&encode(&file, made.to_pem(), cipher))
                 .and_then(|()| temporary.as_file().sync_all());
             written.map_err(failed)?;
             match temporary.persist_noclobber(&file) {
@@ -137,7 +142,7 @@ impl Certificates {
                 Err(error) => return Err(failed(error.error)),
             }
         }
-        let text = std::fs::read_to_string(&file).map_err(failed)?;
+        let text = read(&file, cipher).map_err(failed)?;
         let kept = Kept::from_pem(&text).ok_or(CertificateError::Foreign(file))?;
         Self::of(kept, names)
     }
@@ -164,10 +169,15 @@ impl Certificates {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn keep_server(&mut self, file: &Path, names: &[String]) -> Result<(), CertificateError> {
+    pub fn keep_server(
+        &mut self,
+        file: &Path,
+        names: &[String],
+        cipher: Option<&dyn Cipher>,
+    ) -> Result<(), CertificateError> {
         const KEY: &str = "-----BEGIN PRIVATE KEY";
         let heading = format!("{}\n{}", names.join(" "), self.authority);
-        let kept = std::fs::read_to_string(file).unwrap_or_default();
+        let kept = read(file, cipher).unwrap_or_default();
         if let Some((certificate, key)) = kept
             .strip_prefix(&heading)
             .and_then(|it| it.split_once(KEY))
@@ -180,11 +190,8 @@ impl Certificates {
         }
         let write = || {
             let mut temporary = NamedTempFile::new_in(file.parent().unwrap_or(file))?;
-            write!(
-                temporary,
-                "{heading}{}{}",
-                self.server.certificate, self.server.key
-            )?;
+            let text = format!("{heading}{}{}", self.server.certificate, self.server.key);
+            temporary.write_all(&encode(file, text, cipher))?;
             temporary.as_file().sync_all()?;
             temporary.persist(file)?;
             Ok(())
@@ -274,6 +281,23 @@ impl Kept {
             token_key,
         })
     }
+}
+
+fn encode(file: &Path, text: String, cipher: Option<&dyn Cipher>) -> Vec<u8> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    match cipher {
+        Some(cipher) => cipher.encrypt(&name, text.as_bytes()),
+        None => text.into_bytes(),
+    }
+}
+
+fn read(file: &Path, cipher: Option<&dyn Cipher>) -> io::Result<String> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let content = match cipher {
+        Some(cipher) => cipher.decrypt(&name, &std::fs::read(file)?)?,
+        None => std::fs::read(file)?,
+    };
+    String::from_utf8(content).map_err(io::Error::other)
 }
 
 fn failed(subject: &str) -> impl Fn(rcgen::Error) -> CertificateError {
@@ -397,14 +421,14 @@ mod tests {
         use std::os::unix::fs::PermissionsExt;
         let folder = tempfile::tempdir().unwrap();
         let names = ["localhost".to_owned()];
-        let first = Certificates::keep(folder.path(), &names).unwrap();
-        let second = Certificates::keep(folder.path(), &names).unwrap();
+        let first = Certificates::keep(folder.path(), &names, None).unwrap();
+        let second = Certificates::keep(folder.path(), &names, None).unwrap();
         assert_eq!(first.authority, second.authority);
         assert_eq!(first.token_key, second.token_key);
         let file = folder.path().join(FILE);
         assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
         std::fs::write(&file, "something else").unwrap();
-        let refused = Certificates::keep(folder.path(), &names);
+        let refused = Certificates::keep(folder.path(), &names, None);
         assert!(matches!(refused, Err(CertificateError::Foreign(_))));
     }
 }

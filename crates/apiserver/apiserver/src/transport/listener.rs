@@ -10,8 +10,9 @@ use tokio_util::task::TaskTracker;
 
 use crate::faults::Link;
 
+use super::admission::{Admission, Slot};
 use super::authenticate::from_certificate;
-use super::{Connections, Responder};
+use super::{Addresses, Connections, Interceptor, Responder};
 
 /// How long a client may take for the TLS handshake.
 const HANDSHAKE: Duration = Duration::from_secs(10);
@@ -23,6 +24,8 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 pub struct Listener {
     /// What answers requests.
     pub responder: Responder,
+    /// Handles each request before the responder.
+    pub interceptor: Option<Arc<dyn Interceptor>>,
     /// Certificates and the like.
     pub tls: Arc<rustls::ServerConfig>,
     /// Where connections run.
@@ -43,6 +46,7 @@ impl Listener {
     /// Accepts connections until the server ends.
     pub async fn run(self, socket: TcpListener) {
         let shutdown = self.responder.api.shutdown.clone();
+        let admission = Admission::for_this_process();
         loop {
             let accepted = tokio::select! {
                 () = shutdown.cancelled() => return,
@@ -50,7 +54,15 @@ impl Listener {
             };
             match accepted {
                 Ok((stream, peer)) => {
-                    self.tasks.spawn(self.clone().connection(stream, peer));
+                    if let Some(slot) = admission.admit() {
+                        self.tasks
+                            .spawn(self.clone().connection(stream, peer, slot));
+                        // An evicted connection gets to release its file descriptor.
+                        tokio::task::yield_now().await;
+                    } else {
+                        tracing::warn!(%peer, "too many open connections; refusing another");
+                        tokio::time::sleep(ACCEPT_RETRY).await;
+                    }
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a connection");
@@ -60,22 +72,28 @@ impl Listener {
         }
     }
 
-    async fn connection(self, stream: TcpStream, peer: SocketAddr) {
+    async fn connection(self, stream: TcpStream, peer: SocketAddr, slot: Slot) {
+        let evicted = slot.evicted();
         let shutdown = self.responder.api.shutdown.clone();
         let connections = self.connections.clone();
         let link = Link::default();
         tokio::select! {
             () = shutdown.cancelled() => {}
+            () = evicted.cancelled() => {}
             () = link.was_reset() => {}
-            () = connections.serve(self.serve(stream, peer, &link)) => {}
+            () = connections.serve(self.serve(stream, peer, slot, &link)) => {}
         }
     }
 
-    async fn serve(self, stream: TcpStream, peer: SocketAddr, link: &Link) {
+    async fn serve(mut self, stream: TcpStream, peer: SocketAddr, mut slot: Slot, link: &Link) {
         // Small answers must not wait for more.
         if let Err(error) = stream.set_nodelay(true) {
             tracing::debug!(%error, "cannot set TCP_NODELAY");
         }
+        let Ok(local) = stream.local_addr() else {
+            return;
+        };
+        self.responder.interceptor = self.interceptor.zip(Some(Addresses { peer, local }));
         let acceptor = TlsAcceptor::from(self.tls.clone());
         let stream =
             match tokio::time::timeout(HANDSHAKE, acceptor.accept(link.socket(stream))).await {
@@ -96,6 +114,9 @@ impl Listener {
             .and_then(|chain| chain.first())
             .and_then(from_certificate)
             .map(Arc::new);
+        if identity.is_some() {
+            slot.authenticate();
+        }
         if let Err(error) = self.responder.serve(stream, identity.as_ref(), link).await {
             tracing::debug!(%peer, %error, "connection ended");
         }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use axum::Router;
+use axum::body::Body;
 use axum::response::Response;
 use http::header::ACCEPT;
 use hyper::Request;
-use hyper::body::Incoming;
 use tower::ServiceExt;
 
 use crate::access::MASTERS;
@@ -28,7 +28,7 @@ pub struct Mount {
 
 impl Mount {
     /// Whether a request is for these routes. So is that of a browser for `/`.
-    pub fn takes(&self, request: &Request<Incoming>) -> bool {
+    pub fn takes(&self, request: &Request<Body>) -> bool {
         let first = request.uri().path().split('/').nth(1).unwrap_or_default();
         let accepted = request.headers().get(ACCEPT);
         self.segments.contains(&first)
@@ -39,7 +39,7 @@ impl Mount {
     /// Answers a request. `connection` is the user of the client certificate.
     pub async fn respond(
         &self,
-        mut request: Request<Incoming>,
+        mut request: Request<Body>,
         connection: Option<&Arc<Identity>>,
     ) -> Response {
         if connection.is_some_and(|user| user.groups.iter().any(|group| group == MASTERS)) {

@@ -1,20 +1,16 @@
 //! Answers the requests on a connection.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
+use axum::body::Body;
 use axum::extract::Query;
 use axum::response::Response;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
-use hyper::body::Incoming;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use hyper_util::server::conn::auto;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::Mount;
+use super::{Addresses, Interceptor, Mount, Next, timeouts};
 use crate::faults::{Faults, Link};
 use crate::identity::Identity;
 use crate::request::Request;
@@ -36,6 +32,8 @@ pub struct Responder {
     pub faults: Faults,
     /// Routes beside the API.
     pub mount: Arc<OnceLock<Mount>>,
+    /// The embedding program's interceptor, and the addresses of this connection.
+    pub interceptor: Option<(Arc<dyn Interceptor>, Addresses)>,
 }
 
 impl Responder {
@@ -50,19 +48,35 @@ impl Responder {
         connection: Option<&Arc<Identity>>,
         link: &Link,
     ) -> Result<(), Box<dyn Error + Send + Sync>> {
-        let service = service_fn(|request| {
+        timeouts::serve(stream, timeouts::TIMEOUTS, |request| {
             let (responder, identity, link) = (self.clone(), connection.cloned(), link.clone());
-            async move {
-                Ok::<_, Infallible>(responder.respond(request, identity.as_ref(), &link).await)
-            }
+            async move { responder.intercept(request, identity, &link).await }
+        })
+        .await
+    }
+
+    async fn intercept(
+        &self,
+        request: hyper::Request<Body>,
+        certificate: Option<Arc<Identity>>,
+        link: &Link,
+    ) -> Response {
+        let next: Next<'_> = Box::new(move |request, identity| {
+            Box::pin(async move { self.respond(request, identity.as_ref(), link).await })
         });
-        let server = auto::Builder::new(TokioExecutor::new());
-        server.serve_connection(TokioIo::new(stream), service).await
+        match &self.interceptor {
+            Some((interceptor, addresses)) => {
+                interceptor
+                    .intercept(request, *addresses, certificate, next)
+                    .await
+            }
+            None => next(request, certificate).await,
+        }
     }
 
     async fn respond(
         &self,
-        request: hyper::Request<Incoming>,
+        request: hyper::Request<Body>,
         connection: Option<&Arc<Identity>>,
         link: &Link,
     ) -> Response {
@@ -89,7 +103,7 @@ impl Responder {
 
     async fn read(
         &self,
-        request: hyper::Request<Incoming>,
+        request: hyper::Request<Body>,
         connection: Option<&Arc<Identity>>,
     ) -> Result<Request, Status> {
         let (head, body) = request.into_parts();
