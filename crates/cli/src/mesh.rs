@@ -102,13 +102,9 @@ async fn keep(arguments: Run) -> anyhow::Result<()> {
 
     let readiness = Readiness::default();
     let metrics_address =
-        server::serve_metrics(arguments.process.metrics_port, registry, stop.clone()).await?;
-    let probes_address = server::serve_probes(
-        arguments.process.health_check_port,
-        readiness.clone(),
-        stop.clone(),
-    )
-    .await?;
+        server::serve_metrics(arguments.process.metrics(), registry, stop.clone()).await?;
+    let probes_address =
+        server::serve_probes(arguments.process.probes(), readiness.clone(), stop.clone()).await?;
     info!(%metrics_address, %probes_address, cluster = settings.cluster.name(), "started");
 
     let context = Context {

@@ -1,7 +1,10 @@
 //! Options of all long-running processes: ports, log format, name.
 
+use std::net::IpAddr;
+
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
+use nico_runtime::server::Endpoint;
 use nico_runtime::telemetry;
 
 #[derive(Args)]
@@ -15,6 +18,9 @@ pub(crate) struct Process {
         value_parser = port
     )]
     pub(crate) metrics_port: u16,
+    /// IP address for `/metrics`. Defaults to all addresses, or for `nico server` to the address in --listen.
+    #[arg(long, env = "METRICS_ADDRESS", value_name = "IP")]
+    metrics_address: Option<IpAddr>,
     /// Port for `/healthz`, `/livez` and `/readyz`. Use 0 to pick a free port.
     #[arg(
         long,
@@ -24,6 +30,9 @@ pub(crate) struct Process {
         value_parser = port
     )]
     pub(crate) health_check_port: u16,
+    /// IP address for the health probes. Defaults to all addresses, or for `nico server` to the address in --listen.
+    #[arg(long, env = "HEALTH_CHECK_ADDRESS", value_name = "IP")]
+    health_check_address: Option<IpAddr>,
     /// Log format. Set `RUST_LOG` to filter the log.
     #[arg(
         long,
@@ -46,6 +55,29 @@ enum LogFormat {
 }
 
 impl Process {
+    /// Serves metrics and probes only on `address`, unless they have their own address or `address` is a wildcard.
+    #[cfg(feature = "server")]
+    pub(crate) fn follow_address(&mut self, address: IpAddr) {
+        if !address.is_unspecified() {
+            self.metrics_address.get_or_insert(address);
+            self.health_check_address.get_or_insert(address);
+        }
+    }
+
+    pub(crate) fn metrics(&self) -> Endpoint {
+        Endpoint {
+            address: self.metrics_address,
+            port: self.metrics_port,
+        }
+    }
+
+    pub(crate) fn probes(&self) -> Endpoint {
+        Endpoint {
+            address: self.health_check_address,
+            port: self.health_check_port,
+        }
+    }
+
     /// Starts the log.
     ///
     /// # Errors

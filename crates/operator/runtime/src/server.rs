@@ -3,7 +3,8 @@
 //! `/metrics` uses the OpenMetrics text format. `/healthz` and `/livez` succeed while the process
 //! is running. `/readyz` succeeds once the process is the leader or a healthy standby.
 
-use std::net::{Ipv6Addr, SocketAddr};
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -33,41 +34,67 @@ impl Readiness {
     }
 }
 
+/// The place where a server listens. A plain port converts to that port on all addresses.
+#[derive(Clone, Copy, Debug)]
+pub struct Endpoint {
+    /// The address, or `None` for all IPv4 and IPv6 addresses.
+    pub address: Option<IpAddr>,
+    /// The port, or 0 for any free port.
+    pub port: u16,
+}
+
+impl From<u16> for Endpoint {
+    fn from(port: u16) -> Self {
+        Self {
+            address: None,
+            port,
+        }
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.address {
+            Some(address) => SocketAddr::new(address, self.port).fmt(formatter),
+            None => write!(formatter, "port {}", self.port),
+        }
+    }
+}
+
 /// The error returned when a server cannot bind its port.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on port {port} for {purpose}")]
+#[error("cannot listen on {endpoint} for {purpose}")]
 pub struct ListenError {
-    port: u16,
+    endpoint: Endpoint,
     purpose: &'static str,
     source: std::io::Error,
 }
 
-/// Serves `/metrics` on all addresses until `shutdown` is cancelled. If `port` is 0, a free port is chosen.
+/// Serves `/metrics` until `shutdown` is cancelled.
 ///
 /// Returns the address that it listens on.
 ///
 /// # Errors
 /// Fails if the port cannot be bound.
 pub async fn serve_metrics(
-    port: u16,
+    endpoint: impl Into<Endpoint>,
     registry: Registry,
     shutdown: CancellationToken,
 ) -> Result<SocketAddr, ListenError> {
     let router = Router::new()
         .route("/metrics", get(metrics))
         .with_state(Arc::new(registry));
-    serve(port, "metrics", router, shutdown).await
+    serve(endpoint.into(), "metrics", router, shutdown).await
 }
 
-/// Serves `/healthz`, `/livez` and `/readyz` on all addresses until `shutdown` is cancelled. If `port` is
-/// 0, a free port is chosen.
+/// Serves `/healthz`, `/livez` and `/readyz` until `shutdown` is cancelled.
 ///
 /// Returns the address that it listens on.
 ///
 /// # Errors
 /// Fails if the port cannot be bound.
 pub async fn serve_probes(
-    port: u16,
+    endpoint: impl Into<Endpoint>,
     readiness: Readiness,
     shutdown: CancellationToken,
 ) -> Result<SocketAddr, ListenError> {
@@ -76,21 +103,21 @@ pub async fn serve_probes(
         .route("/livez", get(|| async { "ok" }))
         .route("/readyz", get(ready))
         .with_state(readiness);
-    serve(port, "probes", router, shutdown).await
+    serve(endpoint.into(), "probes", router, shutdown).await
 }
 
 async fn serve(
-    port: u16,
+    endpoint: Endpoint,
     purpose: &'static str,
     router: Router,
     shutdown: CancellationToken,
 ) -> Result<SocketAddr, ListenError> {
     let failed = |source| ListenError {
-        port,
+        endpoint,
         purpose,
         source,
     };
-    let listener = listen(port).await.map_err(failed)?;
+    let listener = listen(endpoint).await.map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
     tokio::spawn(async move {
         let server = axum::serve(listener, router);
@@ -104,8 +131,11 @@ async fn serve(
     Ok(address)
 }
 
-/// Listens on IPv6 and IPv4, or only on IPv4 if the host has no IPv6.
-async fn listen(port: u16) -> std::io::Result<TcpListener> {
+/// Without an address, listens on IPv6 and IPv4, or only on IPv4 if the host has no IPv6.
+async fn listen(Endpoint { address, port }: Endpoint) -> std::io::Result<TcpListener> {
+    if let Some(address) = address {
+        return TcpListener::bind((address, port)).await;
+    }
     match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
         Err(error) if error.kind() != std::io::ErrorKind::AddrInUse => {
             TcpListener::bind(("0.0.0.0", port)).await
@@ -129,6 +159,6 @@ async fn ready(State(readiness): State<Readiness>) -> impl IntoResponse {
     if readiness.get() {
         (StatusCode::OK, "ok")
     } else {
-        (StatusCode::SERVICE_UNAVAILABLE, "starting")
+        (StatusCode::SERVICE_UNAVAILABLE, "not ready")
     }
 }
