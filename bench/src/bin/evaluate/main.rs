@@ -155,6 +155,11 @@ fn add(table: &mut Table, name: &str, usage: &Usage, slower: Option<(&Usage, f64
     for (measure, value, unit) in [
         ("CPU time", usage.cpu_seconds, "s"),
         ("peak memory", usage.peak_bytes as f64 / 1e6, "MB"),
+        (
+            "peak memory of Nix",
+            usage.children_peak_bytes as f64 / 1e6,
+            "MB",
+        ),
         ("load average at the end", usage.load, ""),
     ] {
         table.add(format!("{name}: {measure}"), value, unit, Against::Nothing);

@@ -17,19 +17,25 @@ pub struct Usage {
     pub cpu_seconds: f64,
     /// The highest sum of the resident memory of all processes.
     pub peak_bytes: u64,
+    /// The same without the process itself.
+    pub children_peak_bytes: u64,
     /// The host's load average over the last minute.
     pub load: f64,
 }
 
 /// Measures the process `pid` until `work` is done.
 pub async fn during<T>(pid: u32, work: impl Future<Output = T>) -> (Usage, T) {
-    let (started, mut peak_bytes) = (Instant::now(), 0);
+    let (started, mut peak_bytes, mut children_peak_bytes) = (Instant::now(), 0, 0);
     let mut samples = tokio::time::interval(SAMPLE_INTERVAL);
     tokio::pin!(work);
     let result = loop {
         tokio::select! {
             result = &mut work => break result,
-            _ = samples.tick() => peak_bytes = peak_bytes.max(memory_of_tree(pid)),
+            _ = samples.tick() => {
+                let children = memory_of_children(pid);
+                children_peak_bytes = children_peak_bytes.max(children);
+                peak_bytes = peak_bytes.max(children + resident_memory(pid).unwrap_or_default());
+            }
         }
     };
     let load = fs::read_to_string("/proc/loadavg").unwrap_or_default();
@@ -38,6 +44,7 @@ pub async fn during<T>(pid: u32, work: impl Future<Output = T>) -> (Usage, T) {
         seconds: started.elapsed().as_secs_f64(),
         cpu_seconds: cpu_times(pid).map_or(f64::NAN, |times| times.iter().sum()),
         peak_bytes,
+        children_peak_bytes,
         load: load.unwrap_or(f64::NAN),
     };
     (usage, result)
@@ -56,7 +63,7 @@ fn cpu_times(pid: u32) -> Result<Vec<f64>> {
     times.map(|it| Ok(it.parse::<f64>()? / TICKS)).collect()
 }
 
-fn memory_of_tree(pid: u32) -> u64 {
+fn memory_of_children(pid: u32) -> u64 {
     let threads = fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()
         .flatten();
@@ -64,5 +71,6 @@ fn memory_of_tree(pid: u32) -> u64 {
         .filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("children")).ok())
         .collect();
     let children = children.split_whitespace().filter_map(|it| it.parse().ok());
-    resident_memory(pid).unwrap_or_default() + children.map(memory_of_tree).sum::<u64>()
+    let tree = |pid| resident_memory(pid).unwrap_or_default() + memory_of_children(pid);
+    children.map(tree).sum()
 }
