@@ -164,6 +164,7 @@ async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_rollout_stops_where_going_on_would_do_harm_and_says_why() -> Result<()> {
     if skipped() {
         return Ok(());

@@ -19,6 +19,7 @@ const KILLS: [u32; 2] = [6, 4];
 const LATEST: Duration = Duration::from_millis(2500);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_run_ends_right_whenever_the_operator_is_killed() -> Result<()> {
     if skipped() {
         return Ok(());
