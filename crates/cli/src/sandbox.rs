@@ -13,7 +13,7 @@ use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::real_k3s::RealK3s;
-use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools};
+use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools, tutorial};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -23,6 +23,17 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Open a shell in which the tutorial works without hardware.
+    ///
+    /// Starts six simulated machines and a Git server at the addresses that the tutorial uses. The shell has its
+    /// own network, home directory and Nix store, and your browser can reach the web UI of a `nico server` that you
+    /// start in it. Everything is removed when the shell exits.
+    Tutorial,
+    /// Open another shell in the sandbox of `nico sandbox tutorial`.
+    Shell {
+        /// ID of the sandbox. Required only if several are running.
+        id: Option<String>,
+    },
     /// Create a five-node cluster, roll out changes and delete it.
     ///
     /// The demo rolls out one working and one broken commit. It uses real Kubernetes if its binaries are in the
@@ -123,6 +134,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
                 k3s: k3s.as_deref().map(real_k3s).transpose()?,
             })
             .await?),
+            Command::Tutorial => Ok(tutorial::run(&this_program()?).await?),
+            Command::Shell { id } => Ok(tutorial::open_shell(id.as_deref())?),
             Command::Up(arguments) => up(&arguments).await,
             Command::Clean => clean(),
             Command::Kubelet(arguments) => deprecated::kubelet(arguments).await,

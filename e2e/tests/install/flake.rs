@@ -12,7 +12,7 @@ fn the_module_starts_the_program_of_the_app_behind_a_closed_firewall() -> Result
         return Ok(());
     }
     let nixpkgs = std::env::var("NICO_NIXPKGS")
-        .unwrap_or_else(|_| "./tests/example_flake/nixpkgs".to_owned());
+        .unwrap_or_else(|_| "../crates/dev/sandbox/src/tutorial/inputs/nixpkgs".to_owned());
     let mut evaluate = Command::new("nix-instantiate");
     evaluate.args([
         "--store",

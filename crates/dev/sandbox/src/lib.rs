@@ -12,6 +12,7 @@
 //! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
 //!   no root
 //! - [`flux`], [`registry`]: stand-ins for Flux, with a Git remote, and for a registry of charts
+//! - [`tutorial`]: the machines, Git repository and workstation of the tutorial
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
 //!
@@ -53,6 +54,7 @@ pub mod state;
 #[cfg(feature = "talos")]
 pub mod talos;
 pub mod tools;
+pub mod tutorial;
 #[cfg(any(feature = "flux", feature = "talos"))]
 #[cfg_attr(
     not(all(feature = "flux", feature = "talos")),

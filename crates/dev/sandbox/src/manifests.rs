@@ -40,7 +40,6 @@ pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
     let endpoint = sandbox.network().control_plane_endpoint();
     format!(
         "{}  controlPlaneEndpoint: {{host: {}, port: {}}}
-  secretDelivery: Host
   rollout: {{minHealthyTime: 5s}}
 ",
         cluster(sandbox),

@@ -4,8 +4,13 @@
 //! The bridge has its own namespace because frames between two hosts would otherwise pass the
 //! firewall of this machine, and container engines set that to drop what they do not know.
 //! Hosts have no default route: they reach each other and this machine, nothing else.
+//!
+//! The tutorial's hosts have fixed addresses, which the real network of this machine may use too.
+//! Their bridge is therefore not connected to this machine, which reaches only the management address.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io::Read;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::time::Duration;
 
 use crate::command::{CommandError, run, run_with_input};
 use crate::state::{self, StateError};
@@ -24,16 +29,26 @@ pub enum NetworkError {
     NoFreeSubnet,
 }
 
+/// The addresses that the hosts of a sandbox get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Addresses {
+    /// A free `10.77.N.0/24`, which this machine can reach.
+    Routed,
+    /// `10.0.0.0/24`, which exists only inside the sandbox.
+    Isolated,
+}
+
 /// The network of one sandbox. The last numbers 1 and 2 of its addresses are taken.
 #[derive(Clone, Debug)]
 pub struct Network {
     id: String,
     subnet: u8,
+    addresses: Addresses,
 }
 
 impl Network {
     /// Makes the network. It is removed with the sandbox.
-    pub(crate) fn create(id: &str) -> Result<Self, NetworkError> {
+    pub(crate) fn create(id: &str, addresses: Addresses) -> Result<Self, NetworkError> {
         // Until the address is on the interface, another sandbox would choose the same.
         let _lock = state::lock()?;
         let used = run("ip", &["-4", "-oneline", "address", "show"])?
@@ -42,6 +57,7 @@ impl Network {
         let network = Self {
             id: id.to_owned(),
             subnet,
+            addresses,
         };
         let namespace = state::namespace(id, None);
         let interface = state::interface(id);
@@ -52,6 +68,16 @@ impl Network {
              address add {gateway}/24 dev {interface}\n\
              link set {interface} up\n"
         ))?;
+        let management = network.management();
+        let uplink = match addresses {
+            Addresses::Routed => "link set uplink master bridge up\n".to_owned(),
+            // The default route leads nowhere. `nico server` advertises the source address of that route.
+            Addresses::Isolated => format!(
+                "address add {management}/24 dev uplink\n\
+                 link set uplink up\n\
+                 route add default dev bridge src {management}\n"
+            ),
+        };
         ip_in(
             &namespace,
             &format!(
@@ -59,8 +85,8 @@ impl Network {
                  link add bridge type bridge\n\
                  address add {}/24 dev bridge\n\
                  link set bridge up\n\
-                 link set uplink master bridge up\n",
-                network.management()
+                 {uplink}",
+                network.address(2)
             ),
         )?;
         Ok(network)
@@ -93,16 +119,46 @@ impl Network {
         ip_in(&bridge, &format!("link set port{number} {direction}\n"))
     }
 
-    /// The address with this last number.
+    /// Returns whether the SSH server of the host with this number answers.
+    pub(crate) fn answers_as_ssh(&self, number: u8) -> bool {
+        let address = self.address(number);
+        if self.addresses == Addresses::Isolated {
+            let (namespace, address) = (state::namespace(&self.id, None), address.to_string());
+            let scan = [
+                "netns",
+                "exec",
+                &namespace,
+                "ssh-keyscan",
+                "-T1",
+                "-ted25519",
+                &address,
+            ];
+            return run("ip", &scan).is_ok_and(|keys| !keys.is_empty());
+        }
+        let second = Duration::from_secs(1);
+        let banner = || {
+            let mut stream = TcpStream::connect_timeout(&(address, 22).into(), second)?;
+            stream.set_read_timeout(Some(second))?;
+            let mut start = [0; 4];
+            stream.read_exact(&mut start)?;
+            Ok::<_, std::io::Error>(start)
+        };
+        banner().is_ok_and(|start| start == *b"SSH-")
+    }
+
+    /// The address on the bridge with this last number.
     pub fn address(&self, number: u8) -> Ipv4Addr {
-        Ipv4Addr::new(10, 77, self.subnet, number)
+        match self.addresses {
+            Addresses::Routed => Ipv4Addr::new(10, 77, self.subnet, number),
+            Addresses::Isolated => Ipv4Addr::new(10, 0, 0, number),
+        }
     }
 
     /// The address of the management cluster and of the operator, which run where the bridge
     /// is: there every port is free, and no firewall of this machine is between them and the
     /// hosts.
     pub fn management(&self) -> Ipv4Addr {
-        self.address(2)
+        Ipv4Addr::new(10, 77, self.subnet, 2)
     }
 
     /// Where the load balancer for the API servers of the hosts listens, if the sandbox has one.
@@ -112,7 +168,7 @@ impl Network {
 
     /// The address of this machine as the hosts see it.
     pub fn gateway(&self) -> Ipv4Addr {
-        self.address(1)
+        Ipv4Addr::new(10, 77, self.subnet, 1)
     }
 }
 

@@ -8,7 +8,7 @@ use russh::keys::ssh_key::{self, LineEnding};
 use crate::containers::{Containers, ContainersError, Preparation};
 use crate::flake::{Repository, RepositoryError};
 use crate::host::{Host, HostError, HostOptions};
-use crate::network::{Network, NetworkError};
+use crate::network::{Addresses, Network, NetworkError};
 use crate::state::{self, StateError};
 
 /// Why a sandbox cannot be made or removed.
@@ -66,12 +66,16 @@ impl Sandbox {
     /// # Errors
     /// When a part cannot be made; the others are removed.
     pub fn create(nico: &Path) -> Result<Self, SandboxError> {
+        Self::create_with(nico, Addresses::Routed)
+    }
+
+    pub(crate) fn create_with(nico: &Path, addresses: Addresses) -> Result<Self, SandboxError> {
         clean()?;
         let id = format!("{:06x}", rand::random_range(0..0x0100_0000_u32));
         let removal = Removal { id: id.clone() };
         let directory = state::create(&id)?;
         Ok(Self {
-            network: Network::create(&id)?,
+            network: Network::create(&id, addresses)?,
             repository: Repository::create(&directory.join("repository"))?,
             key: PrivateKey::random(&mut rand::rng(), ssh_key::Algorithm::Ed25519)?,
             id,
@@ -175,7 +179,17 @@ impl Sandbox {
         self.hosts.iter_mut().find(|host| host.name() == name)
     }
 
-    /// The private key that every host accepts for root, in OpenSSH form. It is in no file.
+    /// Removes the host that was added last from the list of hosts, and leaves it running.
+    pub(crate) fn take_last_host(&mut self) -> Option<Host> {
+        self.hosts.pop()
+    }
+
+    /// The public half of [`private_key`](Self::private_key).
+    pub(crate) fn public_key(&self) -> Result<String, SandboxError> {
+        Ok(self.key.public_key().to_openssh()?)
+    }
+
+    /// The private key that every host accepts for root, in OpenSSH form.
     ///
     /// # Errors
     /// When it cannot be encoded.

@@ -128,6 +128,15 @@ pub(crate) fn create(id: &str) -> Result<PathBuf, StateError> {
 
 /// The ids of the sandboxes whose owner is gone.
 pub(crate) fn leftovers() -> Vec<String> {
+    ids(false)
+}
+
+/// The ids of the sandboxes whose owner is running.
+pub(crate) fn running() -> Vec<String> {
+    ids(true)
+}
+
+fn ids(is_running: bool) -> Vec<String> {
     let Ok(entries) = fs::read_dir(directory()) else {
         return Vec::new();
     };
@@ -137,7 +146,7 @@ pub(crate) fn leftovers() -> Vec<String> {
             let name = entry.file_name().into_string().ok()?;
             Some(name.strip_suffix(".json")?.to_owned())
         })
-        .filter(|id| owner(id).is_none_or(|owner| !owner.is_alive()))
+        .filter(|id| owner(id).is_some_and(Process::is_alive) == is_running)
         .collect()
 }
 

@@ -82,7 +82,7 @@ pub struct ControlPlane {
 
 #[derive(Debug)]
 enum Running {
-    Embedded(Server),
+    Embedded(Box<Server>),
     Real(Real),
 }
 
@@ -126,7 +126,7 @@ impl ControlPlane {
         Ok(Self {
             url: server.url().to_owned(),
             kubeconfig: server.kubeconfig().to_owned(),
-            running: Running::Embedded(server),
+            running: Running::Embedded(Box::new(server)),
         })
     }
 

@@ -15,7 +15,7 @@ pub(super) const PATH: &str =
 const SSHD_CONFIG: &str = "\
 ListenAddress 0.0.0.0:22
 HostKey /etc/ssh/ssh_host_ed25519_key
-AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/authorized_keys
+AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/authorized_keys /etc/ssh/authorized_keys.d/%u
 PermitRootLogin prohibit-password
 PasswordAuthentication no
 KbdInteractiveAuthentication no

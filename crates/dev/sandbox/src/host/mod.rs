@@ -8,8 +8,7 @@
 mod files;
 
 use std::fs;
-use std::io::Read;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -225,12 +224,13 @@ impl Host {
             source,
         })?;
         self.power = Some(child);
-        let address = SocketAddr::from((self.address(), 22));
         let up = wait_for(BOOT_DEADLINE, || {
             if !self.is_on() {
                 return Some(false);
             }
-            answers_as_ssh(address).then_some(true)
+            self.network
+                .answers_as_ssh(self.options.number)
+                .then_some(true)
         });
         if up != Some(true) {
             return Err(HostError::NotBooted {
@@ -377,18 +377,6 @@ impl Drop for Host {
     fn drop(&mut self) {
         self.power_off();
     }
-}
-
-fn answers_as_ssh(address: SocketAddr) -> bool {
-    let second = Duration::from_secs(1);
-    let banner = || {
-        let mut stream = TcpStream::connect_timeout(&address, second)?;
-        stream.set_read_timeout(Some(second))?;
-        let mut start = [0; 4];
-        stream.read_exact(&mut start)?;
-        Ok::<_, std::io::Error>(start)
-    };
-    banner().is_ok_and(|start| start == *b"SSH-")
 }
 
 fn set_mode(path: &Path, mode: u32) -> Result<(), StateError> {

@@ -297,18 +297,23 @@ pub async fn client(kubeconfig: &Path) -> Result<Client, StackError> {
 /// # Errors
 /// When their folders cannot be made.
 pub fn on_management_host(sandbox: &Sandbox) -> Result<Command, StackError> {
+    Ok(on_management_host_of(sandbox.id())?)
+}
+
+/// Like [`on_management_host`], for a sandbox that another process may own.
+pub(crate) fn on_management_host_of(id: &str) -> Result<Command, StateError> {
     let folders = [
         "operator-root",
         "operator/nix",
         "operator/home",
         "operator/tmp",
     ]
-    .map(|name| sandbox.directory().join(name));
+    .map(|name| state::directory_of(id).join(name));
     for folder in &folders {
         fs::create_dir_all(folder).map_err(file_error("create", folder))?;
     }
     let [root, nix, home, temporary] = folders;
-    let mut command = in_network(sandbox);
+    let mut command = in_network_of(id);
     command
         .args(["unshare", "--mount", "sh", "-c", OWN_NIX, "own-nix.sh"])
         .args([root, nix])
@@ -320,8 +325,12 @@ pub fn on_management_host(sandbox: &Sandbox) -> Result<Command, StackError> {
 
 /// A command whose further arguments run in the network of the sandbox.
 pub fn in_network(sandbox: &Sandbox) -> Command {
+    in_network_of(sandbox.id())
+}
+
+fn in_network_of(id: &str) -> Command {
     let mut command = Command::new("ip");
-    command.args(["netns", "exec", &state::namespace(sandbox.id(), None)]);
+    command.args(["netns", "exec", &state::namespace(id, None)]);
     command
 }
 

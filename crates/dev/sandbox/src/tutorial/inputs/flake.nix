@@ -1,5 +1,6 @@
-# Stands in for the flakes of nixpkgs and disko. Modules are evaluated against the options in
-# ../example_flake, and what they say of k3s and SSH becomes a system for a host of the sandbox.
+# A fake for the flakes of nixpkgs and disko. Modules are evaluated against the options in ./nixpkgs,
+# and their settings for k3s, SSH and /etc become a system for a sandbox host. The sandbox copies its
+# own flake to ./sandbox.
 {
   outputs =
     { self }:
@@ -22,14 +23,16 @@
         import ./sandbox/system.nix { inherit platform; } {
           name = config.networking.hostName;
           units = if k3s.enable then service.units else { };
-          etc = builtins.mapAttrs (_: file: file.text) config.environment.etc;
-          # From now on, only the keys of the flake open the host.
-          activation = "cat ${builtins.head keyFiles} >/root/.ssh/authorized_keys";
+          etc = builtins.mapAttrs (_: file: file.text) config.environment.etc // {
+            ${if config.time.timeZone != null then "timezone" else null} = "${config.time.timeZone}\n";
+          };
+          # Like NixOS, this replaces the declared keys and leaves those in root's home directory.
+          activation = "install -D -m 0444 ${builtins.head keyFiles} /etc/ssh/authorized_keys.d/root";
         };
     in
     {
       nixosModules.disko = ./disko.nix;
-      legacyPackages.x86_64-linux = import ./nixpkgs { system = "x86_64-linux"; };
+      legacyPackages.${platform} = import ./nixpkgs { system = platform; };
       lib.nixosSystem =
         arguments:
         let

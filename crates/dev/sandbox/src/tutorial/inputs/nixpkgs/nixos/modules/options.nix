@@ -42,6 +42,9 @@ in
     # misc/documentation.nix
     documentation.nixos.enable = withDefault types.bool true;
 
+    # config/locale.nix
+    time.timeZone = maybe types.str;
+
     # misc/version.nix
     system.stateVersion = of types.str;
 
