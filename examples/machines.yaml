@@ -1,6 +1,8 @@
-# Five machines. Create the Secret with their SSH key first:
+# Five machines. First create an SSH key for NICO, and authorize nico-key.pub on each machine.
+# Keep the private key outside the flake's repository, which is copied to the Nix store.
 #
-#   kubectl create secret generic machine-key --from-file=ssh-privatekey=$HOME/.ssh/id_ed25519
+#   ssh-keygen -t ed25519 -N '' -f ~/.ssh/nico-key
+#   kubectl create secret generic machine-key --from-file=ssh-privatekey=$HOME/.ssh/nico-key
 #
 # Each machine's host key is pinned on first use. To avoid trust on first use, list the keys
 # under `sshHostKeys`.

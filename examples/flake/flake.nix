@@ -1,15 +1,11 @@
 # k3s clusters on NixOS, for machines that NICO manages. See README.md to get started.
 #
 # NICO applies `.#<machine>` to each machine, and `.#minimal-<machine>` when the machine leaves
-# its cluster. Before evaluating the flake, it adds these files to this directory:
+# its cluster. Before evaluating the flake, it replaces cluster.nix with the cluster's members.
 #
-#   cluster.nix       the cluster's members (replaces the placeholder in this repository)
-#   join-token        the token that nodes use to join   (spec.secretDelivery: Flake)
-#   machine-ssh-key   the machine's private SSH key      (spec.secretDelivery: Flake)
-#
-# With `secretDelivery: Host`, the secrets are written to /var/lib/nio/files on the machine instead
-# and never enter a Nix store. `bootstrap-token` is delivered in the same way. It has the token
-# format that kubeadm requires; k3s does not use it.
+# Set `secretDelivery: Host` and `deliverSshKey: false` in the KubernetesCluster. NICO then writes the
+# join token to /var/lib/nio/files on each machine. Without these settings, it adds the token and its
+# private SSH key to this directory, which Nix copies to its world-readable store.
 {
   description = "k3s clusters for NICO";
 

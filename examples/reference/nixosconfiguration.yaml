@@ -19,7 +19,9 @@ spec:
         {
           networking.hostName = "custom-server";
         }
-    - path: "flake-ssh-private-key"
+    - path: "vpn-key"
       valueType: SecretRef
       secretRef:
-        name: ssh-private-key-b0-41-6f-10-7e-42
+        name: vpn-key
+      # This field is new. Without it, the secret goes into the Nix store, as it did before.
+      deliver: Host

@@ -7,6 +7,7 @@ use anyhow::{Context, ensure};
 use clap::Args;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
+use nico_cluster_plan::secrets::Exposure;
 use nico_enrolment::erasure::{self, Disks};
 use nico_enrolment::manifests;
 
@@ -52,7 +53,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         objects.extend(read(path, arguments.recursive).await?);
     }
     ensure!(!objects.is_empty(), "no objects to apply");
-    let management = arguments.connection.open().await?;
+    let management = arguments.connection.open_to_apply(&objects).await?;
     let is_dry_run = arguments.dry_run.is_some();
     let terminal = Terminal::open().filter(|_| !is_dry_run && !arguments.yes);
     let is_reviewed = is_dry_run || terminal.is_some();
@@ -83,8 +84,25 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         };
         result.with_context(|| format!("cannot apply {what} at {url}"))?;
         Screen::new().say(&format!("{what} applied{suffix}"))?;
+        if let Some(warning) = exposure_warning(&kind, object) {
+            Screen::remark(&format!("warning: {what}: {warning}"));
+        }
     }
     Ok(())
+}
+
+/// Returns a warning with the migration steps if the object exposes secrets.
+fn exposure_warning(kind: &str, object: &DynamicObject) -> Option<String> {
+    let spec = || object.data["spec"].clone();
+    match kind {
+        "KubernetesCluster" => {
+            Exposure::of(&serde_json::from_value(spec()).ok()?).map(|it| it.to_string())
+        }
+        "NixosConfiguration" => {
+            nico_machines::configuration::exposure_warning(&serde_json::from_value(spec()).ok()?)
+        }
+        _ => None,
+    }
 }
 
 async fn read(path: &Path, is_recursive: bool) -> anyhow::Result<Vec<DynamicObject>> {

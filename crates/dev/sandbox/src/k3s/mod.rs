@@ -62,7 +62,7 @@ pub enum K3sError {
     #[error(transparent)]
     Token(#[from] TokenError),
     /// How the token is changed.
-    #[error("usage: k3s token rotate --token OLD --new-token NEW")]
+    #[error("usage: k3s token rotate [--token OLD --new-token NEW]")]
     Usage,
     /// There is no token.
     #[error("--token is required")]

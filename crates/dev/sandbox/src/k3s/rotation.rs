@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::interval;
 
+use super::data::Data;
 use super::etcd::{Gateway, Refused};
 use super::remote::Remote;
 use super::token::{Token, bootstrap_key};
@@ -33,17 +34,22 @@ pub(super) struct Rotation {
     new_token: String,
 }
 
-/// Runs `k3s token rotate --token OLD --new-token NEW` on a server.
+/// Runs `k3s token rotate [--token OLD --new-token NEW]` on a server. Without the options, the old
+/// token is read from the server's file, and the new one is random.
 pub(super) async fn command(arguments: &[String]) -> Result<(), K3sError> {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let ["rotate", "--token", old, "--new-token", new] = words[..] else {
-        return Err(K3sError::Usage);
+    let (old, new_token) = match words[..] {
+        ["rotate", "--token", old, "--new-token", new] => (old.to_owned(), new.to_owned()),
+        ["rotate"] => {
+            let old = std::fs::read_to_string(Data::new().root.join("token"));
+            let old = old.map_err(|error| K3sError::Preparing(error.to_string()))?;
+            (old, format!("{:032x}", rand::random::<u128>()))
+        }
+        _ => return Err(K3sError::Usage),
     };
-    let (_, password) = Token::of_server(old)?;
+    let (_, password) = Token::of_server(old.trim_end())?;
     let server = Remote::known_as(LOCAL, "server", &password);
-    let rotation = Rotation {
-        new_token: new.to_owned(),
-    };
+    let rotation = Rotation { new_token };
     server
         .put(PATH, &rotation)
         .await

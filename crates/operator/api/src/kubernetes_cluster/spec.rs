@@ -119,11 +119,17 @@ pub struct KubernetesClusterSpec {
     /// Stable address of the cluster's API server, such as a virtual IP or a load balancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control_plane_endpoint: Option<Endpoint>,
-    /// Delivery method for the join token and the SSH key. `Flake` adds them to the flake's source,
-    /// which puts them in the world-readable Nix store. `Host` writes them directly to the host,
-    /// and never to a Nix store.
+    /// Delivery method for the join token and the SSH key. `Host` writes them directly to the host,
+    /// and never to a Nix store. `Flake` adds them to the flake's source, which puts them in the
+    /// world-readable Nix store; it is the default only for compatibility.
     #[serde(default)]
     pub secret_delivery: Delivery,
+    /// Whether each machine receives the private SSH key with which NICO logs in to it, as the file
+    /// `machine-ssh-key`. Set it to `false` unless the flake reads that file, because the key gives
+    /// root access to every machine that shares it. For compatibility, the key is delivered if this
+    /// field is not set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deliver_ssh_key: Option<bool>,
     /// Controls which machines get a full install, which erases the disk. `Auto`: only machines
     /// that are running an installer from RAM. `Never`: none. `Always`: every machine that has not
     /// had a full install yet.
@@ -326,6 +332,11 @@ impl KubernetesClusterSpec {
     /// Returns the rollout strategy, with defaults applied.
     pub fn rollout(&self) -> RolloutStrategy {
         self.rollout.clone().unwrap_or_default()
+    }
+
+    /// Returns whether machines receive NICO's private SSH key.
+    pub fn delivers_ssh_key(&self) -> bool {
+        self.deliver_ssh_key.unwrap_or(true)
     }
 
     /// Returns `dataPlane`, or an empty one if the spec has no workers.

@@ -30,6 +30,9 @@ pub const BOOTSTRAP_TOKEN: &str = "bootstrap-token";
 /// The key of a Secret that contains a machine's SSH key.
 pub const SSH_KEY: &str = "ssh-privatekey";
 
+/// The name of the file in which a machine's SSH key is delivered.
+pub const SSH_KEY_FILE: &str = "machine-ssh-key";
+
 /// The flake output of the reset configuration, which a machine gets when it leaves the cluster.
 const ON_REMOVE_FLAKE: &str = "#minimal";
 
@@ -212,10 +215,7 @@ impl DesiredState {
         let bootstrap_token = self
             .has_bootstrap_token
             .then(|| secret(BOOTSTRAP_TOKEN, &tokens, BOOTSTRAP_TOKEN));
-        // Files can only come from Secrets in the same namespace. A machine whose key is in another
-        // namespace, or that only has a password, gets no key file.
-        let key =
-            key_of(cluster, member.machine).map(|name| secret("machine-ssh-key", name, SSH_KEY));
+        let key = key_of(cluster, member.machine).map(|name| secret(SSH_KEY_FILE, name, SSH_KEY));
         [topology, join_token]
             .into_iter()
             .chain(bootstrap_token)
@@ -435,6 +435,26 @@ mod tests {
             .spec
             .additional_files;
         assert!(files.iter().all(|file| file.path != "machine-ssh-key"));
+    }
+
+    #[test]
+    fn the_ssh_key_is_delivered_unless_the_spec_disables_it() {
+        let mut machine = machine("w-01");
+        machine.spec.ssh_key_secret_ref = Some(SecretReference {
+            name: "key".to_owned(),
+            namespace: None,
+        });
+        let with = |deliver_ssh_key| {
+            let mut cluster = cluster("home");
+            cluster.spec.deliver_ssh_key = deliver_ssh_key;
+            let revision = desired_state(&cluster).revision();
+            (configuration(&cluster, &machine).spec, revision)
+        };
+        assert_eq!(with(Some(true)), with(None), "this would start a rollout");
+        let (without, _) = with(Some(false));
+        let paths = Vec::from_iter(without.additional_files.iter().map(|file| &*file.path));
+        assert_eq!(paths, ["cluster.nix", "join-token"]);
+        assert!(!is_same_revision(&with(None).0, &without));
     }
 
     #[test]

@@ -23,7 +23,7 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::NixosConfiguration;
-use nico_api::labels::{CONFIGURATION_CONTROLLER, RESTORED};
+use nico_api::labels::{CLUSTER, CONFIGURATION_CONTROLLER, RESTORED};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{StagedSystem, Step};
 use nico_process::Redactor;
@@ -37,6 +37,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::controller::Reconciler;
 use super::desired::{Purpose, attempt_name};
 use super::execute::verify_owner;
+use super::exposure::exposure_warning;
 use super::host_errors;
 use super::install::Installation;
 use super::plan::Apply;
@@ -368,12 +369,19 @@ impl Run<'_> {
         }
         self.progress.succeed(&self.attempt.desired, applied, now);
         self.write().await?;
-        if let Some(remark) = &applied.remark {
+        // A cluster reports the exposure of its secrets itself.
+        let is_standalone = !self.configuration.labels().contains_key(CLUSTER);
+        let exposure = exposure_warning(&self.configuration.spec).filter(|_| is_standalone);
+        for (reason, note) in [
+            ("ActivationNotPerfect", applied.remark.clone()),
+            ("SecretsExposed", exposure),
+        ] {
+            let Some(note) = note else { continue };
             let event = Event {
                 kind: EventKind::Warning,
-                reason: "ActivationNotPerfect",
+                reason,
                 action: "Apply",
-                note: remark.clone(),
+                note,
             };
             let events = &self.reconciler.context.events;
             events.publish(self.configuration, event).await;

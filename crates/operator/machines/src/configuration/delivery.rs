@@ -22,6 +22,9 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// The line that follows the last file on the script's standard input.
 const END: &[u8] = b"end\n";
 
+/// Exit code of the script when the compared files differ.
+const STATUS_DIFFERENT: u32 = 3;
+
 /// An error while writing or removing host files.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum DeliveryError {
@@ -78,15 +81,36 @@ pub(super) async fn deliver(
 ) -> Result<String, DeliveryError> {
     // An attempt that is resumed after a restart delivers again, so each set needs a unique name.
     let set = format!("{}.{:08x}", set_of(attempt), rand::random::<u32>());
+    let (arguments, input) = (["deliver", &set], with_content(files));
+    run(session, "write the files", &arguments, input, redactor).await?;
+    Ok(set)
+}
+
+/// Returns whether the host's active set has the paths and the content of `files`, and nothing else.
+///
+/// # Errors
+/// [`DeliveryError`].
+pub(super) async fn is_active(
+    session: &Session,
+    files: &[HostFile],
+    redactor: &Redactor,
+) -> Result<bool, DeliveryError> {
+    let input = with_content(files);
+    match run(session, "compare the files", &["compare"], input, redactor).await {
+        Err(DeliveryError::Failed { status, .. }) if status == STATUS_DIFFERENT => Ok(false),
+        result => result.map(|()| true),
+    }
+}
+
+/// Returns the script's input for `files`, including their content.
+fn with_content(files: &[HostFile]) -> Vec<u8> {
     let mut input = Vec::new();
     for file in files {
         input.extend_from_slice(format!("{} ", file.content.len()).as_bytes());
         describe(file, &mut input);
         input.extend_from_slice(&file.content);
     }
-    let arguments = ["deliver", &set];
-    run(session, "write the files", &arguments, input, redactor).await?;
-    Ok(set)
+    input
 }
 
 /// Returns the name prefix of the file sets of an attempt. `attempt` is either the full name of one

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
+use nico_api::git_sync::SyncedCommit;
 use nico_api::labels::RECONCILE_AT;
 use nico_api::names::{CommitId, FlakeAttribute, FlakeReference, GitUrl};
 use nico_api::nixos_configuration::{ActivationAction, RebootPolicy, Step};
@@ -103,8 +104,18 @@ impl Request {
         // set, a removal therefore uses the applied commit, which is known to work.
         let status = configuration.status.as_ref();
         let runs = status.and_then(|status| status.applied_commit.as_ref());
+        let synced = match SyncedCommit::of(&configuration.metadata) {
+            Some(SyncedCommit::Known(commit)) => Some(commit.to_string()),
+            Some(SyncedCommit::Pending) if purpose == Purpose::Install => {
+                let reason = ConfigurationReason::ReferenceNotFound;
+                return Err(Blocker::in_spec(reason, SyncedCommit::PENDING_MESSAGE));
+            }
+            Some(SyncedCommit::Pending) => runs.cloned(),
+            None => None,
+        };
         let reference = runs
             .filter(|_| purpose == Purpose::Remove && spec.hold)
+            .or(synced.as_ref())
             .unwrap_or(&spec.reference);
         let own = || -> Result<(FlakeUrl, FlakeAttribute), Blocker> {
             source(spec, "spec.flake", &spec.flake, || {
@@ -192,7 +203,7 @@ fn source(
 }
 
 /// Validates and normalizes a directory: `./a//b/` becomes `a/b`.
-fn directory(field: &str, text: &str) -> Result<String, Blocker> {
+pub(super) fn directory(field: &str, text: &str) -> Result<String, Blocker> {
     let parts: Vec<&str> = text
         .split('/')
         .filter(|part| !matches!(*part, "" | "."))

@@ -14,13 +14,16 @@
 //! - `host_errors`: recognizes problems of the host itself, such as a full disk
 //! - `related`: finds outputs of the same source tree that other configurations need
 //! - `workspace`: the private directory of an attempt
+//! - [`checkout`]: the same source trees, for a preview
 
 mod apply;
+pub mod checkout;
 mod controller;
 mod delivery;
 mod desired;
 mod drift;
 mod execute;
+mod exposure;
 mod files;
 mod flake_url;
 mod full_disk;
@@ -37,6 +40,7 @@ mod workspace;
 pub use crate::metrics::configurations as metrics;
 pub use controller::Error;
 pub(crate) use controller::run;
+pub use exposure::exposure_warning;
 pub use settings::{BuildOn, Settings};
 
 pub use crate::nix::GarbageCollection;

@@ -171,7 +171,7 @@ undo() {
   [ -z "$files" ] || show_files "$files_before" 2>>"$lock/log"
   restore_profile
   if [ "$cause" != rebooted ] && ! is_for_next_boot && [ -n "$before" ]; then
-    switch_to "$before" test
+    switch_with_token "$before" test
   fi
   if is_back; then
     [ -z "$files" ] || rm -rf "${shown_files%/*}/$files"
@@ -197,7 +197,7 @@ activate() {
   wait_for_boot || late=yes
   remember_units
   began=$(seconds_since_boot)
-  switch_to "$system" "$1"
+  switch_with_token "$system" "$1"
   status=$?
   # What the change newly wants is not started by a boot that goes on for ever.
   [ -z "$late" ] || systemctl start --no-block default.target 2>>"$lock/log"

@@ -1,6 +1,6 @@
 //! Inspects the running system of a host, and activates a new one with automatic rollback.
 //!
-//! The work is done by one POSIX shell script, assembled from four files and sent over standard
+//! The work is done by one POSIX shell script, assembled from five files and sent over standard
 //! input, so nothing is installed on the host. For an activation, the script starts a background
 //! process, the guard, which outlives both the SSH connection and the operator. The guard rolls
 //! back to the previous system unless the activation is confirmed in time. Any result other than a
@@ -25,6 +25,7 @@ const GUARD: &str = concat!(
     include_str!("record.sh"),
     include_str!("units.sh"),
     include_str!("etcd.sh"),
+    include_str!("token.sh"),
     include_str!("guard.sh")
 );
 

@@ -239,6 +239,14 @@ async fn a_system_that_could_not_boot_is_refused_unless_it_is_applied_or_allowed
     assert_eq!(lab.on_host("ls /nix/store | grep linux-[bc]"), "");
     assert_eq!(lab.activations(), ["a"]);
 
+    // /boot is a mount point but no FAT file system, which is suspicious but proves nothing.
+    commit = push_kernel(&lab, "systemd-boot", 2, "d");
+    cluster.wait_for_commit("web", &commit).await;
+    let warning = "check Machine m before its next reboot: the boot loader is installed in /boot";
+    cluster.wait_for_warning("BootCheckWarning", warning).await;
+
+    commit = without_esp("e");
+    failure(&lab, &commit, "Unbootable").await;
     let patch = json!({"metadata": {"annotations": {SKIP_BOOT_CHECK: "true"}}});
     let (parameters, patch) = (
         kube::api::PatchParams::default(),

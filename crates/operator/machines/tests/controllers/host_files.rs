@@ -102,6 +102,17 @@ async fn a_host_file_is_written_before_activation_then_updated_and_finally_remov
     assert_eq!(changed.status.unwrap().system_path, status.system_path);
     assert_eq!(lab.on_host("ls /var/lib/nio/sets | wc -l"), "1");
 
+    // A new file in the flake changes neither the system nor the host's files, so nothing is activated.
+    let in_flake = json!({"deliver": "Flake"});
+    let more = json!({"additionalFiles": [
+        file("deep/token", &json!({})), file("owned", &owned), file("exposed", &in_flake),
+    ]});
+    cluster.configuration("web", "m", more).await;
+    cluster
+        .wait_for_warning("SecretsExposed", "Nix store (exposed)")
+        .await;
+    assert_eq!(lab.on_host("grep -v boot /var/log/switches"), both);
+
     // A file that is removed from the spec is removed from the host.
     let fewer = json!({"additionalFiles": [file("deep/token", &json!({}))]});
     cluster.configuration("web", "m", fewer).await;

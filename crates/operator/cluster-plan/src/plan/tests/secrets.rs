@@ -1,10 +1,14 @@
 //! Clusters whose Secrets change while machines use them.
 
 use nico_api::kubernetes_cluster::conditions as kind;
+use nico_api::nixos_configuration::Delivery;
 
 use super::{action_names, condition, home, run};
-use crate::fixtures::World;
+use crate::fixtures::{World, name};
 use crate::observed::OwnedSecret;
+use crate::plan::inventory::Inventory;
+use crate::plan::readiness::{ConfigurationState, StagedRevision, machine_state};
+use crate::role::Role;
 
 const TOKEN: &str = "home-join-token";
 
@@ -84,4 +88,38 @@ fn no_new_token_is_generated_if_the_secret_and_its_copies_are_deleted() {
     world.observed.join_token = OwnedSecret::Foreign;
     world.fill_secret(TOKEN, "one");
     assert_eq!(run(&mut world), [format!("copy {TOKEN}.home.one")]);
+}
+
+#[test]
+fn the_warning_about_exposed_secrets_lasts_until_every_machine_is_migrated() {
+    let mut world = converged();
+    let reason = |world: &World| condition(world, kind::SECRETS_PROTECTED).1;
+    assert_eq!(reason(&world), "SecretsInNixStore");
+    assert_eq!(condition(&world, kind::READY).0, "True");
+    world.observed.cluster.spec.secret_delivery = Delivery::Host;
+    assert_eq!(reason(&world), "SshKeyOnMachines");
+    world.observed.cluster.spec.deliver_ssh_key = Some(false);
+    assert_eq!(reason(&world), "MigrationPending");
+    world.step();
+    world.apply_all();
+    assert_eq!(
+        reason(&world),
+        "MigrationPending",
+        "staging changes no machine"
+    );
+    run(&mut world);
+    assert_eq!(reason(&world), "DeliveredToHosts");
+}
+
+#[test]
+fn a_new_token_is_disruptive_even_if_the_system_stays_the_same() {
+    let mut world = converged();
+    world.fill_secret(TOKEN, "two");
+    let inventory = Inventory::of(&world.observed);
+    let mut machine = machine_state(&inventory, &name("cp-01"), Role::ControlPlane, None);
+    machine.configuration = ConfigurationState::Staged(StagedRevision {
+        is_running: true,
+        ..StagedRevision::default()
+    });
+    assert!(!machine.keeps_its_system());
 }

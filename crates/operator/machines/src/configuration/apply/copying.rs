@@ -106,7 +106,10 @@ impl Run<'_> {
             }
         }
         let is_settled = |record: &Record| record.state == RecordState::Kept;
-        if state.record.as_ref().is_none_or(is_settled) && self.is_done(&state, &built.system) {
+        if state.record.as_ref().is_none_or(is_settled)
+            && self.runs_without_failure(&state, &built.system)
+            && (self.has_files(&state) || self.has_equal_files(&session, &state).await?)
+        {
             session.close().await;
             return Ok(None);
         }
@@ -153,13 +156,22 @@ impl Run<'_> {
         Ok(Destination::prepare(&target, session, workspace.path()).await?)
     }
 
-    /// Returns whether the host already runs the system with the desired files and has no recorded
-    /// failure, so that no activation is needed.
-    fn is_done(&self, state: &HostState, system: &StorePath) -> bool {
+    /// Returns whether the host already runs the system and has no recorded failure.
+    fn runs_without_failure(&self, state: &HostState, system: &StorePath) -> bool {
         let has_failed = state.has_failed && state.current.as_ref() == Some(system);
-        !has_failed
-            && state.runs(system, self.attempt.desired.request.action)
-            && self.has_files(state)
+        !has_failed && state.runs(system, self.attempt.desired.request.action)
+    }
+
+    /// Compares the content of the host's files with the desired one. The status cannot tell after a
+    /// restore from a backup, or after a change to a file of the flake, such as `cluster.nix`.
+    async fn has_equal_files(
+        &self,
+        session: &Session,
+        state: &HostState,
+    ) -> Result<bool, StepError> {
+        let desired = &self.attempt.desired.files.host;
+        let is_comparable = state.files.is_some() && !desired.is_empty();
+        Ok(is_comparable && delivery::is_active(session, desired, &self.redactor).await?)
     }
 
     fn has_files(&self, state: &HostState) -> bool {

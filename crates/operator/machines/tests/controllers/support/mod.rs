@@ -4,13 +4,17 @@
 pub mod lab;
 
 use std::fmt::Debug;
+use std::future::ready;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use futures::StreamExt;
+use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
+use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, Resource, ResourceExt};
 use nico_api::condition;
 use nico_api::machine::conditions::REACHABLE;
@@ -239,6 +243,23 @@ impl Cluster {
             .patch(name, &PatchParams::default(), &Patch::Merge(patch))
             .await
             .unwrap();
+    }
+
+    /// Waits for a Warning with this reason whose note contains `words`.
+    pub async fn wait_for_warning(&self, reason: &str, words: &str) {
+        let events: Api<Event> = Api::all(self.client.clone());
+        let is_wanted = |event: &Event| {
+            event.type_.as_deref() == Some("Warning")
+                && event.reason.as_deref() == Some(reason)
+                && event.note.as_ref().is_some_and(|note| note.contains(words))
+        };
+        let watch = watcher(events, watcher::Config::default()).applied_objects();
+        let mut found = std::pin::pin!(watch.filter(|it| ready(it.as_ref().is_ok_and(is_wanted))));
+        let found = tokio::time::timeout(TIMEOUT, found.next()).await;
+        assert!(
+            matches!(found, Ok(Some(_))),
+            "no Event {reason} with {words:?}"
+        );
     }
 
     pub async fn delete(&self, name: &str) {
