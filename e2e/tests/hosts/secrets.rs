@@ -1,91 +1,201 @@
-//! Places of private keys and tokens, and places where they must not be.
+//! A cluster that exposes its secrets is migrated, and its join token and SSH key are rotated, as described in
+//! docs/guide/files.md and docs/guide/credentials.md.
 
-use std::path::Path;
+mod key_rotation;
+
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::needles::{self, Finding, Needle};
-use nico_e2e::{Lab, skipped};
-use nico_sandbox::FIVE_HOSTS;
+use nico_api::kubernetes_cluster::conditions::{READY, ROLLING_OUT, SECRETS_PROTECTED};
+use nico_e2e::needles::{self, JOIN_TOKEN, Needle, SSH_KEY};
+use nico_e2e::{Lab, condition, eventually, nico_binary, output, reason, skipped};
+use nico_sandbox::manifests::{self, KEY_SECRET};
+use nico_sandbox::stack;
+use nico_testbed::manual::{self, Code};
+use tokio::task::block_in_place;
+
+const NODES: [&str; 2] = ["cp-01", "w-01"];
+
+/// A machine that belongs to no cluster.
+const SPARE: &str = "cp-02";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn keys_and_tokens_are_only_where_the_flake_delivers_them() -> Result<()> {
+async fn exposed_secrets_are_migrated_and_rotated_on_a_running_cluster() -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let mut lab = Lab::start(FIVE_HOSTS, &[("RUST_LOG", "debug")]).await?;
+    let hosts = [("cp-01", 11), ("cp-02", 12), ("w-01", 21)];
+    let mut lab = Lab::start(&hosts, &[("RUST_LOG", "debug")]).await?;
     lab.run(async |lab| {
-        lab.create_machines().await?;
-        lab.apply(&lab.cluster("home")).await?;
-        lab.kubectl(&[
-            "wait",
-            "--for=condition=Ready",
-            "kcluster/home",
-            "--timeout=120s",
-        ])
+        key_rotation::prepare(lab).await?;
+        let machines = manifests::machines(lab.stack.sandbox());
+        for machine in machines.split("---\n") {
+            if hosts
+                .iter()
+                .any(|(name, _)| machine.contains(&format!("name: {name}\n")))
+            {
+                lab.apply(machine).await?;
+            }
+        }
+        the_defaults_expose_both_secrets(lab).await?;
+        apply(lab, &cluster(lab))?;
+        condition(&lab.clusters(), "home", SECRETS_PROTECTED, "True").await?;
+        the_token_is_rotated(lab).await?;
+        let worker = lab
+            .stack
+            .sandbox_mut()
+            .host_mut(NODES[1])
+            .context("no worker")?;
+        worker.power_off();
+        block_in_place(|| worker.power_on())?;
+        eventually("k3s finds its token after a reboot", async || {
+            let started = "systemctl is-active k3s && test -s /var/lib/nio/files/join-token";
+            on_host(lab, NODES[1], started).map(Some)
+        })
         .await?;
-        let needles = needles(lab).await?;
-        let found = search(lab, &needles);
-        ensure!(
-            found.iter().any(|(_, path)| is_delivered(path)),
-            "the search finds nothing at all"
-        );
-        assert_only_delivered(&found)?;
+        key_rotation::survives_interruptions_and_rollbacks(lab).await?;
+
+        let sandbox = lab.stack.sandbox();
+        needles::assert_secrets_are_confined(sandbox, &lab.client, "home", KEY_SECRET, 2).await?;
+        let needles = needles::of_cluster(&lab.client, "home", KEY_SECRET).await?;
         let objects = "machines,nixosconfigurations,kubernetesclusters,events,leases,configmaps";
         let shown = lab.kubectl(&["get", objects, "--output", "yaml"]).await?;
-        for needle in &needles {
+        ensure!(
+            !needles.iter().any(|it| it.is_in(shown.as_bytes())),
+            "a secret is in an object"
+        );
+        for event in ["SecretsExposed", "SecretsNeedRotation", "KeyRotated"] {
             ensure!(
-                !needle.is_in(shown.as_bytes()),
-                "{} is in an object",
-                needle.name
+                shown.contains(&format!("reason: {event}\n")),
+                "no Event {event}"
             );
         }
+        planted_secrets_are_found(lab, &needles)?;
 
         lab.kubectl(&["delete", "kcluster", "home", "--timeout=120s"])
             .await?;
-        assert_only_delivered(&search(lab, &needles))
+        let found = needles::search_sandbox(sandbox, &needles);
+        ensure!(found.is_empty(), "left after the deletion: {found:#?}");
+        Ok(())
     })
     .await
 }
 
-async fn needles(lab: &Lab) -> Result<Vec<Needle>> {
-    let key = lab.stack.sandbox().private_key()?;
-    let secret = lab.secrets().get("home-join-token").await?;
-    let data = secret.data.context("the token's Secret is empty")?;
-    let token = data.get("token").context("no key `token`")?;
-    Ok(vec![
-        Needle::of_private_key("private key", &key)?,
-        Needle::new("join token", token.0.clone()),
-    ])
+/// The cluster of the examples, with two nodes.
+fn cluster(lab: &Lab) -> String {
+    let cluster = lab.cluster("home").replace("count: 2", "count: 1");
+    cluster.replace("cp-01, cp-02, cp-03", "cp-01")
 }
 
-/// Files of `deliver: Flake`: beside the sources, in the store, and in the closures. A server of k3s
-/// writes its token down, too, and its data go with the cluster.
-fn is_delivered(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    if path
-        .parent()
-        .is_some_and(|folder| folder.ends_with("rancher/k3s/server"))
-    {
-        return ["token", "node-token", "agent-token"].contains(&&*name);
-    }
-    if path.ends_with("rancher/k3s/server/cred/passwd") {
-        return true;
-    }
-    // A store path is a hash and a name.
-    name == "join-token" || name == "machine-ssh-key" || name.ends_with("-join-token")
+/// Returns a shell with `nico` and `kubectl` on the operator's host.
+fn shell(lab: &Lab, script: &str) -> Result<Command> {
+    let binaries = nico_binary()?.with_file_name("");
+    let mut command = stack::on_management_host(lab.stack.sandbox())?;
+    command
+        .env(
+            "PATH",
+            format!("{}:{}", binaries.display(), std::env::var("PATH")?),
+        )
+        .env("KUBECONFIG", lab.stack.kubeconfig())
+        .args(["bash", "-ec", &format!("set -o pipefail; cd\n{script}")]);
+    Ok(command)
 }
 
-fn assert_only_delivered(found: &[Finding]) -> Result<()> {
-    for (needle, path) in found {
-        ensure!(is_delivered(path), "{needle} is in {}", path.display());
+fn run(lab: &Lab, script: &str) -> Result<String> {
+    block_in_place(|| output(&mut shell(lab, script)?))
+}
+
+fn on_host(lab: &Lab, name: &str, script: &str) -> Result<String> {
+    let host = lab.stack.sandbox().host(name).context("no such host")?;
+    let ended = block_in_place(|| host.run(script))?;
+    ensure!(ended.status.success(), "{name}: {script}: {ended:?}");
+    Ok(String::from_utf8(ended.stdout)?)
+}
+
+/// Runs `nico apply`, and returns its output and warnings.
+fn apply(lab: &Lab, manifest: &str) -> Result<String> {
+    run(
+        lab,
+        &format!("nico apply --yes - 2>&1 <<'END'\n{manifest}END"),
+    )
+}
+
+async fn the_defaults_expose_both_secrets(lab: &Lab) -> Result<()> {
+    let settings = "  secretDelivery: Host\n  deliverSshKey: false\n";
+    let said = apply(lab, &cluster(lab).replace(settings, ""))?;
+    condition(&lab.clusters(), "home", READY, "True").await?;
+    let warning = reason(
+        &lab.clusters(),
+        "home",
+        SECRETS_PROTECTED,
+        "SecretsInNixStore",
+    )
+    .await?;
+    ensure!(said.contains(&warning.message), "{said}");
+    let status = run(lab, "nico status")?;
+    ensure!(
+        status.contains("deliverSshKey") && status.contains("rotate-key"),
+        "{status}"
+    );
+
+    let needles = needles::of_cluster(&lab.client, "home", KEY_SECRET).await?;
+    let leaks = needles::leaks(&needles::search_sandbox(lab.stack.sandbox(), &needles));
+    for (secret, place) in [
+        (SSH_KEY, "/operator/nix/store/"),
+        (JOIN_TOKEN, "/operator/nix/store/"),
+        (JOIN_TOKEN, "/w-01/disk/nix/store/"),
+    ] {
+        let mut leaks = leaks.iter();
+        let is_found =
+            leaks.any(|(name, path)| *name == secret && path.to_string_lossy().contains(place));
+        ensure!(is_found, "the search misses the {secret} in {place}");
     }
+    let refusal = run(lab, "! nico machines rotate-key --yes 2>&1")?;
+    ensure!(refusal.contains("would copy the new key"), "{refusal}");
     Ok(())
 }
 
-/// Looks into every file of the sandbox, logs included, and into arguments and environment of
-/// every process.
-fn search(lab: &Lab, needles: &[Needle]) -> Vec<Finding> {
-    let mut found = needles::search_directory(lab.stack.sandbox().directory(), needles);
-    found.extend(needles::search_processes(needles));
-    found
+/// k3s is restarted for a new token, although its unit does not change.
+async fn the_token_is_rotated(lab: &Lab) -> Result<()> {
+    let invocation = |node| on_host(lab, node, "systemctl show --property=InvocationID k3s");
+    condition(&lab.clusters(), "home", ROLLING_OUT, "False").await?;
+    let before = [invocation(NODES[0])?, invocation(NODES[1])?];
+    on_host(lab, NODES[0], "ln -s /nix/store/*-k3s-*/bin/k3s /root/k3s")?;
+    let steps = Vec::from_iter(
+        manual::marked("rotate the join token")
+            .iter()
+            .flat_map(Code::typed),
+    );
+    run(
+        lab,
+        &steps.join("\n").replace("k3s token", "/root/k3s token"),
+    )?;
+    for (node, before) in NODES.into_iter().zip(before) {
+        eventually(&format!("k3s restarts on {node}"), async || {
+            Ok((invocation(node)? != before).then_some(()))
+        })
+        .await?;
+    }
+    condition(&lab.clusters(), "home", ROLLING_OUT, "False").await?;
+    condition(&lab.clusters(), "home", READY, "True")
+        .await
+        .map(drop)
+}
+
+fn planted_secrets_are_found(lab: &Lab, needles: &[Needle]) -> Result<()> {
+    let (key, token) = (
+        str::from_utf8(&needles[0].bytes)?,
+        str::from_utf8(&needles[1].bytes)?,
+    );
+    let files = "/run/planted /var/lib/nio/files/planted /nix/store/planted";
+    on_host(lab, SPARE, &format!("echo '{token}' >/etc/planted"))?;
+    on_host(
+        lab,
+        NODES[1],
+        &format!("echo '{key}' | tee {files}; chmod 444 /var/lib/nio/files/join-token"),
+    )?;
+    let leaks = needles::leaks(&needles::search_sandbox(lab.stack.sandbox(), needles));
+    ensure!(leaks.len() == 5, "{leaks:#?}");
+    on_host(lab, SPARE, "rm /etc/planted")?;
+    on_host(lab, NODES[1], &format!("rm {files}")).map(drop)
 }

@@ -37,6 +37,17 @@ pub enum AccessError {
         /// The Secret.
         secret: String,
     },
+    /// No Secret can have this name or namespace.
+    #[error(
+        "cannot read Secret {secret:?}: names consist of lower-case letters, digits, '-' and '.'; \
+         fix spec.{field}"
+    )]
+    InvalidSecretName {
+        /// The Secret.
+        secret: String,
+        /// The field of the spec that names it.
+        field: &'static str,
+    },
     /// There is no such Secret.
     #[error(
         "cannot read key \"{key}\" of Secret {secret}: the Secret does not exist; create it, or \
@@ -166,6 +177,7 @@ impl Categorized for AccessError {
             Self::NoAddress { .. }
             | Self::NoCredentials { .. }
             | Self::CrossNamespace { .. }
+            | Self::InvalidSecretName { .. }
             | Self::NotText { .. }
             | Self::InvalidKey { .. }
             | Self::InvalidHostKey { .. }

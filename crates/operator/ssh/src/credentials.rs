@@ -64,6 +64,26 @@ impl Credentials {
         Ok(self)
     }
 
+    /// Adds a private key that is tried after the others. A key that is invalid or already present is ignored.
+    #[must_use]
+    pub fn with_fallback_key(mut self, pem: &str) -> Self {
+        if let Ok(key) = parse(pem)
+            && self
+                .public_keys()
+                .all(|it| it.key_data() != key.public_key().key_data())
+        {
+            self.keys.push(Arc::new(key));
+        }
+        self
+    }
+
+    /// Removes all keys but the first.
+    #[must_use]
+    pub fn without_fallback_keys(mut self) -> Self {
+        self.keys.truncate(1);
+        self
+    }
+
     /// One private key that exists already.
     pub(crate) fn of_key(key: PrivateKey) -> Self {
         Self {

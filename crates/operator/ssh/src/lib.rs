@@ -23,7 +23,7 @@ mod target;
 #[cfg(feature = "test-server")]
 pub mod test_server;
 
-pub use access::{Access, KNOWN_HOSTS_SECRET, Pinning};
+pub use access::{Access, FALLBACK_KEYS, KNOWN_HOSTS_SECRET, Pinning};
 pub use access_error::AccessError;
 pub use agent::{Agent, AgentError};
 pub use bridge::{Bridge, BridgeError};

@@ -16,6 +16,7 @@ use nico_runtime::leader::Fence;
 use russh::keys::PublicKey;
 
 pub use pins::KNOWN_HOSTS_SECRET;
+pub use secrets::FALLBACK_KEYS;
 
 use crate::access_error::AccessError;
 use crate::connect::session::Session;

@@ -3,6 +3,7 @@
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
+use nico_api::names::is_object_name;
 use nico_api::references::{PasswordReference, SecretReference};
 use nico_api::{JumpHost, Machine, MachineSpec};
 use zeroize::{Zeroize, Zeroizing};
@@ -13,6 +14,15 @@ use crate::credentials::Credentials;
 
 /// The key under which Kubernetes keeps SSH private keys (type `kubernetes.io/ssh-auth`).
 const PRIVATE_KEY: &str = "ssh-privatekey";
+
+/// The entries in which a key rotation lists the latest keys, newest first. They are tried after `ssh-privatekey`.
+/// Together with a password, they stay within the six attempts that OpenSSH allows by default.
+pub const FALLBACK_KEYS: [&str; 4] = [
+    "nico-fallback-key-1",
+    "nico-fallback-key-2",
+    "nico-fallback-key-3",
+    "nico-fallback-key-4",
+];
 
 /// Reads Secrets that Machines refer to.
 #[derive(Clone)]
@@ -86,7 +96,12 @@ impl Secrets {
                 name: &reference.name,
                 key: PRIVATE_KEY,
             };
-            let (secret, text) = self.read(machine, &wanted).await?;
+            let (secret, found) = self.read(machine, &wanted).await?;
+            let fallback_keys = FALLBACK_KEYS.map(|entry| {
+                let ByteString(bytes) = found.data.as_ref()?.get(entry)?;
+                Some(Zeroizing::new(str::from_utf8(bytes).ok()?.to_owned()))
+            });
+            let text = take(found, &secret, &wanted)?;
             credentials =
                 credentials
                     .with_private_key(&text)
@@ -95,6 +110,9 @@ impl Secrets {
                         key: wanted.key.to_owned(),
                         source,
                     })?;
+            for key in fallback_keys.iter().flatten() {
+                credentials = credentials.with_fallback_key(key);
+            }
         }
         if let Some(reference) = login.password {
             let wanted = Wanted {
@@ -103,7 +121,8 @@ impl Secrets {
                 name: &reference.name,
                 key: &reference.key,
             };
-            let (_, text) = self.read(machine, &wanted).await?;
+            let (secret, found) = self.read(machine, &wanted).await?;
+            let text = take(found, &secret, &wanted)?;
             // Without the line break at its end.
             let text = text.trim_end_matches(['\r', '\n']).to_owned();
             credentials = credentials.with_password(Zeroizing::new(text));
@@ -111,12 +130,12 @@ impl Secrets {
         Ok(credentials)
     }
 
-    /// The name of the Secret for messages, and the value.
+    /// The name of the Secret for messages, and the Secret.
     async fn read(
         &self,
         machine: &Machine,
         wanted: &Wanted<'_>,
-    ) -> Result<(String, Zeroizing<String>), AccessError> {
+    ) -> Result<(String, Secret), AccessError> {
         let own = machine.namespace().unwrap_or_default();
         let namespace = wanted
             .namespace
@@ -128,6 +147,10 @@ impl Secrets {
                 machine: identity(machine),
                 secret,
             });
+        }
+        if !is_object_name(wanted.name) || !is_object_name(namespace) {
+            let field = wanted.field;
+            return Err(AccessError::InvalidSecretName { secret, field });
         }
         let found = Api::<Secret>::namespaced(self.client.clone(), namespace)
             .get_opt(wanted.name)
@@ -144,8 +167,7 @@ impl Secrets {
                 field: wanted.field,
             });
         };
-        let text = take(found, &secret, wanted)?;
-        Ok((secret, text))
+        Ok((secret, found))
     }
 }
 

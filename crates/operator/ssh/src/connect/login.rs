@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use russh::client::{self, AuthResult, Handle, KeyboardInteractiveAuthResponse};
-use russh::keys::{Algorithm, HashAlg, PrivateKeyWithHashAlg};
+use russh::keys::{Algorithm, HashAlg, PrivateKeyWithHashAlg, PublicKey};
 use russh::{MethodKind, MethodSet, Preferred};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::error::{ConnectError, Phase};
 use super::verify::{HandshakeError, Observer, Verifier};
-use crate::connect::session::{Proof, Session};
+use crate::connect::session::Session;
 use crate::target::{HostKeys, Target, fingerprint};
 
 /// A server that says nothing for this long is asked whether it is still there.
@@ -54,7 +54,7 @@ pub(super) async fn log_in(
                 source,
             },
         })?;
-    let proof = authenticate(&mut handle, target)
+    let login_key = authenticate(&mut handle, target)
         .await
         .map_err(|error| error.into_connect_error(target, observer))?;
     let host_key = observer
@@ -68,7 +68,7 @@ pub(super) async fn log_in(
         handle,
         host_key,
         target.user == "root",
-        proof,
+        login_key,
         Arc::clone(observer),
     ))
 }
@@ -139,11 +139,12 @@ impl AuthenticationError {
     }
 }
 
-/// Tries every key, then the password, as far as the server goes along. Gives what it took.
+/// Tries every key, then the password, as far as the server goes along. Returns the key that it
+/// accepted, or `None` for the password.
 async fn authenticate(
     handle: &mut Handle<Verifier>,
     target: &Target,
-) -> Result<Proof, AuthenticationError> {
+) -> Result<Option<PublicKey>, AuthenticationError> {
     let mut tried = Vec::new();
     let mut accepted = MethodSet::client_supported();
     for key in target.credentials.keys() {
@@ -160,9 +161,9 @@ async fn authenticate(
         } else {
             None
         };
-        let key = PrivateKeyWithHashAlg::new(Arc::clone(key), hash);
-        match handle.authenticate_publickey(&target.user, key).await? {
-            AuthResult::Success => return Ok(Proof::Key),
+        let offered = PrivateKeyWithHashAlg::new(Arc::clone(key), hash);
+        match handle.authenticate_publickey(&target.user, offered).await? {
+            AuthResult::Success => return Ok(Some(key.public_key().clone())),
             AuthResult::Failure {
                 remaining_methods, ..
             } => accepted = remaining_methods,
@@ -177,7 +178,7 @@ async fn authenticate(
             // What the server accepts is known from its first refusal only. A wrong password is
             // not tried in two ways: servers lock users out for that.
             match handle.authenticate_none(&target.user).await? {
-                AuthResult::Success => return Ok(Proof::Password),
+                AuthResult::Success => return Ok(None),
                 AuthResult::Failure {
                     remaining_methods, ..
                 } => accepted = remaining_methods,
@@ -185,7 +186,7 @@ async fn authenticate(
         }
         if accepted.contains(&MethodKind::Password) {
             match handle.authenticate_password(&target.user, password).await? {
-                AuthResult::Success => return Ok(Proof::Password),
+                AuthResult::Success => return Ok(None),
                 AuthResult::Failure {
                     remaining_methods, ..
                 } => accepted = remaining_methods,
@@ -193,7 +194,7 @@ async fn authenticate(
         } else if accepted.contains(&MethodKind::KeyboardInteractive)
             && answer_prompts(handle, &target.user, password).await?
         {
-            return Ok(Proof::Password);
+            return Ok(None);
         }
         if handle.is_closed() {
             return Err(AuthenticationError::Closed);

@@ -36,7 +36,8 @@ pub struct Session {
     root_program: OnceCell<&'static str>,
     /// Each command waits until this fence is open.
     fence: Fence,
-    proof: Proof,
+    /// The key that the server accepted, or `None` for the password.
+    login_key: Option<PublicKey>,
     observer: Arc<Observer>,
     /// The session to the jump host, over which this one runs.
     jump: Option<Box<Session>>,
@@ -138,7 +139,7 @@ impl Session {
         handle: Handle<Verifier>,
         host_key: PublicKey,
         root: bool,
-        proof: Proof,
+        login_key: Option<PublicKey>,
         observer: Arc<Observer>,
     ) -> Self {
         Self {
@@ -147,7 +148,7 @@ impl Session {
             root,
             root_program: OnceCell::new(),
             fence: Fence::open(),
-            proof,
+            login_key,
             observer,
             jump: None,
         }
@@ -183,7 +184,15 @@ impl Session {
 
     /// What the server accepted of the credentials.
     pub fn proof(&self) -> Proof {
-        self.proof
+        match self.login_key {
+            Some(_) => Proof::Key,
+            None => Proof::Password,
+        }
+    }
+
+    /// Returns the key that the server accepted, or `None` after a login with the password.
+    pub fn login_key(&self) -> Option<&PublicKey> {
+        self.login_key.as_ref()
     }
 
     /// Runs a command in the user's login shell, feeds it `stdin`, and waits for its end.

@@ -313,4 +313,12 @@ async fn secrets_of_other_namespaces_are_read_only_where_the_operator_allows_it(
     );
     let allowing = Access::new(world.client.clone(), OPERATOR_NAMESPACE, true);
     allowing.target(&machine).await.unwrap();
+    for name in ["my key", "ssh?", "../secrets/ssh", "SSH"] {
+        machine.spec.ssh_key_secret_ref.as_mut().unwrap().name = name.to_owned();
+        let error = allowing.target(&machine).await.unwrap_err();
+        assert!(
+            matches!(error, AccessError::InvalidSecretName { .. }),
+            "{error}"
+        );
+    }
 }
