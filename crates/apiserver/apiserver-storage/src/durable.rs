@@ -4,87 +4,37 @@
 //! on the disk, before anybody sees it. One thread writes: what comes in while it waits for the
 //! disk is written together next time, so that many writers do not wait in turn.
 //!
+//! After a failed write, such as on a full disk, all writes are refused until the disk has room and
+//! the database has been reopened. Reads continue meanwhile.
+//!
 //! The revision goes on where it was. The history does not outlive the process: a watch from an
 //! older revision than the last one gets [`StorageError::Compacted`].
 
 use std::collections::HashMap;
-use std::fs::{DirBuilder, OpenOptions, Permissions};
-use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::error::Error;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use redb::backends::FileBackend;
-use redb::{Database, DatabaseError, ReadableDatabase, ReadableTable, TableDefinition};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
+use super::database::{Database, OpenError};
 use super::memory::HISTORY;
-use super::{Changes, Expected, Memory, Page, Revision, Storage, StorageError, Stored};
+use super::{Changes, Cipher, Expected, Memory, Page, Revision, Storage, StorageError, Stored};
 
-/// The database in the directory.
-const FILE: &str = "objects.redb";
-/// The arrangement of the tables below.
-const FORMAT: u64 = 1;
-/// Values, and the revisions of their last writes.
-const OBJECTS: TableDefinition<'_, &str, (Revision, &[u8])> = TableDefinition::new("objects");
-/// Numbers about the whole.
-const NUMBERS: TableDefinition<'_, &str, u64> = TableDefinition::new("numbers");
 /// How many writes are put on the disk together at most.
 const BATCH: usize = 1024;
-/// The database is only written to: reads are those of [`Memory`].
-const CACHE_BYTES: usize = 4 * 1024 * 1024;
-
-/// A directory cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// The system refuses.
-    #[error("cannot use the data directory {}", directory.display())]
-    Directory {
-        /// The directory.
-        directory: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
-    /// The directory holds something else.
-    #[error(
-        "{} is neither empty nor the data directory of an API server; choose another one",
-        .0.display()
-    )]
-    Foreign(PathBuf),
-    /// Another process has it open.
-    #[error(
-        "the data directory {} is in use by another API server; stop that one, or choose another \
-         directory",
-        .0.display()
-    )]
-    InUse(PathBuf),
-    /// Another version made it.
-    #[error(
-        "the data directory {} has format {found}, but this version supports format \
-         {FORMAT}; use the version that created it, or another directory",
-        directory.display()
-    )]
-    Format {
-        /// The directory.
-        directory: PathBuf,
-        /// Its format.
-        found: u64,
-    },
-    /// The database is damaged, or no database.
-    #[error(
-        "cannot read the database {}; restore it from a backup, or use another directory",
-        file.display()
-    )]
-    Database {
-        /// The file.
-        file: PathBuf,
-        /// Why.
-        source: Box<redb::Error>,
-    },
-}
+/// The time between two attempts to recover from a failed write.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
+/// Writes resume once this many bytes fit on the disk. Without a margin, small writes would succeed
+/// and large ones fail in turn.
+const RECOVERY_SPACE: u64 = 1024 * 1024;
 
 /// Keeps everything in memory, and every write in a directory as well.
 #[derive(Debug)]
@@ -93,6 +43,7 @@ pub struct Durable {
     /// None while it is dropped.
     queue: Option<mpsc::Sender<Write>>,
     writer: Option<JoinHandle<()>>,
+    failure: watch::Receiver<Option<String>>,
 }
 
 /// A write that waits for its turn.
@@ -123,12 +74,21 @@ impl Durable {
         revision: Revision,
         entries: &[Stored],
     ) -> Result<(), OpenError> {
-        let file = directory.join(FILE);
-        let database = open_database(directory, &file)?;
-        let values = entries
-            .iter()
-            .map(|it| (&*it.key, it.revision, Some(&*it.value)));
-        let stored = load(&database).and_then(|_| store(&database, revision, values));
+        Self::import_with_cipher(directory, revision, entries, None)
+    }
+
+    /// As [`Self::import`], and encrypts the values if there is a cipher.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn import_with_cipher(
+        directory: &Path,
+        revision: Revision,
+        entries: &[Stored],
+        cipher: Option<Arc<dyn Cipher>>,
+    ) -> Result<(), OpenError> {
+        let (database, _) = Database::open(directory, cipher)?;
+        let stored = database.replace(revision, &[], entries);
         stored.map_err(|source| OpenError::Directory {
             directory: directory.to_owned(),
             source: io::Error::other(source),
@@ -140,25 +100,32 @@ impl Durable {
     /// # Errors
     /// As [`Self::open`].
     pub fn open_with_history(directory: &Path, history: usize) -> Result<Self, OpenError> {
-        let file = directory.join(FILE);
-        let database = open_database(directory, &file)?;
-        let (revision, entries) = match load(&database) {
-            Ok(Loaded::Known(revision, entries)) => (revision, entries),
-            Ok(Loaded::Unknown(found)) => {
-                let directory = directory.to_owned();
-                return Err(OpenError::Format { directory, found });
-            }
-            Err(source) => {
-                let source = Box::new(source);
-                return Err(OpenError::Database { file, source });
-            }
-        };
-        let memory = Arc::new(Memory::restored(revision, entries, history));
+        Self::open_with_cipher(directory, history, None)
+    }
+
+    /// As [`Self::open_with_history`]. A directory that was created with a cipher needs the same one.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_with_cipher(
+        directory: &Path,
+        history: usize,
+        cipher: Option<Arc<dyn Cipher>>,
+    ) -> Result<Self, OpenError> {
+        let (database, content) = Database::open(directory, cipher.clone())?;
+        let memory = Arc::new(Memory::restored(content.revision, content.entries, history));
         let (queue, writes) = mpsc::channel();
-        let shown = memory.clone();
+        let writer = Writer {
+            directory: directory.to_owned(),
+            cipher,
+            database: Some(database),
+            memory: memory.clone(),
+            failure: watch::Sender::new(None),
+        };
+        let failure = writer.failure.subscribe();
         let writer = std::thread::Builder::new()
             .name("storage".to_owned())
-            .spawn(move || write_all(&database, &shown, &writes))
+            .spawn(move || writer.run(&writes))
             .map_err(|source| OpenError::Directory {
                 directory: directory.to_owned(),
                 source,
@@ -167,7 +134,13 @@ impl Durable {
             memory,
             queue: Some(queue),
             writer: Some(writer),
+            failure,
         })
+    }
+
+    /// Returns the reason why writes are refused, or `None` while they work.
+    pub fn failure(&self) -> watch::Receiver<Option<String>> {
+        self.failure.clone()
     }
 }
 
@@ -183,169 +156,123 @@ impl Drop for Durable {
     }
 }
 
-fn open_database(directory: &Path, file: &Path) -> Result<Database, OpenError> {
-    let failed = |source| OpenError::Directory {
-        directory: directory.to_owned(),
-        source,
-    };
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)
-        .map_err(failed)?;
-    let is_empty = directory.read_dir().map_err(failed)?.next().is_none();
-    if !is_empty && !file.is_file() {
-        return Err(OpenError::Foreign(directory.to_owned()));
-    }
-    std::fs::set_permissions(directory, Permissions::from_mode(0o700)).map_err(failed)?;
-    let opened = OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .mode(0o600)
-        .open(file)
-        .map_err(failed)?;
-    let backend = FileBackend::new(opened);
-    match backend.and_then(|backend| {
-        Database::builder()
-            .set_cache_size(CACHE_BYTES)
-            .create_with_backend(backend)
-    }) {
-        Ok(database) => Ok(database),
-        Err(DatabaseError::DatabaseAlreadyOpen) => Err(OpenError::InUse(directory.to_owned())),
-        Err(source) => Err(OpenError::Database {
-            file: file.to_owned(),
-            source: Box::new(source.into()),
-        }),
-    }
+/// The state of the thread that writes.
+struct Writer {
+    directory: PathBuf,
+    cipher: Option<Arc<dyn Cipher>>,
+    /// `None` if it could not be reopened.
+    database: Option<Database>,
+    memory: Arc<Memory>,
+    failure: watch::Sender<Option<String>>,
 }
 
-/// What a database holds.
-enum Loaded {
-    /// The revision, if there was ever a write, and the entries.
-    Known(Option<Revision>, Vec<Stored>),
-    /// It has another format.
-    Unknown(u64),
-}
-
-fn load(database: &Database) -> Result<Loaded, redb::Error> {
-    let transaction = database.begin_write()?;
-    {
-        let mut numbers = transaction.open_table(NUMBERS)?;
-        let found = numbers.get("format")?.map(|number| number.value());
-        match found {
-            None => drop(numbers.insert("format", FORMAT)?),
-            Some(FORMAT) => {}
-            Some(other) => return Ok(Loaded::Unknown(other)),
-        }
-        transaction.open_table(OBJECTS)?;
-    }
-    transaction.commit()?;
-    let transaction = database.begin_read()?;
-    let numbers = transaction.open_table(NUMBERS)?;
-    let revision = numbers.get("revision")?.map(|number| number.value());
-    let mut entries = Vec::new();
-    for entry in transaction.open_table(OBJECTS)?.iter()? {
-        let (key, value) = entry?;
-        let (revision, value) = value.value();
-        entries.push(Stored {
-            key: key.value().into(),
-            value: Bytes::copy_from_slice(value),
-            revision,
-        });
-    }
-    Ok(Loaded::Known(revision, entries))
-}
-
-/// Writes until nobody can ask any more.
-fn write_all(database: &Database, memory: &Memory, writes: &mpsc::Receiver<Write>) {
-    while let Ok(first) = writes.recv() {
-        let batch = std::iter::once(first)
-            .chain(writes.try_iter())
-            .take(BATCH)
-            .collect();
-        write_batch(database, memory, batch);
-    }
-}
-
-fn write_batch(database: &Database, memory: &Memory, batch: Vec<Write>) {
-    let mut found: HashMap<String, Expected> = HashMap::new();
-    let mut revision = memory.newest();
-    let (mut accepted, mut refused) = (Vec::new(), Vec::new());
-    for write in batch {
-        let is = found.get(&write.key).copied();
-        if is.unwrap_or_else(|| memory.found(&write.key)) != write.expected {
-            refused.push(write);
-            continue;
-        }
-        revision += 1;
-        let becomes = match write.value {
-            Some(_) => Expected::Revision(revision),
-            None => Expected::Absent,
-        };
-        found.insert(write.key.clone(), becomes);
-        accepted.push((revision, write));
-    }
-    let committed = commit(database, &accepted).map_err(|error| {
-        tracing::error!(%error, "cannot write to the data directory");
-        format!("cannot write to the data directory: {error}; free the disk and start again")
-    });
-    for (_, write) in accepted {
-        let Write {
-            key,
-            expected,
-            value,
-            done,
-        } = write;
-        let result = match &committed {
-            Ok(()) => memory.write_now(&key, expected, value),
-            Err(why) => Err(StorageError::Unavailable(why.clone())),
-        };
-        // Who asked may have gone.
-        done.send(result).ok();
-    }
-    // Only now can the others read what disturbed them.
-    for write in refused {
-        write.done.send(Err(StorageError::Changed)).ok();
-    }
-}
-
-fn commit(database: &Database, writes: &[(Revision, Write)]) -> Result<(), redb::Error> {
-    let Some((newest, _)) = writes.last() else {
-        return Ok(());
-    };
-    let values = writes
-        .iter()
-        .map(|(revision, it)| (&*it.key, *revision, it.value.as_deref()));
-    store(database, *newest, values)
-}
-
-/// Writes values with their revisions, and removes keys that have none.
-fn store<'a>(
-    database: &Database,
-    newest: Revision,
-    values: impl Iterator<Item = (&'a str, Revision, Option<&'a [u8]>)>,
-) -> Result<(), redb::Error> {
-    let transaction = database.begin_write()?;
-    {
-        let mut objects = transaction.open_table(OBJECTS)?;
-        for (key, revision, value) in values {
-            match value {
-                Some(value) => {
-                    objects.insert(key, (revision, value))?;
-                }
-                None => {
-                    objects.remove(key)?;
+impl Writer {
+    /// Writes until nobody can ask any more.
+    fn run(mut self, writes: &mpsc::Receiver<Write>) {
+        let mut attempted = Instant::now();
+        loop {
+            let has_failed = self.failure.borrow().is_some();
+            let first = match has_failed {
+                true => writes.recv_timeout(RECOVERY_INTERVAL),
+                false => writes.recv().map_err(Into::into),
+            };
+            if has_failed && attempted.elapsed() >= RECOVERY_INTERVAL {
+                attempted = Instant::now();
+                match self.recover() {
+                    Ok(()) => {
+                        self.failure.send_replace(None);
+                        tracing::info!("the data directory accepts writes again");
+                    }
+                    Err(error) => tracing::debug!(?error, "cannot reopen the database"),
                 }
             }
+            match first {
+                Ok(first) => {
+                    let batch = std::iter::once(first).chain(writes.try_iter());
+                    self.write(batch.take(BATCH).collect());
+                }
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
         }
-        transaction
-            .open_table(NUMBERS)?
-            .insert("revision", newest)?;
     }
-    transaction.commit()?;
-    Ok(())
+
+    fn write(&self, batch: Vec<Write>) {
+        let mut found: HashMap<String, Expected> = HashMap::new();
+        let mut revision = self.memory.newest();
+        let (mut accepted, mut refused) = (Vec::new(), Vec::new());
+        for write in batch {
+            let is = found.get(&write.key).copied();
+            if is.unwrap_or_else(|| self.memory.found(&write.key)) != write.expected {
+                refused.push(write);
+                continue;
+            }
+            revision += 1;
+            let becomes = match write.value {
+                Some(_) => Expected::Revision(revision),
+                None => Expected::Absent,
+            };
+            found.insert(write.key.clone(), becomes);
+            accepted.push((revision, write));
+        }
+        let failure = self.commit(&accepted);
+        for (_, write) in accepted {
+            let result = match &failure {
+                None => self
+                    .memory
+                    .write_now(&write.key, write.expected, write.value),
+                Some(why) => Err(StorageError::Unavailable(why.clone())),
+            };
+            // Who asked may have gone.
+            write.done.send(result).ok();
+        }
+        // Only now can the others read what disturbed them.
+        for write in refused {
+            write.done.send(Err(StorageError::Changed)).ok();
+        }
+    }
+
+    /// Stores writes, or returns the reason why that is not possible.
+    fn commit(&self, writes: &[(Revision, Write)]) -> Option<String> {
+        let (newest, _) = writes.last()?;
+        let failure = self.failure.borrow().clone();
+        let (None, Some(database)) = (&failure, &self.database) else {
+            return failure;
+        };
+        let values = writes
+            .iter()
+            .map(|(revision, it)| (&*it.key, *revision, it.value.as_deref()));
+        let cause = match database.store(*newest, values).err()? {
+            redb::Error::Io(error) => error.to_string(),
+            other => other.to_string(),
+        };
+        let failure = format!(
+            "cannot write to the data directory {}: {cause}; free space on that disk or repair it, \
+             and writes resume without a restart",
+            self.directory.display()
+        );
+        tracing::error!("{failure}");
+        self.failure.send_replace(Some(failure.clone()));
+        Some(failure)
+    }
+
+    /// Reopens the database, which refuses all transactions after an I/O error.
+    fn recover(&mut self) -> Result<(), Box<dyn Error>> {
+        let mut probe = tempfile::tempfile_in(&self.directory)?;
+        // Random bytes, because a file system may compress others.
+        io::copy(
+            &mut File::open("/dev/urandom")?.take(RECOVERY_SPACE),
+            &mut probe,
+        )?;
+        probe.sync_all()?;
+        drop(probe);
+        self.database = None;
+        let (database, found) = Database::open(&self.directory, self.cipher.clone())?;
+        // The failed transaction may have reached the disk, although its writers were told otherwise.
+        database.replace(self.memory.newest(), &found.entries, &self.memory.entries())?;
+        self.database = Some(database);
+        Ok(())
+    }
 }
 
 #[async_trait]

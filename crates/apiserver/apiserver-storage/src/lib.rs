@@ -7,6 +7,7 @@
 //! values are serialised objects without a resourceVersion: that is the revision of their last
 //! write, which the storage counts. The shape is that of etcd, so that etcd fits behind it.
 
+mod database;
 mod durable;
 mod etcd;
 mod memory;
@@ -16,7 +17,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-pub use durable::{Durable, OpenError};
+pub use database::OpenError;
+pub use durable::Durable;
 pub use etcd::{ConnectError, Etcd, EtcdOptions};
 pub use memory::Memory;
 
@@ -99,6 +101,18 @@ pub enum StorageError {
     /// The storage does not work at the moment. A write may have been done nevertheless.
     #[error("the storage is not available: {0}")]
     Unavailable(String),
+}
+
+/// Encrypts data at rest. `name` identifies a value, so that one cannot be swapped for another.
+pub trait Cipher: std::fmt::Debug + Send + Sync {
+    /// Encrypts a value.
+    fn encrypt(&self, name: &str, plaintext: &[u8]) -> Vec<u8>;
+
+    /// Decrypts a value.
+    ///
+    /// # Errors
+    /// Fails if the value was modified, or was encrypted with another key or name.
+    fn decrypt(&self, name: &str, ciphertext: &[u8]) -> std::io::Result<Vec<u8>>;
 }
 
 /// A revisioned key-value store.

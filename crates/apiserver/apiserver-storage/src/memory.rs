@@ -85,6 +85,11 @@ impl Memory {
         self.lock().revision
     }
 
+    /// All current entries.
+    pub(super) fn entries(&self) -> Vec<Stored> {
+        self.lock().entries.values().cloned().collect()
+    }
+
     /// What a write of a key must expect at the moment.
     pub(super) fn found(&self, key: &str) -> Expected {
         expectation(self.lock().entries.get(key))

@@ -240,6 +240,7 @@ impl Connected {
         Self {
             responder: Responder {
                 mount: Arc::default(),
+                interceptor: None,
                 api,
                 faults: crate::faults::Faults::default(),
             },

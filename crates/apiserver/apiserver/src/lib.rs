@@ -54,8 +54,10 @@ pub use nico_apiserver_schema as schema;
 pub use nico_apiserver_storage as storage;
 
 pub use access::{Authorization, SigningKeyError, TokenFileError};
+pub use identity::Identity;
+pub use router::Mutation;
 #[cfg(feature = "simulation")]
 pub use server::History;
 pub use server::{Builder, Server, StartError};
 pub use status::{Cause, Details, Status};
-pub use transport::{Administrator, CertificateError, OWN_NAME};
+pub use transport::{Addresses, Administrator, CertificateError, Interceptor, Next, OWN_NAME};

@@ -7,6 +7,7 @@ use axum::response::Response;
 use http::Method;
 
 use crate::access::{Attributes, Resource};
+use crate::identity::Identity;
 use crate::metrics::Asked;
 use crate::registry::Kind;
 use crate::request::Request;
@@ -16,33 +17,78 @@ use crate::state::{Api, Scope};
 use crate::status::Status;
 use crate::{discovery, openapi, verbs};
 
+/// The extension of a response to a request that tried to change a resource, for an audit log.
+#[derive(Clone, Debug)]
+pub struct Mutation {
+    /// The user, after impersonation.
+    pub identity: Arc<Identity>,
+    /// The verb, such as `patch`.
+    pub verb: String,
+    /// The plural name of the resource, with its subresource after a slash.
+    pub resource: String,
+    /// The namespace, or empty.
+    pub namespace: String,
+    /// The name of the object. Empty for a collection, and for a creation that failed.
+    pub name: String,
+}
+
 /// Answers a request.
 pub async fn handle(api: &Arc<Api>, request: &Request) -> Response {
-    let mut response = match answer(api, request).await {
+    let target = path::parse(&request.path);
+    let answer = answer(api, request, &target).await;
+    let mutation = mutation(request, &target, answer.as_ref().ok());
+    let mut response = match answer {
         Ok(answer) => answer.respond(request),
         Err(status) => response::refusal(request, &status),
     };
     request.warnings.write(response.headers_mut());
+    if let Some(mutation) = mutation {
+        response.extensions_mut().insert(mutation);
+    }
     response
 }
 
+fn mutation(request: &Request, target: &Target, answer: Option<&Answer>) -> Option<Mutation> {
+    // The options in the body of a deletion take the place of its query.
+    let is_dry_run = request.query.has("dryRun") && request.method != Method::DELETE;
+    if request.method.is_safe() || is_dry_run {
+        return None;
+    }
+    let Attributes::Resource(wanted) = Attributes::of(request, target) else {
+        return None;
+    };
+    let name = match (wanted.name, answer) {
+        ("", Some(Answer::Object { value, .. })) => value["metadata"]["name"].as_str(),
+        (name, _) => Some(name),
+    };
+    Some(Mutation {
+        identity: request.identity.clone(),
+        verb: wanted.verb.to_owned(),
+        resource: match wanted.subresource {
+            "" => wanted.resource.to_owned(),
+            subresource => format!("{}/{subresource}", wanted.resource),
+        },
+        namespace: wanted.namespace.to_owned(),
+        name: name.unwrap_or_default().to_owned(),
+    })
+}
+
 /// Answers a request that may be made, counts it and notes it in the log.
-async fn answer(api: &Arc<Api>, request: &Request) -> Result<Answer, Status> {
-    let target = path::parse(&request.path);
-    let attributes = Attributes::of(request, &target);
-    let kind = kind(api, &target);
+async fn answer(api: &Arc<Api>, request: &Request, target: &Target) -> Result<Answer, Status> {
+    let attributes = Attributes::of(request, target);
+    let kind = kind(api, target);
     let begun = Instant::now();
     let received = jiff::Timestamp::now();
     let decision = api.access.decide(&request.identity, &attributes);
     let answer = if decision.allowed {
-        route(api, &target, kind.clone(), request).await
+        route(api, target, kind.clone(), request).await
     } else {
         Err(attributes.forbidden(&request.identity, &decision.reason))
     };
     let code = answer
         .as_ref()
         .map_or_else(|status| status.code, Answer::code);
-    let asked = match (&attributes, &target) {
+    let asked = match (&attributes, target) {
         (Attributes::Resource(wanted), Target::Resource(path)) => {
             Asked::of(wanted.verb, Some(path), kind.as_deref())
         }

@@ -22,14 +22,14 @@ use crate::faults::Window;
 use crate::state::Api;
 use crate::status::Status;
 use crate::transport::{
-    CertificateError, Certificates, Connections, Listener, Mount, Pair, Responder, kubeconfig,
-    server_config, usual_names,
+    CertificateError, Certificates, Connections, Interceptor, Listener, Mount, Pair, Responder,
+    kubeconfig, server_config, usual_names,
 };
 #[cfg(feature = "simulation")]
 use crate::workloads;
 #[cfg(feature = "simulation")]
 use nico_apiserver_storage::StorageError;
-use nico_apiserver_storage::{Memory, Storage};
+use nico_apiserver_storage::{Cipher, Memory, Storage};
 
 /// A server could not start.
 #[derive(Debug, thiserror::Error)]
@@ -81,6 +81,8 @@ pub struct Builder {
     certificates: Option<PathBuf>,
     server_certificate: Option<PathBuf>,
     public_certificate: Option<Pair>,
+    cipher: Option<Arc<dyn Cipher>>,
+    interceptor: Option<Arc<dyn Interceptor>>,
 }
 
 /// A running Kubernetes API server. It ends when it is dropped or [shut down](Self::shutdown).
@@ -89,7 +91,7 @@ pub struct Server {
     address: SocketAddr,
     url: String,
     kubeconfig: String,
-    certificates: Certificates,
+    certificates: Arc<Certificates>,
     tasks: TaskTracker,
     #[cfg(feature = "simulation")]
     connections: Arc<Connections>,
@@ -244,6 +246,20 @@ impl Builder {
         self
     }
 
+    /// Encrypts the files of [`Self::certificates`] and [`Self::server_certificate`], each under its file name.
+    #[must_use]
+    pub fn cipher(mut self, cipher: Arc<dyn Cipher>) -> Self {
+        self.cipher = Some(cipher);
+        self
+    }
+
+    /// Passes every request through `interceptor`.
+    #[must_use]
+    pub fn interceptor(mut self, interceptor: Arc<dyn Interceptor>) -> Self {
+        self.interceptor = Some(interceptor);
+        self
+    }
+
     /// Starts the server. When this returns, it serves.
     ///
     /// # Errors
@@ -258,11 +274,11 @@ impl Builder {
         let mut names = usual_names(address.ip());
         names.extend(self.names.iter().cloned());
         let mut certificates = match &self.certificates {
-            Some(directory) => Certificates::keep(directory, &names)?,
+            Some(directory) => Certificates::keep(directory, &names, self.cipher.as_deref())?,
             None => Certificates::make(&names)?,
         };
         if let Some(file) = &self.server_certificate {
-            certificates.keep_server(file, &names)?;
+            certificates.keep_server(file, &names, self.cipher.as_deref())?;
         }
         let tls = server_config(&certificates, self.public_certificate.as_ref())
             .map_err(|error| StartError::Tls(error.to_string()))?;
@@ -310,7 +326,9 @@ impl Builder {
                 api,
                 faults: faults.clone(),
                 mount: mount.clone(),
+                interceptor: None,
             },
+            interceptor: self.interceptor,
             tls: Arc::new(tls),
             tasks: tasks.clone(),
             connections: connections.clone(),
@@ -325,7 +343,7 @@ impl Builder {
         Ok(Server {
             address,
             kubeconfig: kubeconfig(&url, &certificates.authority, "admin", &administrator),
-            certificates,
+            certificates: Arc::new(certificates),
             url,
             tasks,
             #[cfg(feature = "simulation")]
@@ -358,6 +376,8 @@ impl Server {
             certificates: None,
             server_certificate: None,
             public_certificate: None,
+            cipher: None,
+            interceptor: None,
         }
     }
 
@@ -418,8 +438,18 @@ impl Server {
     /// # Errors
     /// If a name cannot be in a certificate.
     pub fn kubeconfig_for(&self, user: &str, groups: &[&str]) -> Result<String, CertificateError> {
-        let client = self.certificates.client(user, groups)?;
-        Ok(self.kubeconfig_with(user, &client))
+        self.issuer()(user, groups)
+    }
+
+    /// Returns [`Self::kubeconfig_for`] as a function that does not borrow the server.
+    pub fn issuer(
+        &self,
+    ) -> impl Fn(&str, &[&str]) -> Result<String, CertificateError> + Send + Sync + use<> {
+        let (url, certificates) = (self.url.clone(), self.certificates.clone());
+        move |user, groups| {
+            let client = certificates.client(user, groups)?;
+            Ok(kubeconfig(&url, &certificates.authority, user, &client))
+        }
     }
 
     /// As [`Self::kubeconfig_for`], with a client certificate that is good from the start of the
@@ -434,11 +464,8 @@ impl Server {
         days: &Range<Date>,
     ) -> Result<String, CertificateError> {
         let client = self.certificates.client_during(user, groups, days)?;
-        Ok(self.kubeconfig_with(user, &client))
-    }
-
-    fn kubeconfig_with(&self, user: &str, client: &Pair) -> String {
-        kubeconfig(&self.url, &self.certificates.authority, user, client)
+        let authority = &self.certificates.authority;
+        Ok(kubeconfig(&self.url, authority, user, &client))
     }
 
     /// Ends the server: open requests and watches are cut off, and everything has ended when

@@ -14,6 +14,7 @@
 //! - [`process`]: process groups of child processes
 //! - [`proxy`]: HTTP proxies from environment variables
 //! - [`server`]: probes and metrics over HTTP
+//! - [`server_status`]: the problems that the NICO server reports about itself
 //! - [`shutdown`]: graceful shutdown after a signal
 //! - [`telemetry`]: format and level of the log
 
@@ -31,6 +32,7 @@ pub mod paging;
 pub mod process;
 pub mod proxy;
 pub mod server;
+pub mod server_status;
 pub mod shutdown;
 pub mod status;
 pub mod telemetry;

@@ -6,6 +6,7 @@ use age::secrecy::ExposeSecret as _;
 use zeroize::Zeroizing;
 
 use crate::error::Error;
+use crate::recipient::Recipient;
 
 /// The kinds of keys that `age-keygen` makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +52,7 @@ impl Identity {
     }
 
     /// The keys in a text, outside of its comments.
-    pub(crate) fn all(text: &str) -> impl Iterator<Item = Self> {
+    pub fn all(text: &str) -> impl Iterator<Item = Self> {
         let lines = text.trim_start_matches('\u{feff}').lines();
         let lines = lines.filter(|line| !line.trim_start().starts_with('#'));
         lines.flat_map(str::split_whitespace).filter_map(|word| {
@@ -95,6 +96,23 @@ impl Identity {
     pub fn to_text(&self) -> String {
         let (now, recipient, secret) = (now(), self.recipient(), self.secret());
         format!("# created: {now}\n# public key: {recipient}\n{secret}\n")
+    }
+
+    /// Encrypts data to this key, as `age --armor` does.
+    pub fn encrypt(&self, plaintext: &[u8]) -> String {
+        let recipient = Recipient::parse(&self.recipient).expect("a key has a valid recipient");
+        age::encrypt_and_armor(&recipient, plaintext).expect("encrypting in memory cannot fail")
+    }
+
+    /// Decrypts an age file, binary or armored. Returns `None` if it is for another key, or corrupt.
+    pub fn decrypt(&self, file: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        crate::keys::decrypt(file, std::slice::from_ref(self))
+    }
+
+    /// Whether an age file is encrypted to this key. Reads only its header.
+    pub fn is_recipient_of(&self, file: impl std::io::Read) -> bool {
+        age::Decryptor::new(age::armor::ArmoredReader::new(file))
+            .is_ok_and(|file| file.decrypt(std::iter::once(self.as_age())).is_ok())
     }
 
     pub(crate) fn as_age(&self) -> &dyn age::Identity {

@@ -234,7 +234,7 @@ fn identities(text: &str) -> Result<Vec<Identity>, String> {
     Ok(identities)
 }
 
-fn decrypt(file: &[u8], identities: &[Identity]) -> Option<Plain> {
+pub(crate) fn decrypt(file: &[u8], identities: &[Identity]) -> Option<Plain> {
     let mut plain = Zeroizing::new(Vec::with_capacity(file.len()));
     let file = age::Decryptor::new(ArmoredReader::new(file)).ok()?;
     let mut reader = file.decrypt(identities.iter().map(Identity::as_age)).ok()?;
