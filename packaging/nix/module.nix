@@ -31,6 +31,12 @@ in
       default = false;
       description = "Whether to open the port in the firewall.";
     };
+    ageKeyFile = mkOption {
+      type = types.nullOr types.str;
+      default = null;
+      example = "/run/secrets/nico-age-key";
+      description = "File with the age key that encrypts the data directory and the backups. It must not be in the Nix store.";
+    };
     extraArgs = mkOption {
       type = types.listOf types.str;
       default = [ ];
@@ -53,6 +59,7 @@ in
         config.nix.package
         pkgs.git
         pkgs.git-lfs
+        pkgs.gnupg
         pkgs.nixos-anywhere
         pkgs.openssh
       ];
@@ -65,6 +72,7 @@ in
             "--no-login-link"
             "--listen=0.0.0.0:${toString cfg.port}"
           ]
+          ++ lib.optional (cfg.ageKeyFile != null) "--age-key-file=${cfg.ageKeyFile}"
           ++ cfg.extraArgs
         );
         Restart = "always";
@@ -72,6 +80,7 @@ in
         KillMode = "mixed";
         TimeoutStopSec = "1h";
         OOMPolicy = "continue";
+        LimitNOFILE = 65536;
         NoNewPrivileges = true;
         PrivateTmp = true;
         ProtectSystem = "full";

@@ -6,15 +6,16 @@ use std::path::PathBuf;
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use nico_runtime::files::write_private;
-use nico_server::{BACKUP_PATH, Backup, DataDirectory, restore};
+use nico_server::{BACKUP_PATH, Backup, restore};
 
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
-use crate::server::Data;
+use crate::server::{Data, Keys};
 
 /// Back up the NICO server to a file.
 ///
-/// The backup contains the complete state of `nico server`, including all private keys, unencrypted.
+/// The backup contains the complete state of `nico server`, including all private keys. It is encrypted with age if
+/// the server has an age key, or if you pass one.
 #[derive(Args)]
 pub(crate) struct BackupArguments {
     /// File to write, or `-` for standard output. An existing file is replaced only once the backup is complete.
@@ -23,6 +24,8 @@ pub(crate) struct BackupArguments {
     /// kubeconfig.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    #[command(flatten)]
+    keys: Keys,
     #[command(flatten)]
     connection: Connection,
 }
@@ -40,32 +43,46 @@ pub(crate) struct RestoreArguments {
     /// Restore even if the data directory already contains objects. They are moved to `backups`.
     #[arg(long)]
     force: bool,
+    /// Revoke all kubeconfigs and ServiceAccount tokens in the backup. In a new data directory, those that were
+    /// revoked after the backup was created would otherwise work again.
+    #[arg(long)]
+    revoke_kubeconfigs: bool,
 }
 
 pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
-    let backup = match &arguments.data {
+    let keys = arguments.keys.read()?;
+    let encode = |backup: Backup| {
+        (
+            backup.encode_with(&keys),
+            format!("{} objects", backup.objects()),
+        )
+    };
+    let (content, what) = match &arguments.data {
         Some(folder) if !folder.exists() => bail!("directory {} does not exist", folder.display()),
-        Some(folder) => DataDirectory::open(folder)?.backup().await?,
-        None => download(&arguments.connection.open().await?).await?,
+        Some(folder) => encode(arguments.keys.open(folder)?.backup().await?),
+        None => match download(&arguments.connection.open().await?).await? {
+            encrypted if Backup::is_encrypted(&encrypted) => (encrypted, "the server".to_owned()),
+            plain => encode(Backup::decode(&plain)?),
+        },
     };
     if arguments.file.as_os_str() == "-" {
-        return Ok(Screen::new().write(str::from_utf8(&backup.encode())?)?);
+        return Ok(Screen::new().write(str::from_utf8(&content)?)?);
     }
     let file = arguments.file.display();
-    write_private(&arguments.file, &backup.encode())
-        .with_context(|| format!("cannot write {file}"))?;
-    Ok(Screen::new().say(&format!(
-        "Backed up {} objects to {file}. The file contains all private keys: store it securely.",
-        backup.objects()
-    ))?)
+    write_private(&arguments.file, &content).with_context(|| format!("cannot write {file}"))?;
+    let advice = match Backup::is_encrypted(&content) {
+        true => "The file is encrypted: you need the age key to restore it.",
+        false => "The file contains all private keys: store it securely.",
+    };
+    Ok(Screen::new().say(&format!("Backed up {what} to {file}. {advice}"))?)
 }
 
-async fn download(Management { client, url, .. }: &Management) -> anyhow::Result<Backup> {
+async fn download(Management { client, url, .. }: &Management) -> anyhow::Result<Vec<u8>> {
     match client
         .request_text(http::Request::get(BACKUP_PATH).body(Vec::new())?)
         .await
     {
-        Ok(text) => Ok(Backup::decode(text.as_bytes())?),
+        Ok(text) => Ok(text.into_bytes()),
         Err(kube::Error::Api(status)) if status.code == 404 => {
             bail!(
                 "{url} is not a NICO server; see docs/guide/backup.md for backing up other management clusters"
@@ -78,7 +95,8 @@ async fn download(Management { client, url, .. }: &Management) -> anyhow::Result
 }
 
 pub(crate) fn restore(arguments: &RestoreArguments) -> anyhow::Result<()> {
-    let read = || anyhow::Ok(Backup::decode(&fs::read(&arguments.file)?)?);
+    let keys = arguments.data.keys.read()?;
+    let read = || anyhow::Ok(Backup::decode_with(&fs::read(&arguments.file)?, &keys)?);
     let mut backup =
         read().with_context(|| format!("cannot restore {}", arguments.file.display()))?;
     let folder = arguments.data.open()?;
@@ -87,9 +105,17 @@ pub(crate) fn restore(arguments: &RestoreArguments) -> anyhow::Result<()> {
         "the data directory already contains objects; choose another with --data, or move them to `backups` with --force"
     );
     restore::prepare(&mut backup);
+    let note = if arguments.revoke_kubeconfigs {
+        restore::revoke_kubeconfigs(&mut backup);
+        "\nAll its kubeconfigs are revoked. The server writes a new admin.kubeconfig when it starts."
+    } else if folder.has_objects() {
+        ""
+    } else {
+        "\nKubeconfigs that were revoked since then are valid again. If there are any, repeat this with --force --revoke-kubeconfigs."
+    };
     folder.restore(&backup)?;
     Ok(Screen::new().say(&format!(
-        "Restored the backup from {:.0}.\nStart `nico server`. The operator stays paused until you run `nico server resume`.",
+        "Restored the backup from {:.0}.{note}\nStart `nico server`. The operator stays paused until you run `nico server resume`.",
         backup.created()
     ))?)
 }

@@ -4,6 +4,8 @@ mod kinds;
 mod settings;
 mod tools;
 
+use std::path::{Path, PathBuf};
+
 use anyhow::Context as _;
 use kube::{Client, Config};
 use nico_api::labels::PAUSED_AFTER_RESTORE;
@@ -24,11 +26,12 @@ pub(crate) use settings::Arguments;
 /// The source of the operator's Events.
 const REPORTER: &str = "nico-operator";
 
-/// The metrics of both layers.
+/// The metrics of all controllers.
 #[derive(Clone)]
 pub(crate) struct Metrics {
     machines: nico_machines::Metrics,
     clusters: nico_clusters::Metrics,
+    sync: nico_sync::Metrics,
 }
 
 /// Registers every metric that the operator has.
@@ -38,6 +41,7 @@ pub(crate) fn register_metrics(registry: &mut Registry) -> Metrics {
     Metrics {
         clusters: clusters.with_validation_errors(machines.validation_errors()),
         machines,
+        sync: nico_sync::Metrics::register(registry),
     }
 }
 
@@ -57,6 +61,14 @@ pub(crate) struct Operator {
     arguments: Arguments,
     context: Context,
     metrics: Metrics,
+    /// The state that `/readyz` reports.
+    #[cfg(feature = "server")]
+    pub(crate) readiness: Readiness,
+    /// The problems with the tools that were found at startup.
+    #[cfg(feature = "server")]
+    pub(crate) warnings: Vec<String>,
+    /// The work directory of the Git sync, which runs only in `nico server`.
+    pub(crate) sync_directory: Option<PathBuf>,
 }
 
 impl Operator {
@@ -74,17 +86,19 @@ impl Operator {
         let mut registry = Registry::default();
         let metrics = register_metrics(&mut registry);
         let (process, readiness) = (&arguments.process, Readiness::default());
-        let metrics_address = server::serve_metrics(process.metrics_port, registry, stop.clone())
+        let metrics_address = server::serve_metrics(process.metrics(), registry, stop.clone())
             .await
             .context("cannot serve metrics; choose another --metrics-port")?;
         let probes_address =
-            server::serve_probes(process.health_check_port, readiness.clone(), stop.clone())
+            server::serve_probes(process.probes(), readiness.clone(), stop.clone())
                 .await
                 .context("cannot serve health probes; choose another --health-check-port")?;
         info!(%metrics_address, %probes_address, namespace, "started");
         readiness.set(true);
         let settings = arguments.machines().configurations;
-        stop.run_until_cancelled(tools::check(&client, &settings))
+        #[cfg_attr(not(feature = "server"), expect(unused_variables))]
+        let warnings = stop
+            .run_until_cancelled(tools::check(&client, &settings))
             .await;
         let context = Context {
             events: Events::new(client.clone(), REPORTER),
@@ -97,6 +111,11 @@ impl Operator {
             arguments,
             context,
             metrics,
+            #[cfg(feature = "server")]
+            readiness,
+            #[cfg(feature = "server")]
+            warnings: warnings.unwrap_or_default(),
+            sync_directory: None,
         })
     }
 
@@ -125,7 +144,12 @@ impl Operator {
             };
             let _end_of_term = term.shutdown.clone().drop_guard();
             tokio::spawn(other_leaders::watch(term.clone(), LEASE));
-            let controllers = Box::pin(control(term, &self.arguments, self.metrics.clone()));
+            let controllers = Box::pin(control(
+                term,
+                &self.arguments,
+                self.metrics.clone(),
+                self.sync_directory.as_deref(),
+            ));
             let lost = leadership.lost();
             let ended = tokio::select! {
                 biased;
@@ -161,7 +185,12 @@ async fn report_pauses(fence: &Fence, shutdown: &CancellationToken) {
 }
 
 /// Runs until shutdown, or until a controller cannot go on.
-async fn control(context: Context, arguments: &Arguments, metrics: Metrics) -> anyhow::Result<()> {
+async fn control(
+    context: Context,
+    arguments: &Arguments,
+    metrics: Metrics,
+    sync_directory: Option<&Path>,
+) -> anyhow::Result<()> {
     let installed = kinds::wait_until_installed(&context.client);
     if context
         .shutdown
@@ -172,10 +201,23 @@ async fn control(context: Context, arguments: &Arguments, metrics: Metrics) -> a
         return Ok(());
     }
     let machines = nico_machines::run(context.clone(), arguments.machines(), metrics.machines);
-    let clusters = nico_clusters::run(context, arguments.clusters(), metrics.clusters);
+    let clusters = nico_clusters::run(context.clone(), arguments.clusters(), metrics.clusters);
+    let sync = async {
+        if let Some(directory) = sync_directory {
+            let clusters = arguments.clusters();
+            let settings = nico_sync::Settings {
+                directory: directory.to_owned(),
+                allow_file_urls: clusters.allow_file_urls,
+                default_git_repo: clusters.default_git_repo,
+            };
+            nico_sync::run(context, settings, metrics.sync).await;
+        }
+        Ok(())
+    };
     tokio::try_join!(
         async { machines.await.context("the machine controllers failed") },
         async { clusters.await.context("the cluster controller failed") },
+        sync,
     )?;
     Ok(())
 }

@@ -1,5 +1,6 @@
-//! `nico server`: API server, operator and web page in one process.
+//! `nico server`: API server, operator and web UI in one process.
 
+mod kubeconfigs;
 mod names;
 
 use std::fs;
@@ -14,12 +15,17 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
 use nico_runtime::leader::Timing;
 use nico_runtime::shutdown::{self, SecondSignal};
-use nico_server::login::{Logins, Role};
-use nico_server::{DataDirectory, Options, Server, restore};
+use nico_server::login::Role;
+use nico_server::{AgeKeys, DataDirectory, Options, Server, restore};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::connection::Connection;
 use crate::operator::{self, Operator};
 use crate::output::Screen;
+use kubeconfigs::access;
+
+/// Twice the number of connections that the API server accepts.
+const OPEN_FILES: u64 = 8192;
 
 /// Run the NICO server: API server, operator and web UI.
 ///
@@ -33,8 +39,8 @@ pub(crate) struct Arguments {
     command: Option<Command>,
     #[command(flatten)]
     data: Data,
-    /// Address and port of the API server and the web UI.
-    #[arg(long, value_name = "ADDR:PORT", default_value = "0.0.0.0:6443")]
+    /// Address and port of the API server and the web UI. The address can be a host name, or empty for all.
+    #[arg(long, value_name = "ADDR:PORT", default_value = "0.0.0.0:6443", value_parser = names::listen_address)]
     listen: SocketAddr,
     /// Host name or IP address that clients use to reach the server. Can be repeated; the first is used in the
     /// kubeconfig and in login links. Defaults to the IP address and host name of this host.
@@ -58,6 +64,16 @@ pub(crate) struct Data {
     /// Data directory. Defaults to /var/lib/nico/server for root and `~/.local/share/nico/server` for other users.
     #[arg(long, env = "NICO_DATA", value_name = "DIR")]
     data: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) keys: Keys,
+}
+
+#[derive(Args)]
+pub(crate) struct Keys {
+    /// File with an age key that encrypts the data directory and the backups. Can be repeated to change the key: the
+    /// first key encrypts, and all of them decrypt.
+    #[arg(long, env = "NICO_AGE_KEY_FILE", value_name = "FILE")]
+    age_key_file: Vec<PathBuf>,
 }
 
 #[derive(Subcommand)]
@@ -74,39 +90,68 @@ enum Command {
     },
     /// Revoke all web UI sessions and login links.
     Logout(Connection),
+    /// Create, list and revoke kubeconfigs for the server.
+    #[command(subcommand)]
+    Kubeconfig(kubeconfigs::Command),
     /// Resume the operator after a restore from a backup.
     Resume(Connection),
 }
 
 impl Data {
     pub(crate) fn open(&self) -> anyhow::Result<DataDirectory> {
-        let home = std::env::home_dir().filter(|_| !rustix::process::geteuid().is_root());
-        let usual = home
-            .map_or_else(|| "/var/lib".into(), |home| home.join(".local/share"))
-            .join("nico/server");
-        Ok(DataDirectory::open(self.data.as_ref().unwrap_or(&usual))?)
+        self.keys
+            .open(self.data.as_ref().unwrap_or(&default_directory()))
     }
+}
+
+impl Keys {
+    pub(crate) fn read(&self) -> anyhow::Result<AgeKeys> {
+        Ok(AgeKeys::read(&self.age_key_file)?)
+    }
+
+    /// Opens a data directory with these keys.
+    pub(crate) fn open(&self, path: &Path) -> anyhow::Result<DataDirectory> {
+        let keys = self.read()?;
+        let directory = DataDirectory::open(path)?.with_keys(keys);
+        for file in &self.age_key_file {
+            ensure!(
+                !file
+                    .canonicalize()
+                    .is_ok_and(|file| file.starts_with(directory.path())),
+                "cannot use the age key {}: it is in the data directory that it should protect; move it elsewhere",
+                file.display()
+            );
+        }
+        Ok(directory)
+    }
+}
+
+fn default_directory() -> PathBuf {
+    let home = std::env::home_dir().filter(|_| !rustix::process::geteuid().is_root());
+    home.map_or_else(|| "/var/lib".into(), |home| home.join(".local/share"))
+        .join("nico/server")
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let answer = match &arguments.command {
         None => return serve(arguments).await,
+        Some(Command::Kubeconfig(command)) => return kubeconfigs::run(command).await,
         Some(Command::Login { view, connection }) => {
             let management = connection.open().await?;
+            let failed = format!("cannot create a login link at {}", management.url);
             let role = if *view { Role::View } else { Role::Admin };
-            let link = Logins::new(management.client)
-                .link(&management.url, role)
-                .await;
-            link.with_context(|| format!("cannot create a login link at {}", management.url))?
+            access(management).link(role).await.context(failed)?
         }
         Some(Command::Logout(connection)) => {
-            Logins::new(connection.open().await?.client)
-                .revoke_all()
-                .await?;
+            let access = access(connection.open_for_changes().await?);
+            access
+                .log_out()
+                .await
+                .context("cannot revoke the sessions")?;
             "Revoked all sessions and login links.".to_owned()
         }
         Some(Command::Resume(connection)) => {
-            match restore::resume(&connection.open().await?.client).await? {
+            match restore::resume(&connection.open_for_changes().await?.client).await? {
                 true => "Resumed the operator. Follow its progress with `nico status --watch`."
                     .to_owned(),
                 false => "The operator is not paused.".to_owned(),
@@ -138,7 +183,13 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         clusters: settings.clusters(),
     };
     let folder = arguments.data.open()?;
-    let kubeconfig = folder.kubeconfig();
+    // Commands find the server by themselves, unless --data names another directory.
+    let searched = std::env::var_os("NICO_DATA").map_or_else(default_directory, PathBuf::from);
+    let is_found = searched.canonicalize().is_ok_and(|it| it == folder.path());
+    let other_directory = (!is_found).then(|| folder.path().to_owned());
+    let sync_directory = folder.work().join("sync");
+    settings.process.follow_address(arguments.listen.ip());
+    raise_open_file_limit();
     settings
         .base_config_path
         .get_or_insert_with(|| folder.work());
@@ -150,23 +201,29 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let server = Server::start(folder, options).await?;
     let is_held =
         prepare_namespace(&server, settings.namespace.as_deref().unwrap_or("default")).await?;
-    let operator = Operator::start(settings, server.client(), stop).await?;
+    let mut operator = Operator::start(settings, server.client(), stop).await?;
+    operator.sync_directory = Some(sync_directory);
+    let warnings = operator.warnings.iter();
+    server.set_startup_warnings(warnings.map(|it| format!("when the server started: {it}")));
+    let (mut status, readiness) = (server.status(), operator.readiness.clone());
+    tokio::spawn(async move {
+        status.mark_changed();
+        while status.changed().await.is_ok() {
+            readiness.set(status.borrow_and_update().failure.is_none());
+        }
+    });
     let link = match arguments.no_login_link {
         true => format!(
             "{}/ui/ (run `nico server login` for a login link)",
             server.url()
         ),
-        false => {
-            Logins::new(server.client())
-                .link(server.url(), Role::Admin)
-                .await?
-        }
+        false => server.login_link().await?,
     };
     let fingerprint = is_self_signed.then(|| server.fingerprint());
     Screen::new().say(&greeting(
         &link,
         fingerprint.as_deref(),
-        &kubeconfig,
+        other_directory.as_deref(),
         is_held,
     ))?;
     // While this API is silent, nobody else can take the Lease either: a slow disk must not cut off an installation.
@@ -178,6 +235,16 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         .await;
     server.shutdown().await;
     ended
+}
+
+/// Raises the soft limit, which is often 1024. The API server adapts its connection cap to the result.
+fn raise_open_file_limit() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let desired = maximum.unwrap_or(u64::MAX).min(OPEN_FILES);
+    if current.is_some_and(|current| current < desired) {
+        let current = Some(desired);
+        setrlimit(Resource::Nofile, Rlimit { current, maximum }).ok();
+    }
 }
 
 /// Makes the operator's namespace, and tells whether it is held there.
@@ -207,25 +274,34 @@ async fn prepare_namespace(server: &Server, namespace: &str) -> anyhow::Result<b
     Ok(!held.is_empty())
 }
 
-fn greeting(link: &str, fingerprint: Option<&str>, kubeconfig: &Path, is_held: bool) -> String {
+fn greeting(
+    link: &str,
+    fingerprint: Option<&str>,
+    other_directory: Option<&Path>,
+    is_held: bool,
+) -> String {
     let warning = fingerprint.map(|it| {
         format!("The certificate is self-signed, so your browser will show a warning. SHA-256 fingerprint:\n  {it}\n")
     });
-    let steps: &[&str] = match is_held {
-        true => &[
-            "nico status                 # the operator is paused after a restore and changes nothing",
-            "nico server resume          # once the old server is shut down",
-        ],
-        false => &[
-            "nico machines add ADDRESS   # for each machine; then accept them in the web UI",
-            "nico init clusters          # create a flake for them and print the next steps",
-        ],
+    let steps = match is_held {
+        true => {
+            "nico status          # the operator is paused after a restore and changes nothing
+  nico server resume   # once the old server is shut down"
+        }
+        false => {
+            "nico machines add ADDRESS...
+  nico machines accept --all
+  nico init clusters --repository URL"
+        }
     };
+    let export = other_directory.map(|it| {
+        let quoted = it.to_string_lossy().replace('\'', r"'\''");
+        format!("export NICO_DATA='{quoted}'\n  ")
+    });
     format!(
         "\nWeb UI (a login link works once and expires after 15 minutes):\n  {link}\n{}\n\
-         Next, in another terminal:\n  export KUBECONFIG={}\n  {}\n",
+         Next, in another terminal:\n  {}{steps}\n",
         warning.unwrap_or_default(),
-        kubeconfig.display(),
-        steps.join("\n  ")
+        export.unwrap_or_default(),
     )
 }

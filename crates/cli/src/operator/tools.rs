@@ -15,7 +15,8 @@ use tokio::time::timeout;
 /// How long the API may take to list the machines; the other checks do without it.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-pub(super) async fn check(client: &Client, settings: &Settings) {
+/// Logs the problems, and returns them.
+pub(super) async fn check(client: &Client, settings: &Settings) -> Vec<String> {
     let mut architectures = BTreeSet::new();
     timeout(PATIENCE, collect_architectures(client, &mut architectures))
         .await
@@ -36,6 +37,7 @@ pub(super) async fn check(client: &Client, settings: &Settings) {
             findings.join("\n  - ")
         );
     }
+    findings
 }
 
 async fn collect_architectures(client: &Client, found: &mut BTreeSet<String>) {

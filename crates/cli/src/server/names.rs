@@ -1,6 +1,6 @@
 //! Names and addresses by which others reach this computer.
 
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 
 /// A host name or an address, without a scheme or a port.
 pub(super) fn parse(text: &str) -> Result<String, &'static str> {
@@ -12,6 +12,20 @@ pub(super) fn parse(text: &str) -> Result<String, &'static str> {
     (is_name || name.parse::<IpAddr>().is_ok())
         .then_some(name)
         .ok_or("expected a host name or IP address, without a scheme or port")
+}
+
+/// An address to listen on: `IP:PORT`, `HOST:PORT`, or `:PORT` for all IPv4 addresses.
+pub(super) fn listen_address(text: &str) -> Result<SocketAddr, String> {
+    let text = match text.trim() {
+        port if port.starts_with(':') && !port.starts_with("::") => format!("0.0.0.0{port}"),
+        text => text.to_owned(),
+    };
+    let expected = "expected an address and a port, such as :6443, localhost:6443 or [::1]:6443";
+    let addresses = text.to_socket_addrs();
+    let addresses = addresses.map_err(|error| format!("{error}; {expected}"))?;
+    // Like kube-apiserver, prefer the IPv4 address of a name that has both.
+    let address = addresses.min_by_key(SocketAddr::is_ipv6);
+    address.ok_or_else(|| expected.to_owned())
 }
 
 /// The address first, for few homes resolve host names.
@@ -33,4 +47,23 @@ fn of_default_route(any: IpAddr) -> Option<IpAddr> {
         .or_else(|_| socket.connect("[2001:db8::1]:9"))
         .ok()?;
     Some(socket.local_addr().ok()?.ip().to_canonical())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listen_address_may_omit_its_host_or_name_it() {
+        for (text, expected) in [
+            (":6443", "0.0.0.0:6443"),
+            ("localhost:6443", "127.0.0.1:6443"),
+            ("[::]:0", "[::]:0"),
+        ] {
+            assert_eq!(listen_address(text).unwrap().to_string(), expected);
+        }
+        for bad in ["", "6443", "localhost", ":", ":65536"] {
+            assert!(listen_address(bad).is_err(), "{bad}");
+        }
+    }
 }

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use crate::encryption::{AgeKeys, is_encrypted};
 use crate::error::Error;
+use crate::kubeconfigs::Registry;
 
 const FORMAT: u32 = 1;
 
@@ -25,6 +27,9 @@ pub(crate) struct Header {
     created: Timestamp,
     pub(crate) revision: Revision,
     pub(crate) certificates: String,
+    /// Absent in backups of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) access: Option<Registry>,
 }
 
 #[derive(Deserialize)]
@@ -41,6 +46,7 @@ impl Backup {
             created,
             revision: objects.revision,
             certificates,
+            access: None,
         };
         Self {
             header,
@@ -79,6 +85,30 @@ impl Backup {
         let last = checksum(&file);
         file.extend_from_slice(format!("{last}\n").as_bytes());
         file
+    }
+
+    /// Encodes the backup, as an armored age file if there is a key.
+    pub fn encode_with(&self, keys: &AgeKeys) -> Vec<u8> {
+        match keys.current() {
+            Some(key) => key.encrypt(&self.encode()).into_bytes(),
+            None => self.encode(),
+        }
+    }
+
+    /// Whether a file is encrypted with age.
+    pub fn is_encrypted(file: &[u8]) -> bool {
+        is_encrypted(without_byte_order_mark(file))
+    }
+
+    /// Decodes a backup file that may be encrypted.
+    ///
+    /// # Errors
+    /// Fails like [`Self::decode`], or if no key decrypts the file.
+    pub fn decode_with(file: &[u8], keys: &AgeKeys) -> Result<Self, Error> {
+        match Self::is_encrypted(file) {
+            true => Self::decode(&keys.decrypt(without_byte_order_mark(file), "the backup")?),
+            false => Self::decode(file),
+        }
     }
 
     /// Decodes a backup file. Accepts a byte order mark and CRLF line endings, which an editor may
@@ -131,6 +161,10 @@ impl Backup {
                 .map_err(unreadable)?,
         })
     }
+}
+
+fn without_byte_order_mark(file: &[u8]) -> &[u8] {
+    file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file)
 }
 
 fn checksum(body: &[u8]) -> String {

@@ -38,6 +38,37 @@ pub enum Error {
     /// The file is not a backup, or is incomplete.
     #[error("not a valid `nico backup` file: {0}")]
     Damaged(&'static str),
+    /// A file with age keys cannot be used.
+    #[error("cannot read the age key file {}: {cause}; use a file written by `age-keygen`", file.display())]
+    KeyFile {
+        /// The file.
+        file: PathBuf,
+        /// The reason.
+        cause: String,
+    },
+    /// The data directory or the backup is encrypted, and no key was given.
+    #[error("{0} is encrypted; pass its key with --age-key-file or NICO_AGE_KEY_FILE")]
+    MissingKey(String),
+    /// None of the given keys decrypts the data directory or the backup.
+    #[error(
+        "cannot decrypt {0}: it is encrypted with another age key, or corrupt; pass the right key \
+         with --age-key-file (to change the key, pass the new one first and the old one second)"
+    )]
+    WrongKey(String),
+    /// The API does not have the routes of a NICO server.
+    #[error("the API is not a NICO server; choose the server's kubeconfig with --kubeconfig")]
+    NotAServer,
+    /// The server does not support the request.
+    #[error("the NICO server is too old for this command; upgrade it")]
+    OlderServer,
+    /// The server refused the request.
+    #[error("{message}")]
+    Refused {
+        /// The HTTP status code.
+        code: u16,
+        /// The server's explanation.
+        message: String,
+    },
     /// The database cannot be opened.
     #[error(transparent)]
     Open(#[from] OpenError),

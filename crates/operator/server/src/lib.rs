@@ -4,19 +4,30 @@
 //! - [`Server`]: the API server with RBAC, the CRDs and the web UI, stored in a [`DataDirectory`]
 //! - [`Backup`]: all objects and certificates in one file
 //! - [`restore`]: pauses the operator after a restore, and resumes it
+//! - [`AgeKeys`]: encryption of the data directory and of backups
+//! - [`access`]: named kubeconfigs and their revocation; `audit`: the log of who did what
+//! - `status`: the problems that the server reports, such as a full disk
 //! - [`login`]: login links and sessions
 //! - `web_ui`: the web UI
 
+pub mod access;
+mod audit;
 mod backup;
 mod data_directory;
+mod encryption;
 mod error;
+mod kubeconfigs;
 pub mod login;
 pub mod restore;
+mod sessions;
 mod start;
+mod status;
 mod web_ui;
+mod webhook;
 
 pub use backup::Backup;
 pub use data_directory::DataDirectory;
+pub use encryption::AgeKeys;
 pub use error::Error;
 pub use start::{BACKUP_PATH, Options, Server};
 

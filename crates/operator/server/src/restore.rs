@@ -3,6 +3,7 @@
 //! The machines may have changed since the backup was taken, so the restored objects must not be
 //! applied to them unchecked.
 
+use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
@@ -14,6 +15,7 @@ use nico_clusters::plan::readiness::has_run;
 use serde_json::{Value, json};
 
 use crate::backup::Backup;
+use crate::kubeconfigs::Registry;
 use crate::login;
 
 const LEASES: &str = "coordination.k8s.io/leases/";
@@ -58,6 +60,16 @@ pub fn prepare(backup: &mut Backup) {
     }
 }
 
+/// Revokes all kubeconfigs and ServiceAccount tokens in a backup. A backup does not know about
+/// revocations that happened after it was created.
+pub fn revoke_kubeconfigs(backup: &mut Backup) {
+    let now = Timestamp::now();
+    let access = &mut backup.header.access;
+    let registry = access.get_or_insert_with(|| Registry::of_earlier_release(now));
+    registry.revoke(|_| true, now);
+    registry.revoke_tokens(now);
+}
+
 fn change(entry: &mut Stored, change: impl FnOnce(&mut Value)) {
     let mut object = serde_json::from_slice(&entry.value).expect("a backup contains valid JSON");
     change(&mut object);
@@ -86,6 +98,8 @@ pub async fn paused_leases(client: &Client) -> kube::Result<Vec<Lease>> {
 pub async fn resume(client: &Client) -> kube::Result<bool> {
     let leases = paused_leases(client).await?;
     if !leases.is_empty() {
+        let forgotten = nico_sync::forget_commits(client).await;
+        forgotten.map_err(|error| kube::Error::Service(error.into()))?;
         delete_stale_configurations(client).await?;
     }
     for lease in &leases {

@@ -4,28 +4,36 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::get;
-use axum::{Extension, Router};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{Patch, PatchParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::KubeConfigOptions;
 use kube::runtime::conditions::is_crd_established;
 use kube::runtime::wait::await_condition;
 use kube::{Api, Client, Config, ResourceExt};
+use nico_apiserver::Authorization;
 use nico_apiserver::storage::Durable;
-use nico_apiserver::{Administrator, Authorization, OWN_NAME};
 use nico_runtime::causes::chain;
-use nico_runtime::files::write_private;
+use nico_runtime::server_status::ServerStatus;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
+use serde_json::json;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
-use crate::backup::sha256;
+use crate::access::{self, Caller, Gate, Manager, VIEWERS};
+use crate::backup::{Backup, sha256};
 use crate::data_directory::DataDirectory;
 use crate::error::Error;
-use crate::web_ui;
+use crate::kubeconfigs::SERVER;
+use crate::login::{Login, Role};
+use crate::sessions::Sessions;
+use crate::status::{Monitor, Source};
+use crate::{audit, web_ui, webhook};
 
 /// The URL path from which an administrator downloads a backup of a running server.
 pub const BACKUP_PATH: &str = "/nico/backup";
@@ -48,31 +56,40 @@ pub struct Options {
 pub struct Server {
     api: nico_apiserver::Server,
     client: Client,
-    url: String,
+    access: Arc<Manager>,
     tasks: JoinSet<()>,
 }
 
 /// The sources from which backups are created.
 struct BackupSource {
-    directory: DataDirectory,
+    access: Arc<Manager>,
     storage: Arc<Durable>,
 }
 
 impl Server {
-    /// Upgrades the data directory if necessary, starts the server, and writes the admin
+    /// Upgrades and encrypts the data directory if necessary, starts the server, and writes the admin
     /// kubeconfig.
     ///
     /// # Errors
     /// Fails if the data directory cannot be used or the address cannot be bound.
     pub async fn start(directory: DataDirectory, options: Options) -> Result<Self, Error> {
-        let storage = Arc::new(directory.upgrade().await?);
+        let monitor = Arc::new(Monitor::default());
+        directory.upgrade().await?;
+        monitor.warn(Source::Encryption, directory.encrypt().await?);
+        let storage = Arc::new(directory.database()?);
+        let registry = watch::Sender::new(directory.registry()?);
+        let gate = Arc::new(Gate::new(registry.subscribe(), monitor.subscribe()));
         let mut builder = nico_apiserver::Server::builder()
             .listen(options.listen)
             .storage(storage.clone())
             .authorization(Authorization::Rbac)
+            .interceptor(gate.clone())
             .event_ttl(EVENT_TTL)
             .certificates(directory.certificates())
-            .server_certificate(directory.certificates().join("server.pem"));
+            .server_certificate(directory.server_certificate());
+        if let Some(cipher) = directory.cipher()? {
+            builder = builder.cipher(cipher);
+        }
         for name in &options.names {
             builder = builder.advertise_name(name);
         }
@@ -80,33 +97,84 @@ impl Server {
             builder = builder.public_certificate(certificate, key);
         }
         let api = builder.start().await?;
-        let client = client(&api).await?;
+        let client = own_client(&api, &gate).await?;
         install_crds(&client).await?;
+        install_view_role(&client).await?;
 
-        let file = directory.kubeconfig();
-        let data = Arc::new(BackupSource { directory, storage });
+        let sessions = Arc::new(Sessions::new(client.clone()));
+        let access = Arc::new(Manager {
+            registry,
+            directory: Arc::new(directory),
+            sessions: sessions.clone(),
+            monitor: monitor.clone(),
+            issuer: Box::new(api.issuer()),
+            url: match (options.names.first(), api.address().port()) {
+                (Some(name), port) if name.contains(':') => format!("https://[{name}]:{port}"),
+                (Some(name), port) => format!("https://{name}:{port}"),
+                (None, _) => api.url().to_owned(),
+            },
+            local_url: api.url().to_owned(),
+            is_saved: Mutex::new(false),
+        });
+        let data = Arc::new(BackupSource {
+            access: access.clone(),
+            storage: storage.clone(),
+        });
         let mut tasks = JoinSet::new();
-        tasks.spawn(back_up_daily(data.clone()));
-        let web_ui = web_ui::router(client.clone(), options.clusters, &mut tasks);
-        let backups = Router::new()
-            .route(BACKUP_PATH, get(download))
-            .with_state(data);
-        api.mount(&["ui", "nico"], web_ui.merge(backups));
+        let status = monitor.subscribe();
+        let routes = web_ui::router(
+            client.clone(),
+            options.clusters,
+            sessions,
+            status,
+            &mut tasks,
+        )
+        .merge(webhook::router(client.clone()))
+        .merge(access::router(access.clone()))
+        .merge(
+            Router::new()
+                .route(BACKUP_PATH, get(download))
+                .with_state(data.clone()),
+        );
+        api.mount(&["ui", "nico", "hook"], routes);
+        // The kubeconfig comes last, because scripts take it as the sign that the server is up.
+        access.save(&mut *access.is_saved.lock().await).await?;
 
-        let url = match (options.names.first(), api.address().port()) {
-            (Some(name), port) if name.contains(':') => format!("https://[{name}]:{port}"),
-            (Some(name), port) => format!("https://{name}:{port}"),
-            (None, _) => api.url().to_owned(),
-        };
-        let text = serde_saphyr::to_string(&kubeconfig(&api, &url)?)
-            .expect("a kubeconfig is serializable");
-        write_private(&file, text.as_bytes()).map_err(Error::file(&file))?;
+        let manager = access.clone();
+        tasks.spawn(back_up_daily(data));
+        tasks.spawn(async move {
+            let disk = monitor.watch_disk(manager.directory.path().to_owned(), storage.failure());
+            tokio::join!(disk, manager.keep_saved());
+        });
         Ok(Self {
             api,
             client,
-            url,
+            access,
             tasks,
         })
+    }
+
+    /// Returns the server's problems, as `nico status` and the web UI show them.
+    pub fn status(&self) -> watch::Receiver<ServerStatus> {
+        self.access.monitor.subscribe()
+    }
+
+    /// Adds the problems that were found at startup to [`Self::status`].
+    pub fn set_startup_warnings(&self, warnings: impl IntoIterator<Item = String>) {
+        self.access.monitor.warn(Source::Startup, warnings);
+    }
+
+    /// Creates a single-use login link with full access.
+    ///
+    /// # Errors
+    /// Returns errors from the Kubernetes API.
+    pub async fn login_link(&self) -> Result<String, Error> {
+        let login = Login {
+            role: Role::Admin,
+            created_by: Some(SERVER.to_owned()),
+            not_after: None,
+        };
+        Ok(self.access.sessions.link(self.url(), &login).await?)
     }
 
     /// Returns a client with administrator rights.
@@ -116,7 +184,7 @@ impl Server {
 
     /// Returns the URL at which other hosts reach the server.
     pub fn url(&self) -> &str {
-        &self.url
+        &self.access.url
     }
 
     /// Returns the SHA-256 fingerprint of the server's own certificate, as browsers show it.
@@ -132,30 +200,22 @@ impl Server {
     }
 }
 
-fn kubeconfig(api: &nico_apiserver::Server, url: &str) -> Result<Kubeconfig, Error> {
-    let mut kubeconfig = Kubeconfig::from_yaml(api.kubeconfig())?;
-    for cluster in kubeconfig
-        .clusters
-        .iter_mut()
-        .flat_map(|named| &mut named.cluster)
-    {
-        cluster.server = Some(url.to_owned());
-        cluster.tls_server_name = Some(OWN_NAME.to_owned());
-    }
-    Ok(kubeconfig)
-}
-
-async fn client(api: &nico_apiserver::Server) -> Result<Client, Error> {
+/// Returns the client of the server's own controllers, whose requests are not logged.
+async fn own_client(api: &nico_apiserver::Server, gate: &Gate) -> Result<Client, Error> {
+    let kubeconfig = access::kubeconfig(api.kubeconfig(), api.url())?;
+    gate.trust(access::fingerprint(&kubeconfig).expect("the kubeconfig has a certificate"));
     let mut config =
-        Config::from_custom_kubeconfig(kubeconfig(api, api.url())?, &KubeConfigOptions::default())
-            .await?;
+        Config::from_custom_kubeconfig(kubeconfig, &KubeConfigOptions::default()).await?;
     config.proxy_url = None;
     Ok(Client::try_from(config)?)
 }
 
 async fn install_crds(client: &Client) -> Result<(), Error> {
     let api: Api<CustomResourceDefinition> = Api::all(client.clone());
-    for (_, definition) in nico_api::crds::all() {
+    for (_, definition) in nico_api::crds::all()
+        .into_iter()
+        .chain(nico_api::crds::server_only())
+    {
         let name = definition.name_any();
         api.patch(
             &name,
@@ -174,41 +234,87 @@ async fn install_crds(client: &Client) -> Result<(), Error> {
     Ok(())
 }
 
+/// Grants the kubeconfigs with the role `view` what `nico status` and `nico health` read, except Secrets.
+async fn install_view_role(client: &Client) -> Result<(), Error> {
+    let rules = [
+        ("nio.homystack.com", vec!["*"]),
+        ("nico.homystack.com", vec!["*"]),
+        ("", vec!["events", "namespaces", "nodes", "persistentvolumes"]),
+        ("events.k8s.io", vec!["events"]),
+        ("coordination.k8s.io", vec!["leases"]),
+        ("apiextensions.k8s.io", vec!["customresourcedefinitions"]),
+    ]
+    .map(|(group, resources)| json!({"apiGroups": [group], "resources": resources, "verbs": ["get", "list", "watch"]}));
+    let (group, version) = ("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
+    let role = json!({"apiVersion": version, "kind": "ClusterRole", "metadata": {"name": VIEWERS}, "rules": rules});
+    let binding = json!({
+        "apiVersion": version, "kind": "ClusterRoleBinding", "metadata": {"name": VIEWERS},
+        "roleRef": {"apiGroup": group, "kind": "ClusterRole", "name": VIEWERS},
+        "subjects": [{"apiGroup": group, "kind": "Group", "name": VIEWERS}],
+    });
+    let apply = PatchParams::apply(SERVER).force();
+    Api::<ClusterRole>::all(client.clone())
+        .patch(VIEWERS, &apply, &Patch::Apply(role))
+        .await?;
+    Api::<ClusterRoleBinding>::all(client.clone())
+        .patch(VIEWERS, &apply, &Patch::Apply(binding))
+        .await?;
+    Ok(())
+}
+
+impl BackupSource {
+    async fn backup(&self) -> Result<Backup, Error> {
+        let mut backup = self.access.directory.backup_of(&*self.storage).await?;
+        // The list in memory also has the revocations that could not be stored.
+        backup.header.access = Some(self.access.registry.borrow().clone());
+        Ok(backup)
+    }
+}
+
 /// Writes one backup per day. Checks hourly, because a laptop can be asleep at any fixed time.
 async fn back_up_daily(data: Arc<BackupSource>) {
+    let monitor = &data.access.monitor;
+    let mut status = monitor.subscribe();
     loop {
-        let backup = data.directory.backup_of(&*data.storage).await;
-        let data = data.clone();
+        let (backup, directory) = (data.backup().await, data.access.directory.clone());
         let written = tokio::task::spawn_blocking(move || {
             let backup = backup?;
-            data.directory.save_backup(
+            directory.save_backup(
                 "daily-",
                 &backup.created().strftime("%F").to_string(),
                 &backup,
             )
         });
-        if let Ok(Err(error)) = written.await {
-            tracing::warn!(
-                error = chain(&error),
-                "cannot write the daily backup; retrying in an hour"
+        let warning = written.await.ok().and_then(Result::err).map(|error| {
+            let warning = format!(
+                "cannot write the daily backup, retrying in an hour: {}",
+                chain(&error)
             );
-        }
-        tokio::time::sleep(Duration::from_hours(1)).await;
+            tracing::warn!("{warning}");
+            warning
+        });
+        monitor.warn(Source::DailyBackup, warning);
+        let recovery = async {
+            status.wait_for(|it| it.failure.is_some()).await.ok();
+            status.wait_for(|it| it.failure.is_none()).await.ok();
+        };
+        tokio::time::timeout(Duration::from_hours(1), recovery)
+            .await
+            .ok();
     }
 }
 
 async fn download(
     State(data): State<Arc<BackupSource>>,
-    administrator: Option<Extension<Administrator>>,
+    caller: Option<axum::Extension<Caller>>,
 ) -> Result<Vec<u8>, (StatusCode, String)> {
-    if administrator.is_none() {
-        return Err((
-            StatusCode::FORBIDDEN,
-            "downloading a backup requires the server's admin.kubeconfig".to_owned(),
-        ));
-    }
-    let backup = data.directory.backup_of(&*data.storage).await;
+    let Some(caller) = caller.filter(|it| it.require_admin().is_ok()) else {
+        let message = "downloading a backup requires a kubeconfig with the role admin";
+        return Err((StatusCode::FORBIDDEN, message.to_owned()));
+    };
+    tracing::info!(target: audit::TARGET, user = caller.kubeconfig.name, address = %caller.address, "backup downloaded");
+    let backup = data.backup().await;
     backup
-        .map(|backup| backup.encode())
+        .map(|backup| backup.encode_with(data.access.directory.keys()))
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, chain(&error)))
 }

@@ -19,6 +19,7 @@ use super::error::RequestError;
 use super::route;
 use super::session::Session;
 use super::state::{Cache, WebUi};
+use crate::login::Kind;
 
 /// The minimum and maximum time between two renderings. A maximum is needed because the displayed
 /// ages change even if no object does.
@@ -81,7 +82,8 @@ impl Tab {
                     .await
                     .unwrap_or(Ok(()))
                     .ok()?;
-                self.ui.logins.session(&self.session.token).await.ok()??;
+                let session = self.ui.sessions.find(Kind::Session, &self.session.token);
+                session.await.ok()??;
             }
             let view = route::view(&self.ui, &self.session, &self.uri).await;
             let html = view

@@ -1,13 +1,15 @@
 //! The web UI: server-rendered HTML, with a small script for live updates.
 //!
-//! - [`state`]: the cache of watched objects; [`session`]: authentication and CSRF protection
+//! - [`state`]: the cache of watched objects; [`login`], [`session`]: authentication and CSRF protection
 //! - [`route`]: maps a path to one of the [`views`], which are built from [`components`]
-//! - [`live`]: server-sent events; [`actions`]: form handlers; [`error`]: error pages
+//! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`error`]: error pages
 
+mod accept;
 mod actions;
 mod components;
 mod error;
 mod live;
+mod login;
 mod route;
 mod session;
 mod state;
@@ -17,15 +19,18 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::http::header::{self, HeaderValue};
-use axum::middleware::map_response;
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{Redirect, Response};
 use axum::routing::{get, post};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kube::Client;
+use nico_runtime::server_status::ServerStatus;
 use sha2::{Digest, Sha256};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::sessions::Sessions;
 use state::WebUi;
 
 static CONTENT_POLICY: LazyLock<String> = LazyLock::new(|| {
@@ -40,6 +45,8 @@ static CONTENT_POLICY: LazyLock<String> = LazyLock::new(|| {
 pub(crate) fn router(
     client: Client,
     settings: nico_clusters::Settings,
+    sessions: Arc<Sessions>,
+    status: watch::Receiver<ServerStatus>,
     tasks: &mut JoinSet<()>,
 ) -> Router {
     let script = async || {
@@ -48,14 +55,14 @@ pub(crate) fn router(
             include_str!("live.js"),
         )
     };
+    let ui = Arc::new(WebUi::watch(client, settings, sessions, status, tasks));
     Router::new()
         .route("/", get(async || Redirect::to("/ui/")))
         .route("/ui/live.js", get(script))
-        .route(
-            "/ui/login/{token}",
-            get(actions::offer_login).post(actions::log_in),
-        )
-        .route("/ui/logout", post(actions::log_out))
+        .route("/ui/login/{token}", get(login::offer).post(login::log_in))
+        .route("/ui/logout", post(login::log_out))
+        .route("/ui/accept", post(accept::submit))
+        .route("/ui/syncs/{namespace}/{name}", post(actions::on_sync))
         .route("/ui/events", get(live::events))
         .route(
             "/ui/machines/{namespace}/{name}",
@@ -66,8 +73,9 @@ pub(crate) fn router(
             get(route::show).post(actions::on_cluster),
         )
         .fallback(get(route::show))
+        .layer(from_fn_with_state(ui.clone(), login::log_action))
         .layer(map_response(add_security_headers))
-        .with_state(Arc::new(WebUi::watch(client, settings, tasks)))
+        .with_state(ui)
 }
 
 async fn add_security_headers(mut response: Response) -> Response {

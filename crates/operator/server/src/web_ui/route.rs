@@ -54,6 +54,7 @@ pub(super) async fn view(ui: &WebUi, session: &Session, uri: &Uri) -> Result<Vie
         status: &status,
         inventory: &inventory,
         session,
+        draft: &super::accept::Draft::parse(uri.query().unwrap_or_default()),
         now,
     };
     let view = match segments(uri)[..] {
@@ -99,7 +100,10 @@ pub(super) async fn view(ui: &WebUi, session: &Session, uri: &Uri) -> Result<Vie
         _ => None,
     };
     let View { title, body } = view.ok_or(RequestError::NotFound)?;
-    let warnings = status.operator.iter().chain(&status.unread);
+    let server = ui.cache.borrow().server.clone();
+    // The operator cannot renew its Lease while the server cannot write.
+    let absence = status.operator.iter().filter(|_| server.failure.is_none());
+    let warnings = server.problems().chain(absence).chain(&status.unread);
     let body = html! { div { @for warning in warnings { p.banner { (Text(&text::sentence(warning))) } } } (body) };
     Ok(View { title, body })
 }

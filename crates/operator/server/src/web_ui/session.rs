@@ -6,12 +6,15 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::header::COOKIE;
 use axum::http::request::Parts;
+use axum::http::{HeaderValue, Request};
+use kube::Client;
 use maud::{Markup, html};
 
 use super::error::RequestError;
 use super::state::WebUi;
+use crate::audit::ON_BEHALF_OF;
 use crate::backup::sha256;
-use crate::login::Role;
+use crate::login::{Kind, Role};
 
 /// The cookie's name. The `__Host-` prefix makes browsers accept it only from this exact host, over
 /// TLS.
@@ -21,6 +24,7 @@ const COOKIE_NAME: &str = "__Host-nico";
 pub(super) struct Session {
     pub(super) token: String,
     role: Role,
+    user: String,
 }
 
 /// Returns the value of the `Set-Cookie` header.
@@ -44,16 +48,38 @@ impl FromRequestParts<Arc<WebUi>> for Session {
             .flat_map(|it| it.split(';'))
             .find_map(|it| it.trim().strip_prefix(COOKIE_NAME)?.strip_prefix('='));
         let token = token.ok_or(RequestError::NotLoggedIn)?.to_owned();
-        let role = ui
-            .logins
-            .session(&token)
+        let login = ui
+            .sessions
+            .find(Kind::Session, &token)
             .await?
             .ok_or(RequestError::NotLoggedIn)?;
-        Ok(Self { token, role })
+        Ok(Self {
+            role: login.role,
+            user: login.user(&token),
+            token,
+        })
     }
 }
 
 impl Session {
+    /// Names the session in logs and Events, such as `web session 3fa9c2d1 of alice`.
+    pub(super) fn user(&self) -> &str {
+        &self.user
+    }
+
+    /// Returns a client whose changes are logged under this session's name.
+    pub(super) fn client(&self, ui: &WebUi) -> Client {
+        let user =
+            HeaderValue::from_str(&self.user).unwrap_or(HeaderValue::from_static("web session"));
+        let client = ui.client.clone();
+        let service = tower::service_fn(move |mut request: Request<kube::client::Body>| {
+            request.headers_mut().insert(ON_BEHALF_OF, user.clone());
+            let client = client.clone();
+            async move { client.send(request).await }
+        });
+        Client::new(service, ui.client.default_namespace())
+    }
+
     /// Renders a form that posts to `path`, or nothing for a read-only user.
     pub(super) fn form(&self, path: &str, fields: &Markup) -> Markup {
         html! { @if self.role == Role::Admin { (self.csrf_form(path, fields)) } }

@@ -1,6 +1,7 @@
 //! Watches the objects and Events that the web UI shows.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -9,10 +10,11 @@ use k8s_openapi::api::core::v1::Event;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, ResourceExt};
 use nico_clusters::report::snapshot::{Known, Scope, Snapshot};
+use nico_runtime::server_status::ServerStatus;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::login::Logins;
+use crate::sessions::Sessions;
 
 /// Maximum number of Events in memory. The API server keeps Events for seven days.
 const MAX_EVENTS: usize = 5000;
@@ -23,7 +25,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The state that all requests share.
 pub(super) struct WebUi {
     pub(super) client: Client,
-    pub(super) logins: Logins,
+    pub(super) sessions: Arc<Sessions>,
     pub(super) settings: nico_clusters::Settings,
     pub(super) cache: watch::Receiver<Cache>,
 }
@@ -33,6 +35,8 @@ pub(super) struct WebUi {
 pub(super) struct Cache {
     /// `None` until all kinds have been listed.
     pub(super) snapshot: Option<Snapshot>,
+    /// The server's own problems.
+    pub(super) server: ServerStatus,
     /// Events, keyed by creation time and UID.
     log: BTreeMap<(Option<Timestamp>, Option<String>), EventRecord>,
 }
@@ -54,6 +58,8 @@ impl WebUi {
     pub(super) fn watch(
         client: Client,
         settings: nico_clusters::Settings,
+        sessions: Arc<Sessions>,
+        mut status: watch::Receiver<ServerStatus>,
         tasks: &mut JoinSet<()>,
     ) -> Self {
         let (sender, cache) = watch::channel(Cache::default());
@@ -61,17 +67,19 @@ impl WebUi {
         let mut events = watcher(Api::all(client.clone()), watcher::Config::default())
             .default_backoff()
             .boxed();
+        status.mark_changed();
         tasks.spawn(async move {
             loop {
                 tokio::select! {
                     Some(snapshot) = snapshots.next() => sender.send_modify(|cache| cache.snapshot = Some(snapshot)),
                     Some(event) = events.next() => sender.send_modify(|cache| cache.apply_event(event.ok())),
+                    Ok(()) = status.changed() => sender.send_modify(|cache| cache.server = status.borrow().clone()),
                     else => return,
                 }
             }
         });
         Self {
-            logins: Logins::new(client.clone()),
+            sessions,
             client,
             settings,
             cache,
