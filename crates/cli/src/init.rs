@@ -1,24 +1,52 @@
-//! `nico init`: a flake repository for the accepted machines.
+//! `nico init`: creates a flake repository for the accepted machines, extends it, or upgrades it.
+
+mod login;
+mod report;
+mod sync;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use anyhow::Context;
 use clap::Args;
 use nico_api::names::{GitUrl, MachineName};
-use nico_enrolment::init::{self, DISKO, NIXPKGS, Options, Upgrade};
+use nico_enrolment::init::{self, DISKO, NIXPKGS, NewMachine, Options, Outcome, Upgrade};
+use nico_enrolment::preflight::{self, Finding, Source};
+use nico_enrolment::{Fleet, erasure};
 
 use crate::NOT_THERE_YET;
-use crate::connection::Connection;
+use crate::connection::{Connection, Management};
 use crate::output::Screen;
+#[cfg(test)]
+pub(crate) use login::TOKEN_VARIABLE;
+pub(crate) use sync::sync_of;
 
-/// The options that describe a new repository.
-const CREATION_OPTIONS: [&str; 5] = ["repository", "cluster", "control_plane", "nixpkgs", "disko"];
+/// The options that create or extend a repository.
+const CREATION_OPTIONS: [&str; 13] = [
+    "nixpkgs",
+    "disko",
+    "repository",
+    "cluster",
+    "control_plane",
+    "add",
+    "sync",
+    "no_sync",
+    "deploy_key",
+    "git_ssh_key_file",
+    "git_known_hosts_file",
+    "git_token_file",
+    "git_username",
+];
 
-/// Create a flake repository for a k3s cluster.
+/// Create a flake repository for a k3s cluster, or add machines to it.
 ///
 /// The repository contains a file for each accepted machine, NICO's SSH key and yours (`~/.ssh/id_*.pub`), the
-/// manifests, a lock file and an initial commit. Existing files are not overwritten, and no machine is changed.
+/// manifests, a lock file and an initial commit. The command prints the role of each machine and the disks that will
+/// be erased. The NICO server then follows the repository, so `git push` creates the cluster.
+///
+/// In an existing repository, machines that have no manifest yet are added to the manifests and to the cluster. Your
+/// edits and comments are kept, and no other file is overwritten.
 ///
 /// With --upgrade, updates the generated files of an existing repository to this release of NICO instead. Your edits
 /// are kept, the diff is printed, and nothing is committed. This needs no connection to a cluster or machine.
@@ -39,21 +67,33 @@ pub(crate) struct Arguments {
     /// which requires the operator to run on this host with `--allow-file-urls true`.
     #[arg(long, value_name = "URL")]
     repository: Option<GitUrl>,
-    /// Name of the cluster.
-    #[arg(long, value_name = "NAME", default_value = "home", value_parser = cluster_name)]
-    cluster: String,
-    /// Machines to use as control plane nodes. Defaults to those labeled `role=control-plane`, or else the first
-    /// three.
+    /// Name of the cluster. Defaults to the cluster in the manifests, or else to `home`.
+    #[arg(long, value_name = "NAME", value_parser = cluster_name)]
+    cluster: Option<String>,
+    /// Machines to use as control plane nodes. Defaults to those labeled `role=control-plane`, or else, in a new
+    /// cluster, the first three.
     #[arg(long, value_name = "MACHINE", value_delimiter = ',')]
     control_plane: Vec<String>,
-    /// Flake reference of the nixpkgs input.
-    #[arg(long, value_name = "FLAKE", default_value = NIXPKGS)]
-    nixpkgs: String,
-    /// Flake reference of the disko input.
-    #[arg(long, value_name = "FLAKE", default_value = DISKO)]
-    disko: String,
+    /// Enroll and accept this host, add it to the cluster, and commit. Can be repeated. No other machine is added.
+    #[arg(long, value_name = "[NAME=]ADDRESS")]
+    add: Vec<NewMachine>,
+    /// Let the NICO server follow the repository even if its manifests are pushed or applied already. The server
+    /// applies the pushed manifests at once.
+    #[arg(long)]
+    sync: bool,
+    /// Do not let the NICO server follow the manifests. Apply them with `nico apply`.
+    #[arg(long, conflicts_with = "sync")]
+    no_sync: bool,
+    /// Flake reference of the nixpkgs input. Defaults to `NICO_INIT_NIXPKGS`, or else to the current NixOS release.
+    #[arg(long, value_name = "FLAKE")]
+    nixpkgs: Option<String>,
+    /// Flake reference of the disko input. Defaults to `NICO_INIT_DISKO`, or else to disko's default branch.
+    #[arg(long, value_name = "FLAKE")]
+    disko: Option<String>,
     #[command(flatten)]
     connection: Connection,
+    #[command(flatten, next_help_heading = "Credentials for a private repository")]
+    login: login::Arguments,
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
@@ -108,39 +148,71 @@ fn upgrade(start: &Path, dry_run: bool) -> anyhow::Result<ExitCode> {
 }
 
 async fn create(arguments: Arguments) -> anyhow::Result<()> {
-    let folder = std::path::absolute(&arguments.folder)?;
-    let (repository, publish) = match arguments.repository {
-        Some(url) => (url.to_string(), "git push -u origin main"),
-        None => (
-            format!("file://{}", folder.display())
-                .replace('%', "%25")
-                .replace(' ', "%20"),
-            "# NICO reads this directory, so it must run with --allow-file-urls true",
-        ),
+    let directory = std::path::absolute(&arguments.folder)?;
+    let input = |given: Option<String>, variable: &str, default: &str| {
+        let of_environment = || std::env::var(variable).ok().filter(|it| !it.is_empty());
+        given.or_else(of_environment).unwrap_or(default.to_owned())
     };
     let options = Options {
         cluster: arguments.cluster,
-        repository,
+        login: arguments.login.read(arguments.repository.as_ref())?,
+        repository: arguments.repository,
+        add: arguments.add,
         control_plane: arguments.control_plane,
         authorized_keys: own_keys(),
-        nixpkgs: arguments.nixpkgs,
-        disko: arguments.disko,
+        nixpkgs: input(arguments.nixpkgs, "NICO_INIT_NIXPKGS", NIXPKGS),
+        disko: input(arguments.disko, "NICO_INIT_DISKO", DISKO),
     };
-    let screen = Screen::new();
-    for note in init::create(&arguments.connection.fleet().await?, &folder, &options).await? {
-        screen.say(&note)?;
-    }
+    let management = arguments.connection.open().await?;
+    let fleet = Fleet::open(management.client.clone(), &management.namespace, "nico-cli").await;
+    let fleet = fleet.with_context(|| format!("cannot use the API at {}", management.url))?;
+    let mut outcome = init::create(&fleet, &directory, &options).await?;
     if options.authorized_keys.is_empty() {
-        screen.say(
-            "TO DO: add your public SSH key to authorized_keys; otherwise only NICO can log in",
-        )?;
+        let note =
+            "TO DO: add your public SSH key to authorized_keys; otherwise only NICO can log in";
+        outcome.notes.push(note.to_owned());
     }
-    screen.say(&format!(
-        "\nReview hosts/ and manifests/cluster.yaml. Then run, in {}:\n  nico preflight\n  {publish}\n  \
-         nico apply manifests\n  nico status --watch",
-        folder.display()
-    ))?;
-    Ok(())
+    let screen = Screen::new();
+    for note in &outcome.notes {
+        screen.say(note)?;
+    }
+    screen.say(&report::roles(&outcome.cluster, &outcome.added))?;
+    screen.say(&erased_disks(&management, &directory, &outcome).await)?;
+    let request = arguments
+        .sync
+        .then_some(true)
+        .or(arguments.no_sync.then_some(false));
+    let delivery = sync::set_up(&management, &directory, &outcome, request).await?;
+    // The Git server cannot know a key that was just generated.
+    let is_key_new = outcome.deploy_key.as_ref().is_some_and(|it| it.is_new);
+    if let Some(source) = Source::of(&outcome.cluster).filter(|_| !is_key_new) {
+        for finding in preflight::check_remote(&fleet, &directory, &source, &[]).await {
+            if let Finding::Failed(problem) = finding {
+                screen.say(&format!(
+                    "\nTO DO: NICO cannot read the repository yet: {problem}"
+                ))?;
+            }
+        }
+    }
+    Ok(screen.say(&report::next_steps(&arguments.folder, &outcome, delivery))?)
+}
+
+/// Describes the disks that are erased once the manifests in `directory` are applied.
+async fn erased_disks(management: &Management, directory: &Path, outcome: &Outcome) -> String {
+    match erasure::predict(&management.client, &management.namespace, &outcome.objects).await {
+        Ok(erasures) if erasures.is_empty() => "\nNo disk will be erased.".to_owned(),
+        Ok(erasures) => {
+            Screen::remark("Evaluating the disk layouts...");
+            let layouts = erasure::layouts_in(directory, &erasures).await;
+            let lines = (erasures.iter().zip(&layouts)).flat_map(|(it, disks)| it.describe(disks));
+            let heading = "\nDeploying this installs NixOS and ERASES ALL DATA on these disks:";
+            lines.fold(heading.to_owned(), |text, line| text + "\n  " + &line)
+        }
+        Err(error) => {
+            let error = anyhow::Error::new(error);
+            format!("\nwarning: cannot check whether disks will be erased: {error:#}")
+        }
+    }
 }
 
 /// Clusters are named as Machines are.

@@ -78,6 +78,7 @@ fn every_variable_of_the_guide_is_read() {
                 ["NICO", "NIO", "MESH"].contains(&prefix) && !name.is_empty()
             });
             let is_read = known.contains(&word)
+                || word == crate::init::TOKEN_VARIABLE
                 || include_str!("../../../../deploy/nico-server.service").contains(word);
             assert!(!is_ours || is_read, "{}: {word}", code.page);
         }

@@ -1,4 +1,4 @@
-//! Evaluates which disks the flake erases. Uses the pushed commit, as the operator does, but the user's credentials.
+//! Evaluates which disks the flake erases.
 
 use std::path::{Path, PathBuf};
 
@@ -10,17 +10,27 @@ use nico_evaluation::{Evaluator, Flake, Request};
 use super::state::{Cause, Disks, Erasure};
 use crate::error::Error;
 use crate::preflight;
-use crate::programs::git;
+use crate::programs::{AUTHOR, git};
 
 const DEVICES: &str = "name: system: map (disk: disk.device) \
     (builtins.attrValues (system.config.disko.devices.disk or { }))";
 
-/// Returns the disks of each erasure, in the same order.
+/// Returns the disks of each erasure, in the same order. Uses the pushed commit, as the operator does, but the user's
+/// credentials.
 pub async fn layouts(erasures: &[Erasure]) -> Vec<Disks> {
+    layouts_from(None, erasures).await
+}
+
+/// Like [`layouts`], but takes the flake of a cluster from the working tree of the repository in `directory`.
+pub async fn layouts_in(directory: &Path, erasures: &[Erasure]) -> Vec<Disks> {
+    layouts_from(Some(directory), erasures).await
+}
+
+async fn layouts_from(working_tree: Option<&Path>, erasures: &[Erasure]) -> Vec<Disks> {
     let evaluator = Evaluator::interactive();
     let mut layouts = Vec::new();
     for group in erasures.chunk_by(|one, other| one.cause == other.cause) {
-        match evaluate(&evaluator, group).await {
+        match evaluate(&evaluator, working_tree, group).await {
             Ok(disks) => layouts.extend(disks),
             Err(error) => layouts.extend(vec![unknown(&error); group.len()]),
         }
@@ -29,17 +39,26 @@ pub async fn layouts(erasures: &[Erasure]) -> Vec<Disks> {
 }
 
 /// Evaluates the layouts of erasures that have the same cause.
-async fn evaluate(evaluator: &Evaluator, group: &[Erasure]) -> Result<Vec<Disks>, Error> {
+async fn evaluate(
+    evaluator: &Evaluator,
+    working_tree: Option<&Path>,
+    group: &[Erasure],
+) -> Result<Vec<Disks>, Error> {
     let work = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
     let (url, outputs): (String, Vec<String>) = match &group[0].cause {
         Cause::Cluster(cluster, planes) => {
             let spec = &cluster.spec;
-            let source = fetch(
-                work.path(),
-                spec.git_repo.as_deref(),
-                spec.reference.as_deref(),
-            )
-            .await?;
+            let source = match working_tree {
+                Some(directory) => snapshot(work.path(), directory).await?,
+                None => {
+                    fetch(
+                        work.path(),
+                        spec.git_repo.as_deref(),
+                        spec.reference.as_deref(),
+                    )
+                    .await?
+                }
+            };
             let clone = work.path().join("flake");
             std::fs::create_dir(&clone).map_err(Error::file(&clone))?;
             let flake = preflight::prepare(&source, &clone, cluster, planes).await?;
@@ -90,6 +109,22 @@ async fn fetch(work: &Path, url: Option<&str>, reference: Option<&str>) -> Resul
         &["checkout", "--quiet", "-B", "main", "FETCH_HEAD"],
     )
     .await?;
+    Ok(source)
+}
+
+/// Commits the files in `directory` to a new repository below `work`, and returns its directory.
+async fn snapshot(work: &Path, directory: &Path) -> Result<PathBuf, Error> {
+    git(work, &["init", "--quiet", "source"]).await?;
+    let source = work.join("source");
+    let own = format!("--git-dir={}", source.join(".git").display());
+    git(directory, &[&own, "--work-tree=.", "add", "--all"]).await?;
+    let commit = [
+        "commit",
+        "--no-gpg-sign",
+        "--no-verify",
+        "--message=snapshot",
+    ];
+    git(&source, &[&AUTHOR[..], &commit].concat()).await?;
     Ok(source)
 }
 

@@ -13,11 +13,10 @@ use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
-pub use layout::layouts;
-pub use state::{Disks, Erasure};
+pub use layout::{layouts, layouts_in};
+pub use state::{Disks, Erasure, State};
 
 use crate::error::Error;
-use state::State;
 
 /// Returns the machines that would get a full install because of `objects`. Installations that are already requested
 /// are omitted. `namespace` is the default for an object that has none.

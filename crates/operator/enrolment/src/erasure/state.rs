@@ -14,6 +14,9 @@ use nico_terminal::text::{printable, size};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+/// The condition of an erasure whose machine has not been inspected yet.
+const IF_INSTALLER: &str = "if it turns out to run an installer";
+
 /// A machine that gets a full install.
 #[derive(Clone, Debug)]
 pub struct Erasure {
@@ -42,10 +45,13 @@ pub enum Disks {
 
 /// The objects of one namespace.
 #[derive(Clone, Default)]
-pub(super) struct State {
-    pub(super) machines: Vec<Machine>,
-    pub(super) clusters: Vec<KubernetesCluster>,
-    pub(super) configurations: Vec<NixosConfiguration>,
+pub struct State {
+    /// The Machines.
+    pub machines: Vec<Machine>,
+    /// The clusters.
+    pub clusters: Vec<KubernetesCluster>,
+    /// The configurations, including those of the clusters.
+    pub configurations: Vec<NixosConfiguration>,
 }
 
 impl State {
@@ -54,7 +60,7 @@ impl State {
     }
 
     /// Returns the erasures that exist after applying `objects`, but not before.
-    pub(super) fn erasures_after(mut self, objects: &[&DynamicObject]) -> Vec<Erasure> {
+    pub fn erasures_after(mut self, objects: &[&DynamicObject]) -> Vec<Erasure> {
         let before = self.erasures();
         for object in objects {
             apply(&mut self.machines, object, |old, new| {
@@ -96,7 +102,7 @@ impl State {
                         Some("if the cluster selects it")
                     }
                     Installation::Full => None,
-                    Installation::FactsMissing => Some("if it turns out to run an installer"),
+                    Installation::FactsMissing => Some(IF_INSTALLER),
                     Installation::OntoNixos | Installation::Refused => continue,
                 };
                 erasures.push(Erasure {
@@ -179,6 +185,16 @@ where
 }
 
 impl Erasure {
+    /// Returns the machine whose disks are erased.
+    pub fn machine(&self) -> &Machine {
+        &self.machine
+    }
+
+    /// Whether the machine has not been inspected yet, and is erased only if it turns out to run an installer.
+    pub fn is_conditional_on_installer(&self) -> bool {
+        self.condition == Some(IF_INSTALLER)
+    }
+
     /// Describes the machine in the first line, and its affected disks in the others.
     pub fn describe(&self, layout: &Disks) -> Vec<String> {
         let machine = &self.machine;

@@ -1,14 +1,20 @@
-//! Generates the files of a new repository that do not depend on hardware. No I/O.
+//! Generates and writes the files of the flake.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use futures::{StreamExt, TryStreamExt, stream};
 use kube::ResourceExt;
-use nico_api::{KubernetesCluster, Machine};
+use nico_api::Machine;
 use nico_cluster_plan::plan::topology::quote;
-use serde_json::json;
 
-use super::Options;
 use super::template::{self, Files};
+use super::{Options, host, outdated};
 use crate::error::Error;
-use crate::manifests;
+use crate::fleet::Fleet;
 
 /// The flake reference of the `nixpkgs` input in `examples/flake`.
 pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
@@ -16,92 +22,98 @@ pub const NIXPKGS: &str = "github:NixOS/nixpkgs/nixos-26.05";
 /// The flake reference of the `disko` input in `examples/flake`.
 pub const DISKO: &str = "github:nix-community/disko";
 
-/// Returns the example flake, and the manifests of the cluster and its machines.
-pub(super) fn common(options: &Options, machines: &[Machine]) -> Result<Files, Error> {
-    let with_inputs = |text: &str| {
+/// The number of hosts that are surveyed concurrently.
+const CONCURRENCY: usize = 16;
+
+/// The generated files of a flake.
+pub(super) struct Flake {
+    pub(super) files: Files,
+    /// The copies of `/etc/nixos` to keep, by machine.
+    pub(super) originals: Vec<(String, Vec<(String, String)>)>,
+}
+
+/// Returns the example flake, the authorized keys, and the files of the machines that have none in `directory`.
+pub(super) async fn generate(
+    fleet: &Fleet,
+    directory: &Path,
+    options: &Options,
+    machines: &[Machine],
+    notes: &mut Vec<String>,
+) -> Result<Flake, Error> {
+    let with_inputs = |(path, text): (String, String)| {
         let text = text.replace(&quote(NIXPKGS), &quote(&options.nixpkgs));
-        text.replace(&quote(DISKO), &quote(&options.disko))
+        (path, text.replace(&quote(DISKO), &quote(&options.disko)))
     };
-    let mut files: Files = template::current()
-        .into_iter()
-        .map(|(path, text)| (path, with_inputs(&text)))
-        .collect();
-    let control_plane = control_plane(&options.control_plane, machines)?;
-    let names = machines.iter().map(ResourceExt::name_any);
-    let workers: Vec<String> = names.filter(|name| !control_plane.contains(name)).collect();
-    let mut cluster = json!(KubernetesCluster::default());
-    cluster["metadata"] = json!({"name": options.cluster, "namespace": machines[0].namespace()});
-    cluster["spec"] = json!({"gitRepo": options.repository, "ref": "main", "controlPlane": {"machines": control_plane}});
-    if !workers.is_empty() {
-        cluster["spec"]["dataPlane"] = json!({"machines": workers});
+    let mut files: Files = template::current().into_iter().map(with_inputs).collect();
+    let has_file = |it: &Machine| {
+        directory
+            .join(format!("hosts/{}.nix", it.name_any()))
+            .exists()
+    };
+    let (script, mut originals) = (host::survey(), Vec::new());
+    let surveys = stream::iter(machines.iter().filter(|it| !has_file(it)))
+        .map(async |it| Ok::<_, Error>((it, fleet.run(it, &script).await?)));
+    let surveys: Vec<_> = surveys.buffered(CONCURRENCY).try_collect().await?;
+    for (machine, survey) in surveys {
+        let (name, host) = (machine.name_any(), host::describe(machine, &survey));
+        files.insert(format!("hosts/{name}.nix"), host.module);
+        files.extend((host.hardware).map(|text| (format!("hosts/hardware/{name}.nix"), text)));
+        notes.push(format!("{name}: {}", host.note));
+        originals.push((name, host.originals));
     }
-    let delivery = "  # With `Flake`, the join token and SSH key go into the Nix store. With `Host`, they are copied to each machine.\n  \
-                    secretDelivery: Flake\n";
-    files.insert(
-        "manifests/cluster.yaml".to_owned(),
-        manifests::yaml(&cluster) + delivery,
-    );
-    let machines: Vec<String> = machines.iter().map(manifests::yaml).collect();
-    files.insert("manifests/machines.yaml".to_owned(), machines.join("---\n"));
-    Ok(files)
+    let mut keys = BTreeSet::from_iter(options.authorized_keys.iter().cloned());
+    for machine in machines {
+        let own = fleet.public_keys(machine).await?;
+        keys.extend(own.iter().map(|key| format!("{key} nico")));
+    }
+    let keys = keys.iter().map(|key| format!("{key}\n"));
+    files.insert("authorized_keys".to_owned(), keys.collect());
+    Ok(Flake { files, originals })
 }
 
-/// Chooses the control plane nodes: the named machines, otherwise those labeled `role=control-plane`, otherwise the
-/// first three that are not labeled `role=worker`. In the last case, only one is chosen if there are fewer than three,
-/// because two etcd members tolerate no more failures than one.
-fn control_plane(named: &[String], machines: &[Machine]) -> Result<Vec<String>, Error> {
-    let with = |is_role: fn(Option<&str>) -> bool| -> Vec<String> {
-        machines
-            .iter()
-            .filter(|it| is_role(it.label("role")))
-            .map(ResourceExt::name_any)
-            .collect()
-    };
-    if let Some(unknown) = named.iter().find(|name| !with(|_| true).contains(name)) {
-        return Err(Error::Refused(format!(
-            "{unknown} is not an accepted and available Machine; run `nico machines` to list them"
-        )));
-    }
-    let mut first = with(|role| role != Some("worker"));
-    first.truncate(if first.len() < 3 { 1 } else { 3 });
-    let choices = [
-        named.to_vec(),
-        with(|role| role == Some("control-plane")),
-        first,
-    ];
-    let chosen = choices.into_iter().find(|names| !names.is_empty());
-    chosen.ok_or_else(|| {
-        Error::Refused(
-            "all machines have the label role=worker; choose a control plane node with --control-plane".to_owned(),
-        )
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn control_plane_nodes_are_chosen_by_name_then_label_then_order() {
-        for (named, roles, expected) in [
-            (None, &["", ""][..], Some("0")),
-            (None, &["worker", "", "", "", ""], Some("123")),
-            (None, &["", "control-plane", ""], Some("1")),
-            (Some("2"), &["", "control-plane", ""], Some("2")),
-            (Some("7"), &[""], None),
-            (None, &["worker"], None),
-        ] {
-            let machine = |(name, role): (usize, _)| {
-                let metadata = json!({"name": name.to_string(), "labels": {"role": role}});
-                serde_json::from_value(json!({"metadata": metadata, "spec": {}})).unwrap()
-            };
-            let machines: Vec<Machine> = roles.iter().enumerate().map(machine).collect();
-            let chosen = control_plane(named.map(str::to_owned).as_slice(), &machines);
-            assert_eq!(
-                chosen.ok().map(|it| it.concat()).as_deref(),
-                expected,
-                "{roles:?}"
-            );
+/// Writes the files that do not exist yet, and returns their paths. `notes_edits` adds a note for each existing file
+/// that differs.
+pub(super) fn write_missing<'a>(
+    directory: &Path,
+    files: &'a Files,
+    notes_edits: bool,
+    notes: &mut Vec<String>,
+) -> Result<Vec<&'a str>, Error> {
+    // In an outdated flake, every generated file differs, and one note says why.
+    let (outdated, generated) = (outdated(directory), template::current());
+    let mut written = Vec::new();
+    for (path, content) in files {
+        let file = directory.join(path);
+        if !file.exists() {
+            write(&file, content).map_err(Error::file(&file))?;
+            written.push(path.as_str());
+        } else if notes_edits
+            && !(outdated.is_some() && generated.contains_key(path))
+            && fs::read(&file).map_err(Error::file(&file))? != content.as_bytes()
+        {
+            notes.push(format!(
+                "kept {path}, which already exists with different content"
+            ));
         }
     }
+    notes.extend(outdated.map(|advice| format!("TO DO: {advice}")));
+    Ok(written)
+}
+
+/// Writes a file atomically. An existing file keeps its permissions, and a symbolic link keeps its target.
+pub(super) fn write(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
+    let file = &file.canonicalize().unwrap_or_else(|_| file.to_owned());
+    let directory = file.parent().unwrap_or(file);
+    fs::create_dir_all(directory)?;
+    let mut partial = tempfile::Builder::new()
+        .permissions(fs::Permissions::from_mode(0o666))
+        .tempfile_in(directory)?;
+    partial.write_all(content.as_ref())?;
+    if let Ok(previous) = file.metadata() {
+        partial.as_file().set_permissions(previous.permissions())?;
+        // The file may hold edits that exist nowhere else.
+        partial.as_file().sync_all()?;
+    }
+    partial.persist(file)?;
+    Ok(())
 }

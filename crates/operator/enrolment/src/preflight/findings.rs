@@ -15,6 +15,8 @@ use super::Finding;
 #[derive(Clone, Deserialize)]
 pub(super) struct System {
     boot: Declared,
+    /// The devices in the disk layout.
+    disks: Vec<String>,
     keys: Option<BTreeMap<String, String>>,
 }
 
@@ -61,7 +63,7 @@ impl Member<'_> {
                 }
                 Outcome::Evaluated { system, has_layout } => {
                     findings.push(self.access(output, system));
-                    findings.extend(has_layout.map(|it| self.layout(output, it)));
+                    findings.extend(has_layout.map(|it| self.layout(output, system, it)));
                     findings.extend(self.boot(output, system, &mut reported));
                     continue;
                 }
@@ -93,10 +95,16 @@ impl Member<'_> {
         }
     }
 
-    fn layout(&self, output: &str, has_layout: bool) -> Finding {
+    fn layout(&self, output: &str, system: &System, has_layout: bool) -> Finding {
         let name = self.machine.name_any();
         match has_layout {
-            true => Finding::Passed(format!("{name}: the disk layout of #{output} evaluates")),
+            true if system.disks.is_empty() => {
+                Finding::Passed(format!("{name}: the disk layout of #{output} evaluates"))
+            }
+            true => Finding::Passed(format!(
+                "{name}: the disk layout of #{output} evaluates, and will erase {}",
+                printable(&system.disks.join(", "))
+            )),
             false => Finding::Failed(format!(
                 "{name}: #{output} has no disk layout, but the machine will be installed from scratch; import disko's \
                  module and declare disko.devices"

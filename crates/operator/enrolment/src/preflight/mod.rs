@@ -1,25 +1,35 @@
-//! `nico preflight`: evaluates the last commit of a flake as the operator would for a cluster.
+//! `nico preflight`: evaluates the last commit of a flake as the operator would for a cluster, and checks that the
+//! operator can fetch it.
 //!
 //! The checks run in a clone, with placeholders for the secrets. Nothing is built, and hosts are only read.
 
 mod findings;
+mod names;
+mod remote;
 mod systems;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use kube::ResourceExt;
-use kube::api::ListParams;
+use kube::api::{DynamicObject, ListParams};
 use kube::core::{Selector, SelectorExt};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::nixos_configuration::Delivery;
 use nico_api::{KubernetesCluster, Machine};
+use nico_cluster_plan::plan::installation::Installation;
 use nico_cluster_plan::plan::topology::{MachineEntry, Topology, with_join};
+use nico_cluster_plan::secrets::Exposure;
+use nico_runtime::server_status::ServerStatus;
+use nico_terminal::text::printable;
+use serde_json::json;
 
 use crate::error::Error;
 use crate::fleet::Fleet;
 use crate::init;
 use crate::programs::{AUTHOR, git, nix};
+pub use names::check_manifests;
+pub use remote::{Source, check_remote};
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -33,7 +43,8 @@ pub enum Finding {
     Failed(String),
 }
 
-/// Checks the Git repository in `directory`, and passes each result to `report` as soon as it is known.
+/// Checks the Git repository in `directory` for a cluster, and passes each result to `report` as soon as it is known.
+/// `manifests` are the objects that will be applied with the cluster.
 ///
 /// # Errors
 /// If the repository cannot be cloned, or the Machines and their SSH keys cannot be read.
@@ -41,28 +52,124 @@ pub async fn check(
     fleet: &Fleet,
     directory: &Path,
     cluster: &KubernetesCluster,
+    manifests: &[DynamicObject],
     mut report: impl FnMut(Finding),
 ) -> Result<(), Error> {
-    if !git(directory, &["status", "--porcelain"]).await?.is_empty() {
-        report(Finding::Warning(
-            "the repository has uncommitted changes, which this check and NICO both ignore"
-                .to_owned(),
-        ));
+    let server = ServerStatus::fetch(fleet.client()).await;
+    let status = [
+        "status",
+        "--porcelain",
+        "--untracked-files=all",
+        "--branch",
+        "--no-renames",
+    ];
+    let status = git(
+        directory,
+        &[&["-c", "core.quotePath=false"], &status[..]].concat(),
+    )
+    .await?;
+    working_tree(&status).into_iter().for_each(&mut report);
+    if let Some(source) = Source::of(cluster) {
+        let findings = check_remote(fleet, directory, &source, manifests).await;
+        findings.into_iter().for_each(&mut report);
+    }
+    if let Some(exposure) = Exposure::of(&cluster.spec) {
+        report(Finding::Warning(exposure.to_string()));
     }
     let mut all = fleet.machines().list(&ListParams::default()).await?.items;
+    apply_machines(&mut all, manifests, fleet.namespace());
     let planes = [
         cluster.spec.control_plane.clone(),
         cluster.spec.data_plane(),
     ];
     let planes = planes.map(|plane| take_members(&plane, &mut all, &mut report));
+    let mut members = planes.concat();
+    names::invalid(&json!(cluster))
+        .into_iter()
+        .for_each(&mut report);
+    // A Secret with an invalid name cannot even be requested.
+    members.retain(|it| {
+        let findings = names::invalid(&json!(it));
+        let is_valid = findings.is_empty();
+        findings.into_iter().for_each(&mut report);
+        is_valid
+    });
+    let mode = cluster.spec.install_mode;
+    let is_installed = |it: &&Machine| systems::installation(mode, it) == Installation::Full;
+    let installed = Vec::from_iter(members.iter().filter(is_installed).map(Machine::name_any));
+    if !installed.is_empty() {
+        report(installer(server.has_installer, &installed));
+    }
     let clone = tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?;
     let flake = prepare(directory, clone.path(), cluster, &planes).await?;
     report(check_lock_file(&flake).await);
     if let Some(advice) = init::outdated(&flake) {
         report(Finding::Warning(advice));
     }
-    let mode = cluster.spec.install_mode;
-    systems::check(fleet, &flake, mode, &planes.concat(), &mut report).await
+    systems::check(fleet, &flake, mode, &members, &mut report).await
+}
+
+/// Reports the files that the last commit lacks, from the output of `git status --porcelain --branch`.
+fn working_tree(status: &str) -> Vec<Finding> {
+    const LISTED: usize = 5;
+    let entries = status
+        .lines()
+        .skip(1)
+        .filter_map(|it| it.split_at_checked(3));
+    let (untracked, changed): (Vec<_>, Vec<_>) = entries.partition(|(code, _)| *code == "?? ");
+    let finding = |(what, entries): (&str, Vec<(&str, &str)>)| {
+        let mut paths = Vec::from_iter(entries.iter().take(LISTED).map(|(_, it)| printable(it)));
+        paths.extend((entries.len() > LISTED).then(|| format!("{} more", entries.len() - LISTED)));
+        (!paths.is_empty()).then(|| {
+            Finding::Warning(format!(
+                "the repository has {what}, which NICO does not see until you commit and push them: {}",
+                paths.join(", ")
+            ))
+        })
+    };
+    let groups = [
+        ("uncommitted changes", changed),
+        ("untracked files", untracked),
+    ];
+    groups.into_iter().filter_map(finding).collect()
+}
+
+/// Changes `machines` as applying `manifests` to their namespace would.
+fn apply_machines(machines: &mut Vec<Machine>, manifests: &[DynamicObject], namespace: &str) {
+    let objects = manifests.iter().filter(|it| {
+        it.types.as_ref().is_some_and(|it| it.kind == "Machine")
+            && it.namespace().is_none_or(|it| it == namespace)
+    });
+    for mut new in objects.filter_map(|it| it.clone().try_parse::<Machine>().ok()) {
+        match machines
+            .iter_mut()
+            .find(|it| it.name_any() == new.name_any())
+        {
+            Some(old) => {
+                old.labels_mut().extend(new.labels().clone());
+                old.spec = new.spec;
+            }
+            None => {
+                new.metadata.namespace = Some(namespace.to_owned());
+                machines.push(new);
+            }
+        }
+    }
+}
+
+/// Checks that the operator can install NixOS on `machines`. Only the NICO server tells whether it can.
+fn installer(has_installer: Option<bool>, machines: &[String]) -> Finding {
+    let machines = machines.join(", ");
+    match has_installer {
+        Some(true) => Finding::Passed("the NICO server has nixos-anywhere".to_owned()),
+        Some(false) => Finding::Failed(format!(
+            "cannot install NixOS on {machines}: nixos-anywhere is not in the PATH of the NICO server; install it \
+             there, for example with `nix profile install nixpkgs#nixos-anywhere`"
+        )),
+        None => Finding::Warning(format!(
+            "cannot check whether the operator has nixos-anywhere in its PATH, which it needs for {machines}"
+        )),
+    }
 }
 
 /// Removes the machines that `plane` selects from `all` and returns them. For a selector, every accepted machine that
@@ -139,10 +246,9 @@ pub(crate) async fn prepare(
         })?;
     let mut files = vec![("cluster.nix", topology(cluster, planes))];
     if cluster.spec.secret_delivery == Delivery::Flake {
-        files.extend(
-            ["join-token", "bootstrap-token", "machine-ssh-key"]
-                .map(|it| (it, "placeholder".to_owned())),
-        );
+        let key = cluster.spec.delivers_ssh_key().then_some("machine-ssh-key");
+        let secrets = ["join-token", "bootstrap-token"].into_iter().chain(key);
+        files.extend(secrets.map(|it| (it, "placeholder".to_owned())));
     }
     for (name, content) in files {
         let file = flake.join(name);
@@ -196,5 +302,28 @@ async fn check_lock_file(flake: &Path) -> Finding {
         Ok(_) => Finding::Failed(format!("inputs are not locked: {REMEDY}")),
         Err(_) if before.is_none() => Finding::Failed(format!("there is no flake.lock: {REMEDY}")),
         Err(error) => Finding::Failed(format!("cannot check flake.lock: {error}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn uncommitted_and_untracked_files_are_named() {
+        assert_eq!(working_tree("## main"), []);
+        let status = format!("## main\n M flake.nix\nA  a b\n{}", "?? new\n".repeat(7));
+        let [Finding::Warning(changed), Finding::Warning(untracked)] = &working_tree(&status)[..]
+        else {
+            panic!("two warnings are expected");
+        };
+        assert!(
+            changed.contains("uncommitted") && changed.ends_with(": flake.nix, a b"),
+            "{changed}"
+        );
+        assert!(
+            untracked.contains("untracked") && untracked.ends_with("new, 2 more"),
+            "{untracked}"
+        );
     }
 }

@@ -73,7 +73,11 @@ pub(super) async fn check(
                 }
             }
         });
-        let keys = fleet.public_keys(machine).await?;
+        let keys = match fleet.public_keys(machine).await {
+            // The Secret of a Machine that is not applied yet may arrive with it.
+            Err(_) if machine.uid().is_none() => Vec::new(),
+            keys => keys?,
+        };
         checks.push_back(async move {
             let host = async {
                 if installation != Installation::OntoNixos {
@@ -102,7 +106,7 @@ pub(super) async fn check(
 }
 
 /// Predicts how a machine gets its next system. One that already has a configuration is past its installation.
-fn installation(mode: InstallMode, machine: &Machine) -> Installation {
+pub(super) fn installation(mode: InstallMode, machine: &Machine) -> Installation {
     let runs_nixos = machine.facts().operating_system() == Some(OperatingSystem::Nixos);
     match runs_nixos && machine.has_configuration() {
         true => Installation::OntoNixos,

@@ -9,11 +9,10 @@ mod plan;
 mod tests;
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use super::files::write;
 use super::template::{Files, VERSIONS};
-use super::write_new;
 use crate::error::Error;
 pub use plan::{Change, Plan};
 
@@ -79,10 +78,9 @@ impl Upgrade {
     pub fn apply(&self) -> Result<(), Error> {
         for change in &self.plan.changes {
             let file = self.directory.join(&change.path);
-            match (&change.before, &change.after) {
-                (_, None) => fs::remove_file(&file),
-                (None, Some(text)) => write_new(&file, text),
-                (Some(_), Some(text)) => replace(&file, text),
+            match &change.after {
+                None => fs::remove_file(&file),
+                Some(text) => write(&file, text),
             }
             .map_err(Error::file(&file))?;
         }
@@ -147,17 +145,4 @@ fn read(directory: &Path) -> Result<Files, Error> {
         }
     }
     Ok(files)
-}
-
-/// Replaces the content of a file, and keeps its permissions and any link to it.
-fn replace(file: &Path, content: &str) -> io::Result<()> {
-    let file = file.canonicalize()?;
-    let mut partial = tempfile::NamedTempFile::new_in(file.parent().unwrap_or(&file))?;
-    partial.write_all(content.as_bytes())?;
-    let written = partial.as_file();
-    written.set_permissions(file.metadata()?.permissions())?;
-    // The file may hold edits that exist nowhere else.
-    written.sync_all()?;
-    partial.persist(file)?;
-    Ok(())
 }

@@ -242,7 +242,7 @@ fn a_later_version_keeps_the_nixos_release_and_removes_only_unedited_files() {
 
 fn write(directory: &Path, files: &Files) {
     for (path, text) in files {
-        write_new(&directory.join(path), text).unwrap();
+        super::write(&directory.join(path), text).unwrap();
     }
 }
 
