@@ -3,7 +3,7 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 
-use crate::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration};
+use crate::{GitSync, KubernetesCluster, Machine, MachineOperation, NixosConfiguration};
 
 /// Returns every CustomResourceDefinition with its file name under `crds/`.
 pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
@@ -13,6 +13,11 @@ pub fn all() -> Vec<(&'static str, CustomResourceDefinition)> {
         ("kubernetescluster.yaml", KubernetesCluster::crd()),
         ("machineoperation.yaml", MachineOperation::crd()),
     ]
+}
+
+/// Returns the CustomResourceDefinitions that `nico server` installs in addition to [`all`].
+pub fn server_only() -> Vec<(&'static str, CustomResourceDefinition)> {
+    vec![("gitsync.yaml", GitSync::crd())]
 }
 
 #[cfg(test)]
@@ -50,7 +55,7 @@ mod tests {
     #[test]
     fn every_field_is_described() {
         let mut found = vec![];
-        for (_, crd) in all() {
+        for (_, crd) in all().into_iter().chain(server_only()) {
             let schema = schema(&crd);
             for part in ["spec", "status"] {
                 let path = format!("{}.{part}", crd.spec.names.kind);

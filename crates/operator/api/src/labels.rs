@@ -79,6 +79,18 @@ pub const RESET_HOST_KEY: &str = "nio.homystack.com/reset-host-key";
 /// changes.
 pub const RECONCILE_AT: &str = "nio.homystack.com/reconcile-at";
 
+/// Annotation with the value `true` on a KubernetesCluster: has the same effect as `spec.paused`.
+/// `nico pause` sets it if a manifest says `paused: false`, which would undo a change to the spec.
+pub const PAUSED: &str = "nico.homystack.com/paused";
+
+/// Annotation with the value `true` on a Machine: has the same effect as `spec.maintenance`.
+/// `nico machines maintenance` sets it if a manifest says `maintenance: false`.
+pub const MAINTENANCE: &str = "nio.homystack.com/maintenance";
+
+/// Annotation on a KubernetesCluster: the rollback that `nico rollback` requested, as JSON. The
+/// operator removes it when the cluster's `ref` resolves to another commit.
+pub const ROLLBACK: &str = "nico.homystack.com/rollback";
+
 /// Annotation with the value `true` on a NixosConfiguration that is being deleted: completes the
 /// deletion without changing the host.
 pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";
@@ -99,6 +111,24 @@ pub const PAUSED_AFTER_RESTORE: &str = "nico.homystack.com/held";
 
 /// Former name of [`PAUSED_AFTER_RESTORE`].
 pub const HELD: &str = PAUSED_AFTER_RESTORE;
+
+/// Label on an object that is synced from Git: the name of its GitSync.
+pub const SYNC: &str = "nico.homystack.com/sync";
+
+/// Annotation on a synced cluster or configuration: the commit to run in place of the head of `spec.ref`.
+pub const SYNCED_COMMIT: &str = "nico.homystack.com/synced-commit";
+
+/// Annotation on a synced object: the labels, annotations and pause flag that were last applied from Git, as JSON.
+pub const SYNCED_FIELDS: &str = "nico.homystack.com/synced-fields";
+
+/// Annotation on a GitSync: a commit, followed by the Machines that it may erase, separated by spaces.
+pub const APPROVED_ERASURES: &str = "nico.homystack.com/approved-erasures";
+
+/// Finalizer on a GitSync: releases the synced objects without deleting them.
+pub const SYNC_FINALIZER: &str = "nico.homystack.com/sync";
+
+/// Field manager of the GitSync controller.
+pub const SYNC_CONTROLLER: &str = "nico-sync-controller";
 
 /// Finalizer on a NixosConfiguration: removes the configuration from the machine.
 pub const CONFIGURATION_FINALIZER: &str = "nio.homystack.com/remove";

@@ -7,6 +7,7 @@
 //! - [`nixos_configuration`]: `NixosConfiguration`, a NixOS flake output applied to one Machine
 //! - [`machine_operation`]: `MachineOperation`, a one-time operation on a Machine
 //! - [`kubernetes_cluster`]: `KubernetesCluster`, a workload cluster that runs on Machines
+//! - [`git_sync`]: `GitSync`, a directory of manifests that `nico server` keeps applied
 //! - [`condition`], [`reason`]: Kubernetes conditions and their reasons
 //! - [`labels`], [`names`], [`references`]: labels, annotations, validated names, object references
 //! - [`operator`]: the operator's liveness, derived from its Lease
@@ -14,6 +15,7 @@
 
 pub mod condition;
 pub mod crds;
+pub mod git_sync;
 pub mod kubernetes_cluster;
 pub mod labels;
 pub mod machine;
@@ -25,6 +27,7 @@ pub mod reason;
 pub mod references;
 mod schema;
 
+pub use git_sync::{GitSync, GitSyncSpec, GitSyncStatus};
 pub use kubernetes_cluster::{KubernetesCluster, KubernetesClusterSpec, KubernetesClusterStatus};
 pub use machine::{JumpHost, Machine, MachineSpec, MachineStatus};
 pub use machine_operation::{MachineOperation, MachineOperationSpec, MachineOperationStatus};

@@ -183,8 +183,12 @@ reasons! {
         ClusterNotHealthy = "The cluster cannot tolerate the loss of another node.",
         VersionChangeRefused = "NICO does not roll out this change of the Kubernetes version automatically.",
         NodeFailed = "A node failed, and the rollout stopped.",
-        Paused = "`spec.paused` is set.",
-        NotPaused = "`spec.paused` is not set.",
+        Paused = "The cluster is paused by `nico pause` or `spec.paused`.",
+        NotPaused = "The cluster is not paused.",
+        DeliveredToHosts = "Secrets are written directly to the hosts, and never to a Nix store.",
+        SecretsInNixStore = "The cluster's secrets are added to the flake's source, so they are in the world-readable Nix store.",
+        SshKeyOnMachines = "NICO's private SSH key is delivered to the machines, because `spec.deliverSshKey` is not set.",
+        MigrationPending = "The spec protects the cluster's secrets, but some machines have not been updated yet.",
         Deleting = "The cluster is being deleted.",
         InternalError = "The operator encountered an unexpected state.",
     }
@@ -193,7 +197,7 @@ reasons! {
 reasons! {
     /// The reason of an entry in `status.blockers` of a KubernetesCluster.
     BlockerReason {
-        Paused = "`spec.paused` is set.",
+        Paused = "The cluster is paused by `nico pause` or `spec.paused`.",
         SourceUnresolved = "The Git reference cannot be resolved.",
         StateUnknown = "The workload cluster is unreachable, or has not been reachable for long enough after an outage.",
         NotStaged = "The desired revision has not been staged on a machine yet.",
@@ -214,6 +218,26 @@ reasons! {
     }
 }
 
+reasons! {
+    /// The reason of a GitSync's condition.
+    SyncReason {
+        Synced = "The latest commit is applied.",
+        Progressing = "A commit has passed all checks and is being applied.",
+        WaitingForPush = "The repository is empty or does not have the branch yet.",
+        InvalidSpec = "The spec is invalid.",
+        SecretNotFound = "A referenced Secret or Secret key does not exist.",
+        RepositoryNotFound = "The Git repository does not exist, or is not visible with these credentials.",
+        ReferenceNotFound = "The repository has no such branch, tag or commit.",
+        GitAuthenticationFailed = "The Git server rejected the credentials.",
+        GitUnreachable = "The Git server did not respond.",
+        GitFailed = "A Git command failed.",
+        VerificationFailed = "The commit is not signed by one of the keys in `spec.verify`.",
+        InvalidManifests = "A manifest of the commit cannot be read or decrypted, or is rejected. Nothing was changed.",
+        ErasureNotApproved = "The commit would erase an installed system, and waits for `nico sync approve`.",
+        ApplyFailed = "A request to the API server failed. The sync is retried.",
+    }
+}
+
 /// Returns every reason as a tuple of resource kind, reason and meaning.
 pub fn all() -> Vec<(&'static str, &'static str, &'static str)> {
     let machine = MachineReason::ALL
@@ -228,6 +252,9 @@ pub fn all() -> Vec<(&'static str, &'static str, &'static str)> {
     let blocker = BlockerReason::ALL
         .iter()
         .map(|reason| ("Blocker", reason.as_str(), reason.meaning()));
-    let conditions = machine.chain(configuration).chain(cluster);
+    let sync = SyncReason::ALL
+        .iter()
+        .map(|reason| ("GitSync", reason.as_str(), reason.meaning()));
+    let conditions = machine.chain(configuration).chain(cluster).chain(sync);
     conditions.chain(blocker).collect()
 }

@@ -1,7 +1,8 @@
 //! Resolves `spec.gitRepo` and `spec.ref` to a commit, and caches the result.
 //!
 //! A branch is polled once per interval, regardless of how many clusters follow it. The
-//! `reconcile-at` annotation bypasses the cache.
+//! `reconcile-at` annotation bypasses the cache. A cluster that a GitSync manages gets its commit from
+//! the sync instead, so that it never runs a flake whose manifests were not applied.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client, ResourceExt};
 use nico_api::KubernetesCluster;
+use nico_api::git_sync::SyncedCommit;
 use nico_api::labels;
 use nico_api::names::{CommitId, GitUrl};
 use nico_api::reason::ClusterReason;
@@ -73,6 +75,17 @@ impl Sources {
         cluster: &KubernetesCluster,
     ) -> Result<(GitUrl, CommitId), Problem> {
         let repository = self.repository(cluster)?;
+        match SyncedCommit::of(&cluster.metadata) {
+            Some(SyncedCommit::Known(commit)) => return Ok((repository, commit)),
+            Some(SyncedCommit::Pending) => {
+                return Err(Problem {
+                    reason: ClusterReason::ReferenceNotFound,
+                    message: SyncedCommit::PENDING_MESSAGE.to_owned(),
+                    needs_change: false,
+                });
+            }
+            None => {}
+        }
         let key = Key {
             reference: cluster
                 .spec
@@ -238,7 +251,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_branch_is_cached_until_a_reconcile_is_requested() {
+    async fn a_branch_is_cached_until_a_reconcile_is_requested_and_yields_to_a_synced_commit() {
         let repository = tempfile::tempdir().unwrap();
         let initialized = Command::new("git")
             .args(["init", "--quiet"])
@@ -264,6 +277,16 @@ mod tests {
             .annotations_mut()
             .insert(labels::RECONCILE_AT.to_owned(), "now".to_owned());
         assert_eq!(resolved(&sources, &cluster).await, second);
+
+        let annotations = cluster.annotations_mut();
+        annotations.insert(labels::SYNCED_COMMIT.to_owned(), first.clone());
+        assert_eq!(resolved(&sources, &cluster).await, first);
+        let annotations = cluster.annotations_mut();
+        annotations.insert(labels::SYNCED_COMMIT.to_owned(), "pending".to_owned());
+        assert!(matches!(
+            sources.resolve(&cluster).await,
+            Source::Unresolved(_)
+        ));
     }
 
     async fn resolved(sources: &Sources, cluster: &KubernetesCluster) -> String {

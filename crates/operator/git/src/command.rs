@@ -88,6 +88,17 @@ impl Git {
         Ok(git)
     }
 
+    /// Keeps `ssh` from trying the user's own keys in `~/.ssh` besides the key of the credentials.
+    #[must_use]
+    pub fn without_default_keys(mut self) -> Self {
+        for (name, value) in &mut self.environment {
+            if *name == "GIT_SSH_COMMAND" {
+                value.push(" -o IdentityFile=none");
+            }
+        }
+        self
+    }
+
     /// Runs `git` with `arguments`, in `directory` if there is one, and gives what it wrote to
     /// its standard output. A child that is not done within `deadline` is ended, with all that it
     /// started; so is one whose future is dropped.
@@ -206,7 +217,7 @@ pub(crate) async fn agent(url: &GitUrl, private_key: &str) -> Result<nico_ssh::A
 
 /// An environment in which `git` asks nobody, reads nobody's configuration, speaks English, and
 /// opens no other kinds of URL than a spec may name.
-fn plain_environment() -> Vec<(&'static str, OsString)> {
+pub(crate) fn plain_environment() -> Vec<(&'static str, OsString)> {
     let kept = KEPT
         .iter()
         .filter_map(|name| std::env::var_os(name).map(|value| (*name, value)));

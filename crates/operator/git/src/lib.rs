@@ -10,11 +10,13 @@
 //! - [`Memory`]: a secret for a program that reads it from a file
 //! - [`LargeFileError`]: why the content of files in Git LFS cannot be had
 //! - [`resolve()`]: a branch, a tag or the default branch as a commit
+//! - [`FetchedCommit`]: the files and the signature of one commit
 //!
 //! Credentials reach `git` through memory that only this user's processes can open, or through an
 //! SSH agent on a private socket; never through an argument, a variable, a URL or a file.
 
 mod command;
+mod commit;
 mod credentials;
 mod error;
 mod large_files;
@@ -22,14 +24,17 @@ mod login;
 mod memory;
 mod resolve;
 mod server_access;
+mod signature;
 #[cfg(feature = "test-server")]
 pub mod test_server;
 
 pub use command::Git;
+pub use commit::{FetchedCommit, TreeEntry};
 pub use credentials::{Credentials, CredentialsError};
 pub use error::GitError;
 pub use large_files::LargeFileError;
 pub use memory::Memory;
 pub use nico_api::names::{CommitId, GitUrl};
-pub use resolve::resolve;
+pub use resolve::{default_branch, resolve};
 pub use server_access::ServerAccess;
+pub use signature::{SignatureError, SigningKey};

@@ -39,6 +39,26 @@ pub async fn resolve(
     })
 }
 
+/// Returns the name of the repository's default branch, or `None` if it has none.
+///
+/// # Errors
+/// If the repository cannot be reached.
+pub async fn default_branch(
+    url: &GitUrl,
+    credentials: &Credentials,
+    deadline: Duration,
+) -> Result<Option<String>, GitError> {
+    let git = Git::new(url, credentials).await?;
+    let arguments = ["ls-remote", "--symref", "--", url.as_str(), "HEAD"];
+    let answer = git.run(&arguments, None, deadline).await?;
+    Ok(String::from_utf8_lossy(&answer).lines().find_map(|line| {
+        let branch = line
+            .strip_prefix("ref: refs/heads/")?
+            .strip_suffix("\tHEAD")?;
+        Some(branch.to_owned())
+    }))
+}
+
 /// The full names that `reference` may stand for, best first.
 fn candidates(reference: Option<&str>) -> Vec<String> {
     match reference {

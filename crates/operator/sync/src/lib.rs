@@ -1,0 +1,35 @@
+//! The GitSync controller: applies the manifests of a Git repository to the NICO server.
+//!
+//! A commit is fetched, verified, parsed, decrypted and dry-run as a whole before the first object is written.
+//! Clusters and configurations get the commit of their flake in the same write as their spec.
+//!
+//! | Module | Job |
+//! |---|---|
+//! | [`manifests`] | parses and decrypts the files of a directory |
+//! | `admission`, `flake_source` | decide which objects a commit may contain, and which of them run its flake; no I/O |
+//! | `patch`, `erasure` | compute the write for one object, and the disks that a commit erases; no I/O |
+//! | `repository`, `observe` | read Git and the API, and dry-run the writes |
+//! | `plan` | decides the writes, the status and the Events; no I/O |
+//! | `execute`, `controller`, `metrics` | perform the plan, and run the control loop |
+//! | `client` | the operations behind `nico sync` |
+
+mod admission;
+mod client;
+mod controller;
+mod erasure;
+mod execute;
+mod flake_source;
+pub mod manifests;
+mod metrics;
+mod object;
+mod observe;
+mod patch;
+mod plan;
+mod repository;
+
+pub use client::{
+    Error, approve, disable, enable, forget_commits, get, list, prunable, prune, recipients,
+    release, sync_now, webhook_token,
+};
+pub use controller::{Settings, run};
+pub use metrics::{DESCRIPTIONS, Metrics};
