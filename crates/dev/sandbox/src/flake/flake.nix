@@ -1,8 +1,8 @@
 # A NixOS-shaped flake without nixpkgs: the systems are plain derivations that have what the toplevel
 # of NixOS has.
 #
-# The operator puts three files beside this one: `cluster.nix` (who is in the cluster), `join-token` and
-# `machine-ssh-key`. Without them the flake still has `minimal`.
+# The operator puts `cluster.nix`, which lists the cluster's members, beside this file. Without it, the
+# flake still has `minimal`.
 {
   description = "Clusters for the hosts of `nico sandbox`";
 
@@ -44,7 +44,12 @@
         ];
       };
 
-      configuration = toplevel: { config.system.build = { inherit toplevel diskoScript; }; };
+      configuration = toplevel: {
+        config = toplevel.options // {
+          boot.kernelPackages = { inherit (toplevel) kernel; };
+          system.build = { inherit toplevel diskoScript; };
+        };
+      };
 
       member = role: node: {
         name = node.name;

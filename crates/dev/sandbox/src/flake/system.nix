@@ -80,3 +80,13 @@ derivation (
     }) (builtins.length paths)
   )
 )
+// {
+  # The options of NixOS that `nico plan --ref` compares.
+  options = {
+    systemd = { inherit units; };
+    environment.etc = builtins.mapAttrs (target: text: {
+      inherit target;
+      source = builtins.toFile "etc" (builtins.unsafeDiscardStringContext text);
+    }) etc;
+  };
+}

@@ -31,6 +31,9 @@ use super::action_text;
 pub struct PlanReport {
     /// Time at which the state was read.
     pub observed_at: Time,
+    /// URL of the API from which the state was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
     /// Namespace of the cluster.
     pub namespace: String,
     /// Name of the cluster.
@@ -97,7 +100,7 @@ pub enum PlanState {
     DrainBlocked,
     /// The remaining machines run the desired revision, and others are being removed.
     Leaving,
-    /// `spec.paused` is set, so no update is started.
+    /// The cluster is paused, so no update is started.
     Paused,
     /// A machine failed, and the rollout stopped.
     Failed,
@@ -143,7 +146,7 @@ impl PlanState {
             Self::Unhealthy => "the cluster cannot tolerate the loss of another machine",
             Self::DrainBlocked => "the drain is blocked: Pods cannot be evicted",
             Self::Leaving => "machines are being removed from the cluster in turn",
-            Self::Paused => "the rollout is paused (spec.paused)",
+            Self::Paused => "the rollout is paused",
             Self::Failed => "the rollout stopped because a machine failed",
             Self::Refused => "the Kubernetes version change is refused",
             Self::Deleting => "the cluster is being deleted",
@@ -174,6 +177,7 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .collect();
     let mut report = PlanReport {
         observed_at: Time(now),
+        api: None,
         namespace: observed.cluster.namespace().unwrap_or_default(),
         name: observed.name(),
         target: None,
@@ -223,8 +227,8 @@ pub fn of(observed: &Observed, intervals: &Intervals, now: Timestamp) -> PlanRep
         .extend(plan::rollout::describe_drift(&drifted));
     let kept = assessment.selection.kept();
     report.remarks.extend(kept.map(Kept::describe));
-    if observed.cluster.spec.paused && report.state != PlanState::Paused {
-        let paused = "spec.paused is set: no further update is started";
+    if observed.cluster.is_paused() && report.state != PlanState::Paused {
+        let paused = "the cluster is paused: no further update is started";
         report.remarks.push(paused.to_owned());
     }
     if let State::Failed { machine, failure } = &assessment.rollout.state {

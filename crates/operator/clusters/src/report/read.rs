@@ -1,16 +1,24 @@
 //! Observes a cluster once, as the controller would, without running a controller.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::reflector::{self, Store};
 use kube::runtime::watcher::Event;
-use kube::{Api, Client, Resource};
+use kube::{Api, Client, Resource, ResourceExt};
+use nico_api::reason::ClusterReason;
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_cluster_plan::secrets::Secrets;
 use serde::de::DeserializeOwned;
 
 use crate::inspections::Inspections;
+use crate::naming;
 use crate::observe::{ObserveError, Observer, reading};
-use crate::observed::Observed;
+use crate::observed::{KubeconfigState, Observed, OwnedSecret, Problem, Source, Workload};
+use crate::plan::configuration::uses_bootstrap_token;
 use crate::settings::Settings;
 use crate::source::Sources;
 use crate::workload::Workloads;
@@ -44,6 +52,60 @@ pub async fn read(
         kubeconfig_interval: settings.kubeconfig_interval,
     };
     observer.observe(namespace, cluster, now).await
+}
+
+/// Like [`read`], for a user who may not read Secrets, or for a cluster that does not exist yet. The Git source is
+/// not resolved, the workload cluster is not queried, and competing clusters are not considered.
+///
+/// # Errors
+/// Fails if the Kubernetes API rejects a request or does not respond.
+pub async fn without_secrets(
+    client: &Client,
+    cluster: KubernetesCluster,
+) -> Result<Observed, ObserveError> {
+    let namespace = cluster.namespace().unwrap_or_default();
+    let (machines, configurations) = tokio::try_join!(
+        all::<Machine>(client, &namespace, "Machines"),
+        all::<NixosConfiguration>(client, &namespace, "NixosConfigurations"),
+    )?;
+    let (machines, configurations) = (machines.state(), configurations.state());
+    let machines = machines.iter().filter_map(|guard| {
+        let machine = guard.0.as_ref().ok()?;
+        Some((machine.name_any().parse().ok()?, Arc::new(machine.clone())))
+    });
+    let label = naming::label_value(&cluster.name_any());
+    let (own, foreign): (Vec<&NixosConfiguration>, Vec<_>) = (configurations.iter())
+        .filter_map(|guard| guard.0.as_ref().ok())
+        .partition(|it| it.labels().get(labels::CLUSTER) == Some(&label));
+    let foreign = (foreign.iter())
+        .filter_map(|it| Some((it.spec.machine_ref.name.parse().ok()?, it.name_any())));
+    Ok(Observed {
+        cluster,
+        machines: machines.collect(),
+        unreadable_machines: BTreeMap::new(),
+        other_clusters: vec![],
+        deleted_clusters: BTreeSet::new(),
+        configurations: (own.iter().copied())
+            .map(|it| (it.name_any(), it.clone()))
+            .collect(),
+        orphans: vec![],
+        misowned_secrets: vec![],
+        configured_by_others: foreign.collect(),
+        source: Source::Unresolved(Problem {
+            reason: ClusterReason::SecretNotFound,
+            message: "the Secrets were not read".to_owned(),
+            needs_change: false,
+        }),
+        join_token: OwnedSecret::Foreign,
+        has_bootstrap_token: own.is_empty() || own.iter().copied().any(uses_bootstrap_token),
+        secrets: Secrets::default(),
+        kubeconfig: KubeconfigState::Missing(None),
+        workload: Workload::NotQueried,
+        inspections: BTreeMap::new(),
+        just_failed: BTreeSet::new(),
+        worker_inspections: BTreeMap::new(),
+        operations: vec![],
+    })
 }
 
 /// Lists all objects of a kind into a store, in place of a watch cache.

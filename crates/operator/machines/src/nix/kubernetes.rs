@@ -4,7 +4,7 @@ use nico_distribution::Distribution;
 
 /// Finds the Kubernetes version, such as `1.31.4`, in `paths`, which has one store path per line.
 /// Returns `None` if there is no version or more than one.
-pub(super) fn version_in(paths: &str) -> Option<String> {
+pub(crate) fn version_in(paths: &str) -> Option<String> {
     let distributions = Distribution::ALL.into_iter();
     let mut packages = distributions.flat_map(Distribution::package_names);
     packages.find_map(|package| {

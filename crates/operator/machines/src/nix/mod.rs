@@ -30,6 +30,7 @@ pub(crate) mod tests;
 pub use destination::Destination;
 pub use error::NixError;
 pub use evaluate::Evaluated;
+pub(crate) use kubernetes::version_in;
 pub use local::{Nix, ProgressSender, Settings};
 pub use setup::check_tools;
 pub use sources::{Provenance, Tree, set_time};

@@ -52,7 +52,7 @@ impl Tree<'_> {
     ///
     /// Nix 2.8 rejects `path:…?dir=…` on the command line but accepts it as an input, so a flake in
     /// a subdirectory is wrapped in another flake.
-    pub(super) async fn flake_url(&self) -> Result<String, NixError> {
+    pub(crate) async fn flake_url(&self) -> Result<String, NixError> {
         let time = self.time()?;
         let commit = &self.provenance.commit;
         if self.directory.is_empty() {

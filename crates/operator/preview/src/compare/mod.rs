@@ -1,0 +1,131 @@
+//! Compares the running system of a machine with its new one.
+//!
+//! - `packages`: versions
+//! - `units`: the actions of NixOS's `switch-to-configuration`; `unit_file`: the settings of one unit;
+//!   `unit_set`: the units of one system; `mounts`: `/etc/fstab`
+
+mod mounts;
+mod packages;
+#[cfg(test)]
+mod tests;
+mod unit_file;
+mod unit_set;
+mod units;
+
+use std::collections::BTreeSet;
+
+use crate::report::{Changes, FileAction, FileChange, Reboot};
+use crate::system::{Boot, System, package_name};
+
+/// The settings and the state of a machine that affect an activation.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Host {
+    /// Whether NICO may reboot the machine.
+    pub(crate) may_reboot: bool,
+    /// Whether an earlier change still needs a reboot.
+    pub(crate) awaits_reboot: bool,
+    /// Whether `activation.action` is `Boot`.
+    pub(crate) activates_at_boot: bool,
+}
+
+/// Returns the changes on a host that switches from `old` to `new`.
+pub(crate) fn systems(old: &System, new: &System, host: Host) -> Changes {
+    let mut changes = Changes::default();
+    let mut reasons = Vec::new();
+    if old.path != new.path {
+        (changes.packages, changes.rebuilt) = packages::compare(&old.packages, &new.packages);
+        changes.files = files(old, new);
+        reasons = refusals(&old.boot, &new.boot);
+        if host.activates_at_boot {
+            reasons.push("activation.action is Boot".to_owned());
+        }
+        changes.deferred = !reasons.is_empty();
+        reasons.extend(boot_changes(&old.boot, &new.boot));
+        if !changes.deferred {
+            changes.units = units::compare(&old.systemd, &new.systemd);
+            changes.remarks = unit_remarks(old, new);
+        }
+    }
+    if host.awaits_reboot {
+        reasons.push("an earlier change still needs a reboot".to_owned());
+    }
+    changes.reboot = match (reasons.is_empty(), host.may_reboot) {
+        (true, _) => Reboot::No,
+        (false, true) => Reboot::Yes,
+        (false, false) => Reboot::Required,
+    };
+    changes.reboot_reasons = reasons;
+    if old.boot.parameters != new.boot.parameters && changes.reboot == Reboot::No {
+        let remark = "the kernel parameters change at the next boot; NICO does not reboot for them";
+        changes.remarks.push(remark.to_owned());
+    }
+    changes
+}
+
+/// The changes for which NixOS refuses to switch a running system.
+fn refusals(old: &Boot, new: &Boot) -> Vec<String> {
+    let inhibitors = old.inhibitors.iter().filter_map(|(name, from)| {
+        let to = new.inhibitors.get(name).filter(|to| *to != from)?;
+        Some(format!("{name} changes from {from} to {to}"))
+    });
+    let init = (old.init_interface != new.init_interface)
+        .then(|| "the new systemd is incompatible with the running one".to_owned());
+    inhibitors.chain(init).collect()
+}
+
+/// The changes after which NICO reports `rebootRequired`.
+fn boot_changes(old: &Boot, new: &Boot) -> Vec<String> {
+    if old.kernel != new.kernel {
+        return vec![match (&old.kernel_version, &new.kernel_version) {
+            (Some(from), Some(to)) if from != to => {
+                format!("the kernel changes from {from} to {to}")
+            }
+            _ => "the kernel is rebuilt".to_owned(),
+        }];
+    }
+    let initrd = (old.initrd != new.initrd).then_some("the initrd changes");
+    let modules = (old.modules != new.modules).then_some("the kernel modules change");
+    let reasons = initrd.into_iter().chain(modules);
+    reasons.map(str::to_owned).collect()
+}
+
+fn files(old: &System, new: &System) -> Vec<FileChange> {
+    let paths = BTreeSet::from_iter(old.etc.keys().chain(new.etc.keys()));
+    let change = |path: &String| {
+        let change = match (old.etc.get(path), new.etc.get(path)) {
+            (before, after) if before == after => return None,
+            (None, _) => FileAction::Added,
+            (_, None) => FileAction::Removed,
+            _ => FileAction::Changed,
+        };
+        let path = format!("/etc/{path}");
+        Some(FileChange { path, change })
+    };
+    // Units are reported one by one.
+    let paths = paths.into_iter().filter(|path| *path != "systemd/system");
+    paths.filter_map(change).collect()
+}
+
+/// Describes the effects on units that the list of units does not show.
+fn unit_remarks(old: &System, new: &System) -> Vec<String> {
+    let (before, after) = (&old.systemd, &new.systemd);
+    if before.units.is_none() || after.units.is_none() {
+        return vec!["the units are unknown, because the system has no systemd.units".to_owned()];
+    }
+    let mut remarks = Vec::new();
+    let settings = "systemd/system.conf";
+    if before.package != after.package || old.etc.get(settings) != new.etc.get(settings) {
+        remarks.push("systemd re-executes itself".to_owned());
+    }
+    let [before, after] = [before, after]
+        .map(|systemd| BTreeSet::from_iter(systemd.package.iter().chain(&systemd.packages)));
+    let changed = before.symmetric_difference(&after);
+    let names = Vec::from_iter(BTreeSet::from_iter(changed.map(|it| package_name(it))));
+    if !names.is_empty() {
+        remarks.push(format!(
+            "further units may be affected, because these packages contain unit files that only a build shows: {}",
+            names.join(", ")
+        ));
+    }
+    remarks
+}

@@ -1,0 +1,212 @@
+//! Predicts a rollout by running the operator's planner against a simulated cluster.
+//!
+//! No rule about order, budgets, drains or blockers is repeated here. `world` only plays the part of the hosts and
+//! of Kubernetes: it starts from the observed state, and lets every action succeed.
+
+#[cfg(test)]
+mod tests;
+mod world;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use nico_api::NixosConfigurationSpec;
+use nico_api::kubernetes_cluster::Change;
+use nico_api::names::MachineName;
+use nico_cluster_plan::observed::Observed;
+use nico_cluster_plan::plan::inventory::Inventory;
+use nico_cluster_plan::plan::rollout::State;
+use nico_cluster_plan::plan::{self, Assessment, Intervals};
+use nico_cluster_plan::role::Role;
+use nico_clusters::report::plan_report::{self, OrderReport};
+
+use crate::report::{Rollout, Step};
+pub(crate) use world::Expected;
+use world::{Event, World};
+
+/// An upper limit for the reconciles that one machine needs to leave, join and be updated.
+const ROUNDS_PER_MACHINE: usize = 40;
+
+/// A machine that belongs to the cluster after the rollout.
+pub(crate) struct Member {
+    pub(crate) name: MachineName,
+    pub(crate) role: Role,
+    /// The spec that the machine runs in the end; `None` if NixOS cannot be installed on it.
+    pub(crate) spec: Option<NixosConfigurationSpec>,
+}
+
+/// The course of a rollout.
+#[derive(Default)]
+pub(crate) struct Prediction {
+    pub(crate) rollout: Rollout,
+    pub(crate) drained: BTreeSet<String>,
+    pub(crate) remarks: Vec<String>,
+    /// The role in the last step, unless one of its machines has finished.
+    open_step: Option<Role>,
+    in_progress: BTreeSet<MachineName>,
+}
+
+/// Returns the members of the cluster after the rollout, control plane nodes first.
+pub(crate) fn members(observed: &Observed, now: Timestamp) -> Vec<Member> {
+    let (mut observed, expected) = (observed.clone(), BTreeMap::new());
+    // The result does not depend on the pace.
+    let strategy = observed.cluster.spec.rollout.get_or_insert_default();
+    strategy.max_unavailable_workers = IntOrString::String("100%".to_owned());
+    let mut world = World::new(observed, &expected, now);
+    run(&mut world, &mut Prediction::default());
+    let mut assessment = assess(&world.observed, world.now);
+    let members = assessment.members.into_iter().map(|member| {
+        let desired = assessment.desired.remove(&member.machine);
+        // A machine at the desired revision keeps its join target, even if a new machine would get another one.
+        let stored = world.observed.configuration_of(&member.machine);
+        let stored = stored.filter(|_| member.updated).cloned();
+        Member {
+            spec: stored.or(desired).map(|it| it.spec),
+            name: member.machine,
+            role: member.role,
+        }
+    });
+    members.collect()
+}
+
+/// Predicts the rollout of `observed.source`, in which the machines get the `expected` systems.
+pub(crate) fn predict(
+    observed: &Observed,
+    expected: &BTreeMap<MachineName, Expected>,
+    now: Timestamp,
+) -> Prediction {
+    let mut world = World::new(observed.clone(), expected, now);
+    let mut prediction = Prediction::default();
+    prediction.remarks.append(&mut world.remarks);
+    run(&mut world, &mut prediction);
+
+    let (end, rollout) = (assess(&world.observed, world.now), &mut prediction.rollout);
+    let outdated = end.members.iter().filter(|it| !it.is_up_to_date());
+    let outdated = outdated
+        .filter(|it| !it.keeps_its_system())
+        .map(|it| &it.machine);
+    let planes = [&end.selection.control_plane, &end.selection.workers];
+    let leaving = planes.iter().flat_map(|plane| &plane.leaving);
+    rollout.waiting = outdated.chain(leaving).map(ToString::to_string).collect();
+    let mut waits = plan_report::of(&world.observed, &Intervals::default(), world.now).waits_for;
+    let shortage = planes.iter().any(|plane| !plane.is_complete());
+    if shortage {
+        let status = world
+            .observed
+            .cluster
+            .status
+            .iter()
+            .flat_map(|it| &it.conditions);
+        let selected = nico_api::kubernetes_cluster::conditions::MACHINES_SELECTED;
+        let messages = status
+            .filter(|it| it.type_ == selected)
+            .map(|it| it.message.clone());
+        let missing = Vec::from_iter(messages.filter(|it| !waits.contains(it)));
+        waits.extend(missing);
+    }
+    if let State::Failed { machine, failure } = &end.rollout.state {
+        rollout.blockers.push(failure.describe(machine));
+    }
+    match end.rollout.state == State::Finished && !shortage {
+        true => prediction.remarks.extend(waits),
+        false => rollout.blockers.extend(waits),
+    }
+    if observed.cluster.is_paused() && !rollout.steps.is_empty() {
+        let name = observed.name();
+        let paused =
+            format!("the cluster is paused; the rollout starts after `nico resume {name}`");
+        rollout.blockers.insert(0, paused);
+    }
+    prediction
+}
+
+fn assess(observed: &Observed, now: Timestamp) -> Assessment {
+    plan::assess(&Inventory::of(observed), now)
+}
+
+/// Reconciles until nothing changes any more.
+fn run(world: &mut World<'_>, prediction: &mut Prediction) {
+    for _ in 0..ROUNDS_PER_MACHINE * (world.observed.machines.len() + 1) {
+        let plan = plan::plan(&world.observed, &Intervals::default(), world.now);
+        let before = world.observed.clone();
+        let has_changed = world.perform(plan);
+        let events = std::mem::take(&mut world.events);
+        if !events.is_empty() {
+            prediction.record(&events, &assess(&before, world.now));
+        }
+        if !has_changed {
+            return;
+        }
+        world.advance(SignedDuration::from_secs(1));
+    }
+    let blocker = "the preview cannot predict the rest of this rollout".to_owned();
+    prediction.rollout.blockers.push(blocker);
+}
+
+impl Prediction {
+    /// Adds the events of one reconcile. A machine shares a step with those that started before it, as long as none
+    /// of them has finished.
+    fn record(&mut self, events: &[(MachineName, Event)], assessment: &Assessment) {
+        let mut finished = Vec::new();
+        for (machine, event) in events {
+            let member = assessment.members.iter().find(|it| it.machine == *machine);
+            let change = match (event, member) {
+                (Event::Updated, _) => {
+                    finished.push(machine);
+                    continue;
+                }
+                (Event::Joined, _) => Change::Join,
+                (_, None) => Change::Remove,
+                (_, Some(_)) => Change::Update,
+            };
+            match event {
+                Event::Drained => drop(self.drained.insert(machine.to_string())),
+                Event::Joined | Event::Removed => finished.push(machine),
+                Event::Activated | Event::Updated => {}
+            }
+            if self.in_progress.insert(machine.clone()) {
+                let role = member.map_or(Role::Worker, |it| it.role);
+                self.start(machine, change, role, assessment);
+            }
+        }
+        for machine in finished {
+            if self.in_progress.remove(machine) {
+                self.open_step = None;
+            }
+        }
+    }
+
+    fn start(
+        &mut self,
+        machine: &MachineName,
+        change: Change,
+        role: Role,
+        assessment: &Assessment,
+    ) {
+        let is_open = self.open_step.replace(role) == Some(role);
+        match self.rollout.steps.last_mut() {
+            Some(step) if is_open && step.change == change => {
+                step.machines.push(machine.to_string());
+            }
+            _ => self.rollout.steps.push(Step {
+                change,
+                machines: vec![machine.to_string()],
+            }),
+        }
+        if change != Change::Update {
+            return;
+        }
+        if let (None, Some(order)) = (&self.rollout.order, &assessment.rollout.order) {
+            self.rollout.order = Some(OrderReport {
+                first: order.first,
+                why: order.why.clone(),
+            });
+        }
+        for remark in &assessment.rollout.remarks {
+            if role == Role::ControlPlane && !self.remarks.contains(remark) {
+                self.remarks.push(remark.clone());
+            }
+        }
+    }
+}

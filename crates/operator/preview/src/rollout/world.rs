@@ -1,0 +1,311 @@
+//! A copy of a cluster's state in which the planner's actions succeed at once.
+
+mod hosts;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::{EtcdClusterStatus, EtcdMemberStatus};
+use nico_api::names::MachineName;
+use nico_api::{Machine, NixosConfiguration, labels};
+use nico_cluster_plan::action::Action;
+use nico_cluster_plan::naming;
+use nico_cluster_plan::observed::{
+    Drain, Etcd, KubeconfigState, Node, Observed, OwnedSecret, Published, View, Workload,
+};
+use nico_cluster_plan::plan::Plan;
+use nico_cluster_plan::plan::annotations::RolloutAnnotations;
+use nico_cluster_plan::plan::configuration::without_user_fields;
+use nico_cluster_plan::plan::health_check::Phase;
+use nico_cluster_plan::plan::inventory::Inventory;
+use nico_cluster_plan::plan::readiness::has_run;
+use nico_cluster_plan::role::Role;
+
+/// The result of evaluating a machine's systems.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Expected {
+    /// Whether the new system differs from the running one.
+    pub(crate) changes: bool,
+    /// The Kubernetes version of the running system.
+    pub(crate) from: Option<String>,
+    /// The Kubernetes version of the new system.
+    pub(crate) to: Option<String>,
+}
+
+/// A disruption of a machine, or the end of one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Event {
+    Drained,
+    Activated,
+    Updated,
+    Joined,
+    Removed,
+}
+
+pub(super) struct World<'a> {
+    pub(super) observed: Observed,
+    pub(super) now: Timestamp,
+    pub(super) events: Vec<(MachineName, Event)>,
+    pub(super) remarks: Vec<String>,
+    expected: &'a BTreeMap<MachineName, Expected>,
+}
+
+impl<'a> World<'a> {
+    /// Removes everything that only delays a rollout: a pause, waiting times and requested reboots.
+    pub(super) fn new(
+        mut observed: Observed,
+        expected: &'a BTreeMap<MachineName, Expected>,
+        now: Timestamp,
+    ) -> Self {
+        let cluster = &mut observed.cluster;
+        cluster.spec.paused = false;
+        cluster.annotations_mut().remove(labels::PAUSED);
+        cluster
+            .finalizers_mut()
+            .push(labels::CLUSTER_FINALIZER.to_owned());
+        observed.operations.clear();
+        observed.orphans.clear();
+        if observed.join_token == OwnedSecret::Missing {
+            observed.join_token = OwnedSecret::Foreign;
+        }
+        let mut world = Self {
+            observed,
+            now,
+            events: Vec::new(),
+            remarks: Vec::new(),
+            expected,
+        };
+        if !matches!(world.observed.workload, Workload::Reachable(_)) {
+            world.assume_nodes();
+        }
+        if let Some(view) = world.view() {
+            (view.recovered_at, view.promoted_at) = (None, None);
+            let drained = view.nodes.iter().filter(|it| it.drain.is_some());
+            view.draining = drained.map(|it| (it.name.clone(), vec![])).collect();
+        }
+        world
+    }
+
+    /// Takes the state of the Nodes from the operator's last status, unless the operator cannot reach them either.
+    fn assume_nodes(&mut self) {
+        if self.observed.was_uncertain() {
+            self.observed.workload = Workload::Unreachable {
+                since: self.now,
+                last_nodes: None,
+                is_rejected: false,
+                message: "the operator cannot reach the workload cluster".to_owned(),
+            };
+            return self.publish_kubeconfig();
+        }
+        let status = self.observed.cluster.status.clone().unwrap_or_default();
+        let planes = [status.control_plane, status.data_plane]
+            .into_iter()
+            .flatten();
+        let ready = Vec::from_iter(planes.flat_map(|plane| plane.ready_machines));
+        let running = self
+            .observed
+            .configurations
+            .values()
+            .filter(|it| has_run(it));
+        let nodes = Vec::from_iter(running.filter_map(machine_of).map(|machine| Node {
+            name: machine.to_string(),
+            ready: ready.contains(&machine.to_string()),
+            message: "the operator does not report the machine as ready".to_owned(),
+            kubelet_version: self.expected.get(&machine).and_then(|it| it.from.clone()),
+            ..Node::default()
+        }));
+        if nodes.is_empty() {
+            self.observed.workload = Workload::NotQueried;
+            return;
+        }
+        self.publish_kubeconfig();
+        let remark = "the workload cluster was not queried, so the state of its Nodes is the one that the operator \
+                      last reported";
+        self.remarks.push(remark.to_owned());
+        self.observed.workload = Workload::Reachable(View {
+            nodes,
+            ..View::default()
+        });
+    }
+
+    fn publish_kubeconfig(&mut self) {
+        self.observed.kubeconfig = KubeconfigState::Published(Published {
+            uid: String::new(),
+            version: String::new(),
+            machine: None,
+            contents: Err("a preview does not need it".to_owned()),
+            found: None,
+            problem: None,
+        });
+    }
+
+    /// Lets time pass: each kubelet renews its Lease, and `rollout.minHealthyTime` is over.
+    pub(super) fn advance(&mut self, by: SignedDuration) {
+        self.now += by;
+        let now = self.now;
+        for node in self.view().into_iter().flat_map(|view| &mut view.nodes) {
+            node.lease = Some(now);
+        }
+        // Setting the field in the spec could change the hash of the rollout, by which a failed one is recognized.
+        for configuration in self.observed.configurations.values_mut() {
+            let mut annotations = RolloutAnnotations::of(configuration);
+            if matches!(annotations.health_check.phase, Phase::Healthy { .. }) {
+                annotations.health_check.phase = Phase::Passed;
+                annotations.write_to(configuration);
+            }
+        }
+    }
+
+    /// Performs a plan, and lets the hosts apply their configurations. Returns whether anything has changed.
+    pub(super) fn perform(&mut self, plan: Plan) -> bool {
+        self.observed.cluster.status = Some(plan.status);
+        let mut has_changed = false;
+        for action in plan.actions {
+            has_changed |= self.act(action);
+        }
+        for name in Vec::from_iter(self.observed.configurations.keys().cloned()) {
+            has_changed |= self.reconcile(&name).is_some();
+        }
+        has_changed
+    }
+
+    fn act(&mut self, action: Action) -> bool {
+        match action {
+            Action::Claim { machine, role, .. } => self.claim(&machine, Some(role)),
+            Action::Release { machine, .. } => self.claim(&machine, None),
+            Action::CompleteUpdate(configuration) => {
+                (self.events).extend(machine_of(&configuration).map(|it| (it, Event::Updated)));
+                self.store(*configuration);
+            }
+            Action::CreateConfiguration(configuration)
+            | Action::UpdateConfiguration(configuration)
+            | Action::StageConfiguration(configuration)
+            | Action::UpdateJoinTarget(configuration)
+            | Action::RecordHealth(configuration)
+            | Action::RollBackConfiguration { configuration, .. }
+            | Action::RecordFailure { configuration, .. } => self.store(*configuration),
+            Action::DrainNode {
+                machine,
+                node,
+                since,
+                attempt,
+                cordon,
+            } => {
+                if let Some(view) = self.view() {
+                    view.draining.insert(node, vec![]);
+                }
+                if let Some(node) = self.node(&machine) {
+                    let cordoned = cordon;
+                    (node.unschedulable, node.drain) = (
+                        true,
+                        Some(Drain {
+                            since,
+                            attempt,
+                            cordoned,
+                        }),
+                    );
+                }
+                self.events.push((machine, Event::Drained));
+            }
+            Action::RestoreNode {
+                machine, uncordon, ..
+            } => {
+                if let Some(node) = self.node(&machine) {
+                    node.drain = None;
+                    node.unschedulable &= !uncordon;
+                }
+            }
+            Action::DeleteNode { machine, node, .. } => {
+                if let Some(view) = self.view() {
+                    view.nodes.retain(|it| it.name != node);
+                    if let Etcd::Members(members) = &mut view.etcd {
+                        members.remove(&node);
+                    }
+                }
+                self.leave_etcd(|it| it.machine.as_deref() == Some(machine.as_str()));
+            }
+            Action::RemoveEtcdMember { member, .. } => self.leave_etcd(|it| it.name == member),
+            Action::DeleteConfiguration { machine, name, .. } => {
+                self.observed.configurations.remove(&name);
+                if let Some(machine) = self.machine(&machine) {
+                    machine.status.get_or_insert_default().has_configuration = Some(false);
+                }
+                self.events.push((machine, Event::Removed));
+            }
+            // The other actions concern Secrets, Pods and operations, none of which delays this rollout.
+            _ => return false,
+        }
+        true
+    }
+
+    fn claim(&mut self, name: &MachineName, role: Option<Role>) {
+        let cluster = naming::label_value(&self.observed.name());
+        let uid = self.observed.uid().to_owned();
+        let Some(machine) = self.machine(name) else {
+            return;
+        };
+        if let Some(role) = role {
+            let claim = [(labels::CLUSTER, cluster), (labels::ROLE, role.to_string())];
+            (machine.labels_mut()).extend(claim.map(|(key, value)| (key.to_owned(), value)));
+            (machine.annotations_mut()).insert(labels::CLUSTER_UID.to_owned(), uid);
+        } else {
+            machine.labels_mut().remove(labels::CLUSTER);
+            machine.annotations_mut().remove(labels::CLUSTER_UID);
+        }
+    }
+
+    fn store(&mut self, mut configuration: NixosConfiguration) {
+        let name = configuration.name_any();
+        let existing = self
+            .observed
+            .configurations
+            .remove(&name)
+            .unwrap_or_default();
+        let spec = without_user_fields(&existing.spec);
+        let generation = existing.metadata.generation.unwrap_or_default();
+        configuration.metadata.generation =
+            Some(generation + i64::from(spec != configuration.spec));
+        configuration.metadata.uid = Some(name.clone());
+        configuration.status = existing.status;
+        self.observed.configurations.insert(name, configuration);
+    }
+
+    fn leave_etcd(&mut self, leaves: impl Fn(&EtcdMemberStatus) -> bool) {
+        let status = self.observed.cluster.status.as_mut();
+        if let Some(EtcdClusterStatus {
+            members, leader, ..
+        }) = status.and_then(|it| it.etcd.as_mut())
+        {
+            members.retain(|it| !leaves(it));
+            if leader.is_some() && members.iter().all(|it| Some(&it.name) != leader.as_ref()) {
+                *leader = members.first().map(|it| it.name.clone());
+            }
+        }
+    }
+
+    fn view(&mut self) -> Option<&mut View> {
+        match &mut self.observed.workload {
+            Workload::Reachable(view) => Some(view),
+            Workload::NotQueried | Workload::Unreachable { .. } => None,
+        }
+    }
+
+    fn node(&mut self, machine: &MachineName) -> Option<&mut Node> {
+        let name = Inventory::of(&self.observed)
+            .get(machine)
+            .node?
+            .name
+            .clone();
+        self.view()?.nodes.iter_mut().find(|it| it.name == name)
+    }
+
+    fn machine(&mut self, name: &MachineName) -> Option<&mut Machine> {
+        self.observed.machines.get_mut(name).map(Arc::make_mut)
+    }
+}
+
+fn machine_of(configuration: &NixosConfiguration) -> Option<MachineName> {
+    configuration.spec.machine_ref.name.parse().ok()
+}

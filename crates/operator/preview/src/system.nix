@@ -1,0 +1,44 @@
+# Returns what a preview compares in an output of nixosConfigurations. Nothing here builds a derivation.
+_: system:
+let
+  inherit (system) config;
+  # An option that the system itself does not use may throw.
+  optional = value: if (builtins.tryEval (builtins.deepSeq value true)).success then value else null;
+  path = value: optional (if value == null then null else "${value}");
+  files = builtins.filter (file: file.enable or true) (builtins.attrValues (config.environment.etc or { }));
+  unit = _: unit: {
+    enable = unit.enable or true;
+    text = unit.text or null;
+    # A unit that is given as a file has no text.
+    file = if unit.text or null == null then path (unit.unit or null) else null;
+    wantedBy = unit.wantedBy or [ ] ++ unit.upheldBy or [ ];
+    requiredBy = unit.requiredBy or [ ];
+  };
+in
+{
+  path = "${config.system.build.toplevel}";
+  boot = {
+    kernel = path (config.boot.kernelPackages.kernel or null);
+    kernelVersion = optional (config.boot.kernelPackages.kernel.version or null);
+    initrd = if config.boot.initrd.enable or true then path (config.system.build.initialRamdisk or null) else null;
+    modules = path (config.system.modulesTree or null);
+    parameters = config.boot.kernelParams or [ ];
+    initInterface = config.systemd.package.interfaceVersion or null;
+    inhibitors = config.system.switch.inhibitors or { };
+  };
+  systemd = {
+    package = path (config.systemd.package or null);
+    packages = map (package: "${package}") (config.systemd.packages or [ ]);
+    # The list of the units that NixOS takes from systemd is not an option, but the script that links them has it.
+    script = optional (config.environment.etc."systemd/system".source.buildCommand or null);
+    defaultUnit = config.systemd.defaultUnit or "multi-user.target";
+    units = if config ? systemd.units then builtins.mapAttrs unit config.systemd.units else null;
+    fstab = config.environment.etc.fstab.text or null;
+  };
+  etc = builtins.listToAttrs (
+    map (file: {
+      name = file.target;
+      value = "${file.source} ${file.mode or ""} ${file.user or ""} ${file.group or ""}";
+    }) (builtins.filter (file: file ? target && file ? source) files)
+  );
+}
