@@ -12,12 +12,12 @@ use serde_json::json;
 use crate::laptop::{Laptop, machine};
 
 /// System calls that change a file, or follow a change. `?` is for those that not all architectures have.
-const WRITES: &str =
+pub(crate) const WRITES: &str =
     "write pwrite64 ftruncate fsync fdatasync ?mkdir mkdirat ?rename ?renameat renameat2";
 
 /// Runs a command again and again on a fresh copy of the data folder, and kills it at each of these system
 /// calls in turn. Gives how often it was killed.
-fn kill_at_each(
+pub(crate) fn kill_at_each(
     laptop: &Laptop,
     calls: &str,
     arguments: &str,
@@ -47,6 +47,15 @@ fn kill_at_each(
         }
     }
     Ok(kills)
+}
+
+/// Gives the laptop the data directory of an earlier release.
+pub(crate) fn unpack_format_2(laptop: &Laptop) -> Result<()> {
+    fs::write(
+        laptop.path("data.tar.gz"),
+        include_bytes!("data/format-2.tar.gz"),
+    )?;
+    output(&mut laptop.shell("tar -xzf data.tar.gz")?).map(drop)
 }
 
 /// The lines of the objects in a data folder.
@@ -154,8 +163,8 @@ async fn format_1_gets_a_backup_and_is_migrated_whole_wherever_that_is_killed() 
     server.stop().await?;
     ensure!(fs::read_dir(laptop.path("data/backups"))?.count() == 7 + 1);
     ensure!(laptop.path("data/backups/daily-2020-01-04.jsonl").exists());
-    fs::write(laptop.path("data/format"), "3\n")?;
-    laptop.expect(&upgrade, 1, "has format 3")?;
+    fs::write(laptop.path("data/format"), "4\n")?;
+    laptop.expect(&upgrade, 1, "has format 4")?;
     laptop.expect(
         &format!("{upgrade} --data crds"),
         1,

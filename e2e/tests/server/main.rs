@@ -1,12 +1,19 @@
 //! `nico server` and the commands around it, as processes, with a real browser.
 
+mod access;
 mod apply;
 mod backups;
 mod browser;
 mod command_line;
+mod contexts;
+mod daily_commands;
+mod encryption;
 mod enrolment;
 mod first_cluster;
+mod full_disk;
+mod git_sync;
 mod laptop;
 mod manual;
 mod process;
+mod tutorial;
 mod web_ui;

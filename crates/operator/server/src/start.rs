@@ -138,7 +138,11 @@ impl Server {
         );
         api.mount(&["ui", "nico", "hook"], routes);
         // The kubeconfig comes last, because scripts take it as the sign that the server is up.
-        access.save(&mut *access.is_saved.lock().await).await?;
+        let saved = access.save(&mut *access.is_saved.lock().await).await;
+        // A full disk must not stop a server that has run before. The write is retried.
+        if !access.directory.kubeconfig().is_file() {
+            saved?;
+        }
 
         let manager = access.clone();
         tasks.spawn(back_up_daily(data));

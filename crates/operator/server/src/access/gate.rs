@@ -113,9 +113,10 @@ impl Interceptor for Gate {
         request.extensions_mut().insert(address);
         let path = request.uri().path().trim_matches('/');
         if path == "readyz" && self.status.borrow().failure.is_some() {
+            // The code is that of kube-apiserver. Clients would retry a 503.
             let text =
                 "[-]storage failed: cannot write to the data directory\nreadyz check failed\n";
-            return (StatusCode::SERVICE_UNAVAILABLE, text).into_response();
+            return (StatusCode::INTERNAL_SERVER_ERROR, text).into_response();
         }
         // These routes log their own actions, and a login link's path must stay out of the log.
         let first = request.uri().path().split('/').nth(1);

@@ -169,8 +169,10 @@ impl Manager {
 
     /// Retries the writes that failed, and replaces a deleted `admin.kubeconfig`. Never returns.
     pub(crate) async fn keep_saved(&self) {
+        let mut status = self.monitor.subscribe();
         loop {
             tokio::time::sleep(SAVE_INTERVAL).await;
+            status.wait_for(|it| it.failure.is_none()).await.ok();
             let mut is_saved = self.is_saved.lock().await;
             *is_saved &= self.directory.kubeconfig().exists();
             self.save(&mut is_saved).await.ok();
