@@ -17,7 +17,7 @@ async fn stalled(one: &OneHost) -> Result<()> {
     let conditions = web.status.context("a status")?.conditions;
     let stalled = condition::find(&conditions, "Stalled").context("Stalled")?;
     ensure!(stalled.reason == "WaitingForChange", "{stalled:?}");
-    for word in ["spec", "commit", "a Secret", "reconcile-at"] {
+    for word in ["spec", "commit", "a Secret", "nico reconcile"] {
         ensure!(stalled.message.contains(word), "{stalled:?}");
     }
     Ok(())

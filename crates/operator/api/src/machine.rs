@@ -266,6 +266,12 @@ impl Machine {
         self.label(labels::ENROLMENT) == Some(labels::PENDING)
     }
 
+    /// Whether `spec.maintenance` or the annotation [`labels::MAINTENANCE`] is set.
+    pub fn is_in_maintenance(&self) -> bool {
+        let annotation = kube::ResourceExt::annotations(self).get(labels::MAINTENANCE);
+        self.spec.maintenance || annotation.is_some_and(|value| value == "true")
+    }
+
     /// Returns the value of a label, if the Machine has it.
     pub fn label(&self, name: &str) -> Option<&str> {
         self.metadata

@@ -142,6 +142,12 @@ impl FromStr for FlakeReference {
     }
 }
 
+/// Whether a Secret or one of NICO's resources can have this name. Any other name would change the
+/// meaning of a request's URL, or make it invalid.
+pub fn is_object_name(text: &str) -> bool {
+    is_dns_1123_subdomain(text)
+}
+
 fn is_dns_1123_subdomain(text: &str) -> bool {
     let is_label = |label: &str| {
         let bytes = label.as_bytes();

@@ -18,6 +18,8 @@ pub use causes::{Cause, Failure, Need, NodeRemoval};
 pub enum Action {
     /// Adds the finalizer to the cluster. Runs first, so that a deletion leaves nothing behind.
     AddFinalizer,
+    /// Removes the annotation of a rollback that is over, unless the cluster has changed since it was read.
+    EndRollback,
     /// Adopts a NixosConfiguration that the cluster created before it was restored from a backup.
     Adopt {
         /// The NixosConfiguration.
@@ -250,6 +252,11 @@ impl Action {
                 None,
                 "add the finalizer to the cluster".to_owned(),
                 "deleting the cluster must also clean up its machines and Secrets".to_owned(),
+            ),
+            Self::EndRollback => step(
+                None,
+                "end the rollback".to_owned(),
+                "a newer commit has arrived".to_owned(),
             ),
             Self::Adopt { orphan, .. } => step(
                 None,

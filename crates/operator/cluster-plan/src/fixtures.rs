@@ -267,6 +267,10 @@ impl World {
             match action {
                 Action::Claim { machine, role, .. } => self.claim(machine.as_str(), *role),
                 Action::Release { machine, .. } => self.release(machine.as_str()),
+                Action::EndRollback => {
+                    let annotations = self.observed.cluster.annotations_mut();
+                    annotations.remove(labels::ROLLBACK);
+                }
                 Action::CreateJoinToken => {
                     self.observed.join_token = OwnedSecret::Ours {
                         uid: "token-uid".to_owned(),

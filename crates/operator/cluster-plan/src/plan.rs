@@ -14,6 +14,7 @@
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout
+//! - [`rollback`]: the pin to an earlier commit
 //! - [`deletion`]: the deletion of a cluster
 //! - [`actions`]: the ordered actions
 //! - [`history`]: the last rollout; [`status`]: the new status
@@ -38,6 +39,7 @@ pub mod inventory;
 pub mod queries;
 pub mod readiness;
 pub mod renewal;
+pub mod rollback;
 pub mod rollout;
 mod secret_actions;
 pub mod selection;
@@ -162,8 +164,11 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
     }
     let assessment = assess(&inventory, now);
     let status = status::of(&inventory, &assessment, now);
+    let expiry = rollback::expiry(observed).filter(|_| has_finalizer(observed));
+    let mut actions = Vec::from_iter(expiry);
+    actions.extend(actions::of(&inventory, &assessment, now));
     Plan {
-        actions: actions::of(&inventory, &assessment, now),
+        actions,
         requeue_after: requeue_after(observed, &assessment, &status, intervals, now),
         status,
     }
@@ -173,11 +178,13 @@ pub fn plan(observed: &Observed, intervals: &Intervals, now: Timestamp) -> Plan 
 pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     let observed = inventory.observed;
     let selection = selection::select(inventory);
+    let rollback = rollback::active(observed);
+    let pinned = rollback.as_ref().and_then(|it| it.commit.parse().ok());
     let desired_state = match &observed.source {
         Source::Resolved { repository, commit } => Some(DesiredState::new(
             &observed.cluster,
             repository,
-            commit,
+            pinned.as_ref().unwrap_or(commit),
             &topology_of(observed, &selection),
             observed.has_bootstrap_token,
             delivered_copies(observed, &selection),
@@ -254,7 +261,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         attempt: &attempt::of(&observed.cluster, target.as_ref()),
         is_resolved: desired_state.is_some(),
         order_so_far: so_far.and_then(|rollout| rollout.order),
-        paused: observed.cluster.spec.paused,
+        rollback: rollback.as_ref(),
+        paused: observed.cluster.is_paused(),
         now,
     });
     Assessment {

@@ -109,6 +109,7 @@ impl<'a> Executor<'a> {
         match action {
             Action::AddFinalizer => self.set_finalizer(true).await,
             Action::RemoveFinalizer => self.set_finalizer(false).await,
+            Action::EndRollback => self.end_rollback().await,
             Action::Adopt { orphan, ran } => self.adopt(orphan, *ran).await,
             Action::SetSecretOwner { secret, owned } => self.set_secret_owner(secret, *owned).await,
             Action::Claim {
@@ -192,6 +193,16 @@ impl<'a> Executor<'a> {
 
     /// Adds or removes the cluster's finalizer, unless the cluster has changed since it was
     /// observed.
+    async fn end_rollback(&self) -> Result<(), ExecuteError> {
+        let name = self.cluster.name_any();
+        let patch = json!({"metadata": {
+            "resourceVersion": self.cluster.resource_version(),
+            "annotations": {labels::ROLLBACK: null},
+        }});
+        let task = format!("end the rollback of KubernetesCluster {name}");
+        patch_if_exists(&self.api::<KubernetesCluster>(), &name, &patch, task).await
+    }
+
     async fn set_finalizer(&self, present: bool) -> Result<(), ExecuteError> {
         let name = self.cluster.name_any();
         finalizers::set(

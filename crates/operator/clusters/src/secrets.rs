@@ -83,6 +83,7 @@ pub(crate) async fn current<'a>(
     let claimed = machines.filter(|it| claimant_uid(it) == cluster.metadata.uid.as_deref());
     let keys: BTreeSet<String> = claimed
         .filter_map(|it| key_of(cluster, it).map(str::to_owned))
+        .filter(|name| nico_api::names::is_object_name(name))
         .collect();
     let read = |key: String| {
         let api = api.clone();

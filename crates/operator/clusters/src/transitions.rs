@@ -24,6 +24,11 @@ pub fn of_action(action: &Action) -> Option<Event> {
         })
     };
     match action {
+        Action::EndRollback => normal(
+            "RollbackEnded",
+            "Update",
+            "ended the rollback, because a newer commit has arrived".to_owned(),
+        ),
         Action::Adopt { orphan, .. } => normal(
             "Adopted",
             "Adopt",
@@ -212,6 +217,17 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
         && kubeconfig_warning(before).is_none_or(|(earlier, _)| earlier != reason)
     {
         events.push(warning(reason, message));
+    }
+    match became(kind::SECRETS_PROTECTED, "False") {
+        Some(exposed) => events.push(warning("SecretsExposed", exposed.message.clone())),
+        None if condition::find(&before.conditions, kind::SECRETS_PROTECTED).is_some()
+            && became(kind::SECRETS_PROTECTED, "True").is_some() =>
+        {
+            let advice = nico_cluster_plan::secrets::ROTATION_ADVICE;
+            let note = format!("the migration of the cluster's secrets is complete; now {advice}");
+            events.push(warning("SecretsNeedRotation", note));
+        }
+        None => {}
     }
     if let Some(ready) = became(kind::CONTROL_PLANE_READY, "True") {
         events.push(normal("ControlPlaneReady", ready.message.clone()));

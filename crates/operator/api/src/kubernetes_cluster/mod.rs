@@ -1,8 +1,13 @@
 //! `KubernetesCluster`: a workload cluster that runs on Machines.
 
+mod history;
 mod spec;
 mod status;
 
+use kube::ResourceExt;
+
+use crate::labels;
+pub use history::{HistoryEntry, HistoryResult, Rollback};
 pub use spec::{
     Drain, Endpoint, FailurePolicy, Flux, InstallMode, KubernetesCluster, KubernetesClusterSpec,
     Plane, RolloutOrder, RolloutStrategy,
@@ -11,3 +16,11 @@ pub use status::{
     ApiServerStatus, BlockerStatus, Change, EtcdClusterStatus, EtcdMemberStatus,
     KubernetesClusterStatus, Phase, PlaneStatus, Revision, RolloutStatus, conditions,
 };
+
+impl KubernetesCluster {
+    /// Whether `spec.paused` or the annotation [`labels::PAUSED`] is set.
+    pub fn is_paused(&self) -> bool {
+        let annotation = self.annotations().get(labels::PAUSED);
+        self.spec.paused || annotation.is_some_and(|value| value == "true")
+    }
+}

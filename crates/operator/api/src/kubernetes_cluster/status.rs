@@ -7,6 +7,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::history::{HistoryEntry, Rollback};
 use super::spec::RolloutOrder;
 
 /// The observed state of a workload cluster.
@@ -54,6 +55,13 @@ pub struct KubernetesClusterStatus {
     /// The rollout in progress, or the most recent one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// The rollback that pins the cluster to an earlier commit. Absent if the cluster follows its
+    /// `ref`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
+    /// The last 20 commits that were deployed, newest first. The first is the desired commit.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<HistoryEntry>,
     /// Blockers that currently delay updates, reboots, removals and joins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,
@@ -261,6 +269,9 @@ pub mod conditions {
     pub const ROLLING_OUT: &str = "RollingOut";
     /// The rollout is paused: no further update is started.
     pub const PAUSED: &str = "Paused";
+    /// No secret is delivered through the Nix store, and NICO's SSH key is not delivered to machines
+    /// unless the spec requests it. Does not affect `Ready`.
+    pub const SECRETS_PROTECTED: &str = "SecretsProtected";
 }
 
 impl Revision {

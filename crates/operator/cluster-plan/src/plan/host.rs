@@ -33,7 +33,7 @@ impl Host {
         let inspection = view.inspected();
         Self {
             is_available: view.machine.is_some_and(|it| {
-                it.is_discoverable() && !it.spec.maintenance && it.duplicate().is_none()
+                it.is_discoverable() && !it.is_in_maintenance() && it.duplicate().is_none()
             }),
             api_server: inventory.api_server(name),
             has_just_failed: inventory.observed.just_failed.contains(name),

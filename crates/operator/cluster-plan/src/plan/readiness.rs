@@ -257,9 +257,11 @@ impl MachineState {
         }
     }
 
-    /// Whether activating the staged system would leave the running system unchanged.
+    /// Whether activating the staged system would leave the running system unchanged. A new join token
+    /// restarts Kubernetes even if the token is not part of the system.
     pub fn keeps_its_system(&self) -> bool {
         matches!(&self.configuration, ConfigurationState::Staged(staged) if staged.is_running)
+            && !self.has_old_token
     }
 
     /// Whether the machine's configuration is stalled: it is not retried until something changes.

@@ -50,7 +50,8 @@ pub use state::State;
 use cluster::ClusterState;
 
 /// The changes that retry a failed rollout, worded to follow "waiting for".
-pub const RETRY_HINT: &str = "a new commit, a change to the spec, or a new value of the annotation nio.homystack.com/reconcile-at on the KubernetesCluster";
+pub const RETRY_HINT: &str =
+    "a new commit, a change to the spec, `nico rollback`, or a retry with `nico reconcile CLUSTER`";
 
 /// The next steps of a rollout, and its state.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,6 +3,7 @@
 mod outages;
 mod renaming;
 mod restore;
+mod rollback;
 mod secrets;
 
 use nico_api::condition;

@@ -7,6 +7,7 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{KubernetesCluster, NixosConfiguration};
 use nico_cluster_plan::observed::{Drain, DrainedPod, KubeconfigState, Node, OtherCluster};
+use nico_cluster_plan::plan::rollback;
 use nico_cluster_plan::role::Role;
 use serde_json::json;
 
@@ -70,6 +71,23 @@ pub(crate) struct NodeObject {
 }
 
 impl Cluster {
+    /// The commit that the cluster should run: the head of its branch, unless that was rolled back.
+    pub(crate) fn desired_commit(&self) -> String {
+        let head = format!("{:040x}", self.head);
+        let pin = rollback::requested(&self.object).filter(|pin| pin.instead_of == head);
+        pin.map_or(head, |pin| pin.commit)
+    }
+
+    /// Does what `nico rollback` does, if there is a commit to return to.
+    pub(crate) fn roll_back(&mut self, allow_downgrade: bool) {
+        if let Ok(mut proposal) = rollback::propose(&self.object, None) {
+            proposal.rollback.allow_downgrade = allow_downgrade;
+            let pin = serde_json::to_string(&proposal.rollback).unwrap();
+            let annotations = self.object.annotations_mut();
+            annotations.insert(nico_api::labels::ROLLBACK.to_owned(), pin);
+        }
+    }
+
     pub(crate) fn new(number: usize, shape: &Shape, now: i64) -> Self {
         let selector = Choice::Every.selector();
         let object = json!({

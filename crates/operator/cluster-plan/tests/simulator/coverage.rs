@@ -22,10 +22,11 @@ pub(crate) enum Situation {
     DuplicateSkipped,
     Renamed,
     FixedDuringOutage,
+    RollbackFinished,
 }
 
 impl Situation {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 18] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -43,6 +44,7 @@ impl Situation {
         Self::DuplicateSkipped,
         Self::Renamed,
         Self::FixedDuringOutage,
+        Self::RollbackFinished,
     ];
 }
 

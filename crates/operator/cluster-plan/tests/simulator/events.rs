@@ -153,6 +153,8 @@ pub(crate) enum Event {
     Push(usize, Quality),
     /// A user reverts a cluster to the first commit.
     Revert(usize),
+    /// A user runs `nico rollback`, with or without `--allow-downgrade`.
+    RollBack(usize, bool),
     TogglePause(usize),
     /// The Git server becomes unreachable or reachable.
     ToggleGit,
@@ -326,7 +328,10 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         2 => which.clone().prop_map(Event::ToggleSsh),
         2 => which.clone().prop_map(Event::FlipNodeReady),
         5 => (which.clone(), quality).prop_map(|(cluster, quality)| Event::Push(cluster, quality)),
-        1 => which.clone().prop_map(Event::Revert),
+        1 => which.clone().prop_map(|number| match number {
+            0..6 => Event::Revert(number),
+            _ => Event::RollBack(number, number >= 12),
+        }),
         1 => which.clone().prop_map(Event::TogglePause),
         1 => Just(Event::ToggleGit),
         1 => (which.clone(), 0..5_usize).prop_map(|(cluster, workers)| Event::Scale(cluster, workers)),

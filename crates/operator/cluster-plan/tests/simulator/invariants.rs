@@ -2,6 +2,7 @@
 //!
 //! - [`safety`]: the etcd quorum, the worker budget and bad revisions
 //! - [`progress`]: the `RollingOut` condition
+//! - [`history`]: the deployed commits and rollbacks
 //! - [`control_planes`]: drains, the etcd leader, learners and alarms
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
 //! - [`departures`]: leaving machines
@@ -10,6 +11,7 @@
 mod control_planes;
 mod departures;
 mod final_state;
+mod history;
 mod hosts;
 mod progress;
 mod safety;
@@ -33,6 +35,7 @@ use crate::configuration::{machine_of, role_of as role};
 use crate::world::World;
 
 pub(crate) use final_state::of_final_state;
+pub(crate) use history::has_finished_rollback;
 pub(crate) use hosts::situations;
 pub(crate) use safety::{
     Decision, Disruption, of_bad_revision, of_budget, of_member_removal, of_quorum, of_reset,
@@ -82,6 +85,7 @@ pub(crate) fn of_status(
     after: &KubernetesClusterStatus,
 ) -> Result<(), String> {
     health(world, number, observed, after)?;
+    history::of_status(world, number, observed, after)?;
     first_control_plane(world, number, after)
 }
 

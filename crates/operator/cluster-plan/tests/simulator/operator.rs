@@ -14,6 +14,7 @@ use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{self, Intervals};
 
 use crate::configuration::machine_of;
+use crate::coverage::Situation;
 use crate::events::Distribution;
 use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
@@ -73,6 +74,9 @@ impl World {
         for situation in invariants::situations(self, number, &observed, &plan) {
             self.coverage.record(situation);
         }
+        if invariants::has_finished_rollback(&plan.status) {
+            self.coverage.record(Situation::RollbackFinished);
+        }
         let is_idle = plan.actions.is_empty()
             && self.clusters[number].object.status.as_ref() == Some(&plan.status);
         if !plan.actions.is_empty() {
@@ -114,6 +118,10 @@ impl World {
             Action::AddFinalizer => {
                 let finalizers = self.clusters[number].object.finalizers_mut();
                 finalizers.push(labels::CLUSTER_FINALIZER.to_owned());
+            }
+            Action::EndRollback => {
+                let annotations = self.clusters[number].object.annotations_mut();
+                annotations.remove(labels::ROLLBACK);
             }
             Action::RemoveFinalizer => {
                 self.clusters[number].is_gone = true;

@@ -212,3 +212,44 @@ fn during_a_partition_a_fix_reaches_only_the_stopped_worker() {
         [false, false, false, false, true]
     );
 }
+
+#[test]
+fn a_rollback_undoes_a_rollout_at_any_point_and_survives_a_restart() {
+    for (distribution, rounds) in [(K3s, 0), (K3s, 12), (Kubeadm, 25), (K3s, 200)] {
+        let events = [
+            Event::Push(0, Quality::Good),
+            Event::OperateAll,
+            Event::Run { rounds, seconds: 3 },
+            Event::RollBack(0, false),
+            Event::Operate(0),
+            Event::Crash(0),
+            WORK,
+        ];
+        let world = world_after(&Setup::one_cluster(distribution, 3, 2), &events);
+        assert!(world.coverage.has(Situation::RollbackFinished), "{rounds}");
+        for host in world.hosts.values() {
+            let system = host.system.as_ref().unwrap();
+            assert_eq!(system.spec.reference, "0".repeat(40), "{rounds}");
+        }
+    }
+}
+
+#[test]
+fn a_rollback_downgrades_kubernetes_only_on_request() {
+    let upgrade = [Event::Push(0, Quality::Upgrade), WORK];
+    let refused = [Event::RollBack(0, false), WORK];
+    let allowed = [Event::RollBack(0, true), WORK];
+    let setup = Setup::one_cluster(K3s, 3, 1);
+    for (events, phase, commit) in [
+        ([upgrade, refused].concat(), Phase::Failed, 1),
+        ([upgrade, refused, allowed].concat(), Phase::Ready, 0),
+    ] {
+        let world = world_after(&setup, &events);
+        let status = world.clusters[0].object.status.as_ref().unwrap();
+        assert_eq!(status.phase, Some(phase), "{}", world.recent_log());
+        for host in world.hosts.values() {
+            let system = host.system.as_ref().unwrap();
+            assert_eq!(system.spec.reference, format!("{commit:040x}"));
+        }
+    }
+}

@@ -7,7 +7,7 @@ use nico_terminal::text::printable;
 
 use super::inventory::Inventory;
 use super::status::{ClusterReport, MachineReport, StatusReport};
-use super::text::short;
+use super::text::{self, short};
 
 /// Returns a line for each change from `before` to `after`. Without `before`, everything is new.
 pub fn between(before: Option<&StatusReport>, after: &StatusReport) -> Vec<String> {
@@ -56,7 +56,21 @@ fn lines_of(report: &StatusReport) -> BTreeMap<String, String> {
             .collect::<Vec<_>>();
         std::iter::once((path, of_cluster(cluster))).chain(machines)
     });
+    let syncs = report.syncs.iter().map(|sync| {
+        let details: String = sync.details.iter().map(|it| format!("; {it}")).collect();
+        let subject = format!("Git sync {}", text::sync_name(sync));
+        (subject, format!("{}{details}", sync.headline))
+    });
+    let server_warnings = Some(report.server_warnings.join("; ")).filter(|it| !it.is_empty());
+    let general = [
+        ("API", report.api.clone()),
+        ("server failure", report.server_failure.clone()),
+        ("server warning", server_warnings),
+    ];
+    let general = general.into_iter();
     warnings(&report.unread, report.operator.clone())
+        .chain(general.filter_map(|(subject, line)| Some((subject.to_owned(), line?))))
+        .chain(syncs)
         .chain(clusters)
         .collect()
 }
@@ -85,7 +99,14 @@ fn of_cluster(cluster: &ClusterReport) -> String {
         .iter()
         .map(|it| format!("; {it}"))
         .collect();
-    format!("{}, {counts}{activity}{concerns}", cluster.state())
+    let rollback = cluster.rollback.iter();
+    let rollback: String = rollback
+        .map(|it| format!("; {}", text::rollback(&cluster.name, it)))
+        .collect();
+    format!(
+        "{}, {counts}{rollback}{activity}{concerns}",
+        cluster.state()
+    )
 }
 
 fn of_machine(machine: &MachineReport) -> String {

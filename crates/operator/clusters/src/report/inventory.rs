@@ -13,8 +13,9 @@ use nico_terminal::tree::Tone;
 use serde::Serialize;
 use serde_json::Value;
 
+use super::members::of_configuration;
 use super::snapshot::Snapshot;
-use super::status::{ConfigurationReport, MachineReport, StatusReport, of_configuration};
+use super::status::{ConfigurationReport, MachineReport, StatusReport};
 
 /// The output of `nico machines`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -22,6 +23,9 @@ use super::status::{ConfigurationReport, MachineReport, StatusReport, of_configu
 pub struct Inventory {
     /// Time at which the state was read.
     pub observed_at: Time,
+    /// URL of the API that the report is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
     /// The machines, by namespace and name.
     pub machines: Vec<Entry>,
     /// One message for each kind or object that could not be read.
@@ -100,9 +104,10 @@ pub fn report(snapshot: &Snapshot, status: &StatusReport) -> Inventory {
     });
     Inventory {
         observed_at: status.observed_at.clone(),
+        api: status.api.clone(),
         machines: machines.collect(),
         unread: status.unread.clone(),
-        operator: status.operator.clone(),
+        operator: status.operator.clone().or(status.server_failure.clone()),
     }
 }
 
@@ -124,7 +129,7 @@ fn state(
     let ready = match condition::find(conditions, READY) {
         None => return of("Unknown", Tone::Busy, "not probed yet"),
         Some(ready) if ready.status == "True" => ready,
-        Some(ready) if machine.spec.maintenance => {
+        Some(ready) if machine.is_in_maintenance() => {
             return of(&ready.reason, Tone::Plain, &ready.message);
         }
         Some(ready) => return of(&ready.reason, Tone::Bad, &ready.message),

@@ -101,8 +101,8 @@ pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
     }
     if let Some(machine) = inputs.machine {
         waits_for.extend(unreachable_message(machine));
-        if machine.spec.maintenance {
-            waits_for.push("in maintenance mode (spec.maintenance)".to_owned());
+        if machine.is_in_maintenance() {
+            waits_for.push("in maintenance mode".to_owned());
         }
     }
     let is_explained = !waits_for.is_empty();

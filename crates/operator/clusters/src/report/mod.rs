@@ -3,6 +3,7 @@
 //! - [`snapshot`]: reads the clusters, Machines and configurations that the user has access to
 //! - [`status`]: builds a [`status::StatusReport`]; [`machine_state`]: the state of one machine
 //! - [`activity`]: the progress of applying configurations; [`inventory`]: all machines, for `nico machines`
+//! - [`history`]: the deployed commits, for `nico history`
 //! - [`changes`]: differences between two status reports
 //! - [`read`]: observes a cluster as the controller does; [`plan_report`]: the resulting plan;
 //!   [`action_text`]: descriptions of its actions
@@ -13,8 +14,10 @@
 mod action_text;
 mod activity;
 pub mod changes;
+pub mod history;
 pub mod inventory;
 pub mod machine_state;
+mod members;
 pub mod plan_report;
 pub mod read;
 pub mod snapshot;

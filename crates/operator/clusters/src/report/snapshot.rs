@@ -14,12 +14,13 @@ use kube::api::ListParams;
 use kube::core::{DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, operator};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, operator};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use nico_runtime::causes::chain;
 use nico_runtime::paging::small_pages;
+use nico_runtime::server_status::ServerStatus;
 
 /// The message for a kind whose CRD is not installed.
 const NOT_INSTALLED: &str = "the CRD is not installed; run: nico crds | kubectl apply -f -";
@@ -45,6 +46,10 @@ pub struct Snapshot {
     /// The operators' Leases in all namespaces. Optional, because few users have permission to read
     /// them.
     pub leases: Known<Lease>,
+    /// The GitSyncs of the scope. Optional, because only the NICO server has them.
+    pub syncs: Known<GitSync>,
+    /// The problems of the NICO server. They cannot be watched, so [`Snapshot::follow`] omits them.
+    pub server: ServerStatus,
 }
 
 /// The objects of one kind, or the error from listing them.
@@ -70,6 +75,7 @@ enum Update {
     Machine(Box<WatchItem<Machine>>),
     Configuration(Box<WatchItem<NixosConfiguration>>),
     Lease(Box<WatchItem<Lease>>),
+    Sync(Box<WatchItem<GitSync>>),
 }
 
 impl<K> Default for Known<K> {
@@ -85,7 +91,7 @@ impl<K> Default for Known<K> {
 impl Snapshot {
     /// Reads a snapshot once.
     pub async fn read(client: &Client, scope: &Scope) -> Self {
-        let (clusters, machines, configurations, leases) = tokio::join!(
+        let (clusters, machines, configurations, leases, syncs, server) = tokio::join!(
             read_clusters(client, scope),
             Known::read_all(api(client, scope)),
             Known::read_all(api(client, scope)),
@@ -93,12 +99,16 @@ impl Snapshot {
                 Api::all(client.clone()),
                 ListParams::default().fields(&operator_lease_selector())
             ),
+            Known::read_all(api(client, scope)),
+            ServerStatus::fetch(client),
         );
         Self {
             clusters,
             machines,
             configurations,
             leases,
+            syncs,
+            server,
         }
     }
 
@@ -119,6 +129,7 @@ impl Snapshot {
             every.clone().fields(&operator_lease_selector()),
         )
         .default_backoff();
+        let syncs = watcher(api(client, scope), every.clone()).default_backoff();
         let configurations = watcher(api(client, scope), every).default_backoff();
         let updates = stream::select_all([
             clusters.map(Box::new).map(Update::Cluster).boxed(),
@@ -128,6 +139,7 @@ impl Snapshot {
                 .map(Update::Configuration)
                 .boxed(),
             leases.map(Box::new).map(Update::Lease).boxed(),
+            syncs.map(Box::new).map(Update::Sync).boxed(),
         ]);
         updates
             .scan(Self::default(), |snapshot, update| {
@@ -144,6 +156,7 @@ impl Snapshot {
             Update::Machine(item) => self.machines.apply(*item),
             Update::Configuration(item) => self.configurations.apply(*item),
             Update::Lease(item) => self.leases.apply(*item),
+            Update::Sync(item) => self.syncs.apply(*item),
         }
     }
 
@@ -152,11 +165,16 @@ impl Snapshot {
             && self.machines.is_loaded()
             && self.configurations.is_loaded()
             && self.leases.is_loaded()
+            && self.syncs.is_loaded()
     }
 
     /// Returns a warning with advice if no operator is active. Returns `None` if an operator is
-    /// active, or if the Leases cannot be read.
+    /// active, or if the Leases cannot be read. A server that cannot store changes cannot renew the
+    /// Lease either, and its own message names the cause.
     pub fn operator_absence(&self, now: Timestamp) -> Option<String> {
+        if self.server.failure.is_some() {
+            return None;
+        }
         let is_known = self.leases.is_read() && self.leases.problem.is_none();
         let absence = operator::absence(self.leases.iter(), now).filter(|_| is_known)?;
         Some(format!("{absence}: {}", absence.remedy()))

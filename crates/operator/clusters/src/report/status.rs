@@ -2,24 +2,23 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use k8s_openapi::jiff::Timestamp;
-use kube::core::{Selector, SelectorExt};
-use kube::{Resource, ResourceExt};
+use kube::ResourceExt;
 use nico_api::condition;
+use nico_api::git_sync::Summary;
 use nico_api::kubernetes_cluster::{
-    BlockerStatus, EtcdClusterStatus, KubernetesClusterStatus, Phase, Plane, PlaneStatus, Revision,
+    BlockerStatus, EtcdClusterStatus, KubernetesClusterStatus, Phase, Revision, Rollback,
     RolloutStatus, conditions as kind,
 };
-use nico_api::reason::{ClusterReason, ConfigurationReason};
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::reason::ClusterReason;
+use nico_api::{GitSync, KubernetesCluster};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::naming;
-use crate::ownership::is_owned_by;
 use crate::role::Role;
 
 use super::activity;
-use super::machine_state::{self, MachineInputs, MachineState};
+use super::machine_state::{self, MachineState};
+use super::members::ClusterInputs;
 use super::snapshot::Snapshot;
 
 /// The output of `nico status`.
@@ -28,6 +27,9 @@ use super::snapshot::Snapshot;
 pub struct StatusReport {
     /// Time at which the state was read.
     pub observed_at: Time,
+    /// URL of the API that the report is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
     /// The clusters, by namespace and name.
     pub clusters: Vec<ClusterReport>,
     /// One message for each kind or object that could not be read. Information that depends on it
@@ -37,6 +39,15 @@ pub struct StatusReport {
     /// cannot read its Lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
+    /// The state of each Git sync of the NICO server.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub syncs: Vec<Summary>,
+    /// The reason why the NICO server cannot store changes, such as a full disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_failure: Option<String>,
+    /// Problems that do not stop the NICO server, such as a missing tool.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub server_warnings: Vec<String>,
 }
 
 /// A cluster.
@@ -63,6 +74,9 @@ pub struct ClusterReport {
     /// The rollout that is in progress or has stopped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// The rollback that pins the cluster to an earlier commit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
     /// Blockers that currently delay changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub blockers: Vec<BlockerStatus>,
@@ -78,6 +92,9 @@ pub struct ClusterReport {
     pub activity: Option<String>,
     /// Conditions that differ from those of a healthy, idle cluster.
     pub waits_for: Vec<Concern>,
+    /// Warnings about the settings of the cluster. They do not affect `ready`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The control plane.
     pub control_plane: PlaneReport,
     /// The workers.
@@ -189,6 +206,7 @@ impl ClusterReport {
 pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
     StatusReport {
         observed_at: Time(now),
+        api: None,
         clusters: snapshot
             .clusters
             .iter()
@@ -196,6 +214,9 @@ pub fn report(snapshot: &Snapshot, now: Timestamp) -> StatusReport {
             .collect(),
         unread: snapshot.unread(),
         operator: snapshot.operator_absence(now),
+        syncs: snapshot.syncs.iter().map(GitSync::summary).collect(),
+        server_failure: snapshot.server.failure.clone(),
+        server_warnings: snapshot.server.warnings.clone(),
     }
 }
 
@@ -228,11 +249,17 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         since: ready.map(|ready| ready.last_transition_time.clone()),
         revision: status.revision.clone(),
         rollout: status.rollout.clone().filter(|_| is_rolling_out(&status)),
+        rollback: status.rollback.clone(),
         blockers: status.blockers.clone(),
         distribution: status.distribution.clone(),
         etcd: status.etcd.clone(),
         activity: activity::summary(inputs.configurations()),
         waits_for: concerns(&status),
+        warnings: Vec::from_iter(
+            condition::find(&status.conditions, kind::SECRETS_PROTECTED)
+                .filter(|secrets| secrets.status == "False")
+                .map(|secrets| secrets.message.clone()),
+        ),
         leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,
@@ -263,6 +290,7 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
     };
     let is_healthy = |condition: &Condition| match condition.type_.as_str() {
         kind::PAUSED => condition.status == "False",
+        kind::SECRETS_PROTECTED => true,
         kind::ETCD_HEALTHY => condition.status != "False",
         kind::ROLLING_OUT => !is_rolling_out(status),
         _ => condition.status == "True",
@@ -290,175 +318,4 @@ fn concerns(status: &KubernetesClusterStatus) -> Vec<Concern> {
         }
     }
     concerns
-}
-
-/// The inputs of one cluster's report.
-struct ClusterInputs<'a> {
-    snapshot: &'a Snapshot,
-    cluster: &'a KubernetesCluster,
-    status: &'a KubernetesClusterStatus,
-}
-
-impl ClusterInputs<'_> {
-    fn plane(&self, role: Role, selected: &[String]) -> PlaneReport {
-        let counts = match role {
-            Role::ControlPlane => &self.status.control_plane,
-            Role::Worker => &self.status.data_plane,
-        };
-        let counts = counts.clone().unwrap_or_else(|| self.initial_counts(role));
-        let named = match role {
-            Role::ControlPlane => self.cluster.spec.control_plane.clone(),
-            Role::Worker => self.cluster.spec.data_plane(),
-        };
-        // Also show the desired machines that are not in the status yet.
-        let mut pending = match named.named_machines() {
-            Some(names) => names.to_vec(),
-            None => self.just_claimed(role, selected, named.size()),
-        };
-        pending.retain(|name| !selected.contains(name));
-        PlaneReport {
-            ready: counts.ready,
-            updated: counts.updated,
-            total: counts.total,
-            machines: selected
-                .iter()
-                .chain(&pending)
-                .map(|name| {
-                    let mut machine = self.machine(name, true);
-                    let is_first = role == Role::ControlPlane && selected.first() == Some(name);
-                    machine
-                        .waits_for
-                        .extend(self.mismatch(&named, name, is_first));
-                    machine
-                })
-                .collect(),
-        }
-    }
-
-    /// Returns a note if a machine no longer matches the selector of its role.
-    fn mismatch(&self, plane: &Plane, name: &str, is_first: bool) -> Option<String> {
-        let selector = plane.machine_selector.clone();
-        let selector = selector.filter(|_| plane.named_machines().is_none())?;
-        let selector = Selector::try_from(selector).ok()?;
-        let namespace = self.cluster.namespace().unwrap_or_default();
-        let machine = self.snapshot.machines.get(&namespace, name)?;
-        let why_it_stays = match is_first {
-            true => "because it is the first control plane node",
-            false => "until another Machine can replace it",
-        };
-        (!selector.matches(machine.labels()))
-            .then(|| format!("no longer matches machineSelector, but stays {why_it_stays}"))
-    }
-
-    /// Returns the counts of a role for a cluster that has no status yet.
-    fn initial_counts(&self, role: Role) -> PlaneStatus {
-        let size = match role {
-            Role::ControlPlane => self.cluster.spec.control_plane.size(),
-            Role::Worker => self.cluster.spec.data_plane().size(),
-        };
-        PlaneStatus {
-            total: i32::try_from(size).unwrap_or(i32::MAX),
-            ..PlaneStatus::default()
-        }
-    }
-
-    /// Returns the machines that the cluster has claimed or configured, but that are not in
-    /// `shown`.
-    fn leaving(&self, shown: &[String]) -> Vec<MachineReport> {
-        let claimed = self.claimed().map(ResourceExt::name_any);
-        let configured = self
-            .configurations()
-            .map(|configuration| configuration.spec.machine_ref.name.clone());
-        let mut names: Vec<String> = claimed.chain(configured).collect();
-        names.sort();
-        names.dedup();
-        names.retain(|name| !shown.contains(name));
-        names.iter().map(|name| self.machine(name, false)).collect()
-    }
-
-    fn claimed(&self) -> impl Iterator<Item = &Machine> {
-        let label = naming::label_value(&self.cluster.name_any());
-        self.snapshot
-            .machines
-            .iter()
-            .filter(|machine| machine.metadata.namespace == self.cluster.metadata.namespace)
-            .filter(move |machine| machine.label(labels::CLUSTER) == Some(&label))
-    }
-
-    /// Returns newly claimed Machines that are not in the cluster's status yet. They exist because
-    /// the operator labels a Machine as claimed before it updates the status.
-    fn just_claimed(&self, role: Role, selected: &[String], size: usize) -> Vec<String> {
-        self.claimed()
-            .filter(|machine| machine.label(labels::ROLE) == Some(&role.to_string()))
-            .map(ResourceExt::name_any)
-            .filter(|name| !selected.contains(name))
-            .take(size.saturating_sub(selected.len()))
-            .collect()
-    }
-
-    fn machine(&self, name: &str, is_desired: bool) -> MachineReport {
-        let namespace = self.cluster.namespace().unwrap_or_default();
-        let machine = self.snapshot.machines.get(&namespace, name);
-        let configuration = self.configuration_of(name);
-        let summary = machine_state::of(&MachineInputs {
-            name,
-            cluster: self.status,
-            is_desired: is_desired && self.cluster.meta().deletion_timestamp.is_none(),
-            machine,
-            is_missing: self.snapshot.machines.exists(&namespace, name) == Some(false),
-            configuration,
-            configurations_are_read: self.snapshot.configurations.is_read(),
-        });
-        MachineReport {
-            name: name.to_owned(),
-            state: summary.state,
-            since: summary.since,
-            revision: revision_on(machine, configuration),
-            waits_for: summary.waits_for,
-            configuration: configuration.map(of_configuration),
-        }
-    }
-
-    fn configuration_of(&self, machine: &str) -> Option<&NixosConfiguration> {
-        self.configurations()
-            .find(|configuration| configuration.spec.machine_ref.name == machine)
-    }
-
-    fn configurations(&self) -> impl Iterator<Item = &NixosConfiguration> {
-        self.snapshot
-            .configurations
-            .iter()
-            .filter(|configuration| is_owned_by(configuration.meta(), self.cluster))
-    }
-}
-
-/// Returns the applied commit from the configuration's status, or else from the Machine's.
-fn revision_on(
-    machine: Option<&Machine>,
-    configuration: Option<&NixosConfiguration>,
-) -> Option<String> {
-    let by_configuration = || configuration?.status.as_ref()?.applied_commit.clone();
-    by_configuration().or_else(|| machine?.status.as_ref()?.applied_commit.clone())
-}
-
-pub(super) fn of_configuration(configuration: &NixosConfiguration) -> ConfigurationReport {
-    let ready = machine_state::ready_condition(configuration);
-    let is_removed = configuration.metadata.deletion_timestamp.is_some();
-    ConfigurationReport {
-        name: configuration.name_any(),
-        state: match ready {
-            _ if is_removed => "Removing".to_owned(),
-            Some(ready) => ready.reason.clone(),
-            None => "Pending".to_owned(),
-        },
-        since: ready.map(|ready| ready.last_transition_time.clone()),
-        revision: configuration.spec.reference.clone(),
-        hold: configuration.spec.hold,
-        // The state `Staged` is self-explanatory, so its message is omitted to save a line.
-        waits_for: ready
-            .filter(|ready| {
-                ready.status != "True" && ready.reason != ConfigurationReason::Staged.as_str()
-            })
-            .map(|ready| activity::details(configuration, &ready.message)),
-    }
 }

@@ -124,7 +124,12 @@ fn draining(held_by: Option<&str>) -> World {
 /// Returns the objects as they are after the operator has written the planned status.
 fn snapshot(world: &World) -> Snapshot {
     let mut cluster = world.observed.cluster.clone();
-    cluster.status = Some(world.plan().status);
+    let mut status = world.plan().status;
+    // The fixture uses the default delivery of secrets, whose warning would repeat in every report.
+    status
+        .conditions
+        .retain(|it| it.type_ != "SecretsProtected");
+    cluster.status = Some(status);
     let machines = world.observed.machines.values();
     let configurations = world.observed.configurations.values().cloned();
     Snapshot {
@@ -135,6 +140,7 @@ fn snapshot(world: &World) -> Snapshot {
             configuration.metadata.namespace = Some("default".to_owned());
             configuration
         })),
+        ..Snapshot::default()
     }
 }
 
@@ -420,4 +426,41 @@ fn a_plan_has_a_step_for_each_action_of_the_controller() {
             );
         }
     }
+}
+
+#[test]
+fn the_status_shows_a_rollback_the_git_sync_and_the_problems_of_the_server() {
+    let mut world = five();
+    let pin = serde_json::json!({"commit": "9".repeat(40), "insteadOf": "a".repeat(40)});
+    let annotations = kube::ResourceExt::annotations_mut(&mut world.observed.cluster);
+    annotations.insert(nico_api::labels::ROLLBACK.to_owned(), pin.to_string());
+    let sync = serde_json::json!({
+        "metadata": {"name": "main", "namespace": "default"},
+        "spec": {"gitRepo": "https://git.example/clusters.git"},
+        "status": {"pendingRemovals": ["Machine/w-03"]},
+    });
+    let mut cluster = world.observed.cluster.clone();
+    cluster.status = Some(world.plan().status);
+    let mut snapshot = Snapshot {
+        clusters: Known::of([cluster]),
+        leases: Known::of([]),
+        syncs: Known::of([serde_json::from_value(sync).unwrap()]),
+        ..snapshot(&world)
+    };
+    snapshot.server.failure = Some("the disk is full".to_owned());
+    snapshot.server.warnings = vec!["nix is too old".to_owned()];
+    let report = status::report(&snapshot, at(1060));
+    assert_eq!(report.operator, None);
+    let lines = text::of_status(&report, usize::MAX);
+    let screen = String::from_iter(lines.iter().map(Line::plain));
+    let log = super::changes::between(None, &report).concat();
+    for words in [
+        "he disk is full",
+        "nix is too old",
+        "nico machines remove w-03",
+        "pinned to 9999999 instead of aaaaaaa",
+    ] {
+        assert!(screen.contains(words) && log.contains(words), "{words}");
+    }
+    assert!(screen.contains("secretDelivery"), "{screen}");
 }

@@ -2,7 +2,8 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::{Change, Phase};
+use nico_api::git_sync::{Severity, Summary};
+use nico_api::kubernetes_cluster::{Change, Phase, Rollback, conditions};
 use nico_api::reason::ClusterReason;
 use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
 
@@ -24,13 +25,58 @@ pub fn of_status(report: &StatusReport, width: usize) -> Vec<Line> {
         .iter()
         .map(|cluster| cluster_branch(cluster, now))
         .collect();
-    let mut lines = match roots.is_empty() {
-        true => vec![],
-        false => set(&["NAME", "STATE", "REVISION", "SINCE"], &roots, width),
-    };
+    // These lines come first, because `--watch` cuts off what does not fit the terminal.
+    let mut lines = operator(report.server_failure.as_deref(), width);
+    for warning in &report.server_warnings {
+        let text = format!("Server warning: {warning}");
+        lines.extend(list("", &[Span::new(Tone::Busy, text)], width));
+    }
+    for sync in &report.syncs {
+        let text = format!("Git sync {}: {}", sync_name(sync), sync.headline);
+        lines.extend(list("", &[Span::new(sync_tone(sync), text)], width));
+        lines.extend(list("  ", &plain(&sync.details), width));
+    }
+    if !roots.is_empty() {
+        lines.extend(set(&["NAME", "STATE", "REVISION", "SINCE"], &roots, width));
+    } else if report.unread.is_empty() {
+        lines.extend(list("", &["No clusters found.".into()], width));
+    }
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
+    lines.extend(api(report.api.as_deref(), width));
     lines
+}
+
+/// Renders the line that names the API that a report is about.
+pub fn api(url: Option<&str>, width: usize) -> Vec<Line> {
+    let line = url.map(|url| Span::new(Tone::Faint, format!("API: {url}")));
+    list("", line.as_slice(), width)
+}
+
+/// Returns the name of a Git sync, with its namespace unless that is `default`.
+pub fn sync_name(sync: &Summary) -> String {
+    match sync.namespace.as_str() {
+        "default" => sync.name.clone(),
+        namespace => format!("{namespace}/{}", sync.name),
+    }
+}
+
+/// Returns the display style of a Git sync's state.
+pub fn sync_tone(sync: &Summary) -> Tone {
+    match sync.severity {
+        Severity::Ok => Tone::Plain,
+        Severity::Waiting | Severity::Warning => Tone::Busy,
+        Severity::Error => Tone::Bad,
+    }
+}
+
+/// Describes the rollback of a cluster, and how it ends.
+pub fn rollback(cluster: &str, rollback: &Rollback) -> String {
+    format!(
+        "rollback: pinned to {} instead of {} until a newer commit arrives, or you run `nico rollback {cluster} --cancel`",
+        short(&rollback.commit),
+        short(&rollback.instead_of)
+    )
 }
 
 /// Renders the table of `nico machines`.
@@ -66,6 +112,7 @@ pub fn of_inventory(report: &Inventory, with_namespaces: bool, width: usize) -> 
     };
     lines.extend(unread(&report.unread, width));
     lines.extend(operator(report.operator.as_deref(), width));
+    lines.extend(api(report.api.as_deref(), width));
     lines
 }
 
@@ -102,7 +149,9 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
         .revision
         .as_ref()
         .map_or("-", |revision| short(&revision.commit));
-    let mut notes: Vec<Span> = vec![];
+    let pin = cluster.rollback.iter();
+    let pin = pin.map(|it| Span::new(Tone::Busy, rollback(&cluster.name, it)));
+    let mut notes: Vec<Span> = pin.collect();
     if let Some(rollout) = &cluster.rollout {
         let since = rollout
             .started_at
@@ -121,6 +170,8 @@ fn cluster_branch(cluster: &ClusterReport, now: Timestamp) -> Branch {
     }
     notes.extend(cluster.activity.iter().map(|it| Span::new(Tone::Busy, it)));
     notes.extend(cluster.waits_for.iter().map(|concern| note(concern, now)));
+    let warnings = cluster.warnings.iter();
+    notes.extend(warnings.map(|it| Span::new(Tone::Busy, format!("warning: {it}"))));
     // The condition messages include the blockers of a rollout, but not those of a reboot.
     let reboots = cluster
         .blockers
@@ -208,7 +259,11 @@ fn note(concern: &Concern, now: Timestamp) -> Span {
         ClusterReason::ConfigurationFailed,
     ];
     let is_stuck = STUCK.iter().any(|reason| concern.reason == reason.as_str());
-    let tone = if is_stuck { Tone::Bad } else { Tone::Faint };
+    let tone = match concern.condition.as_str() {
+        _ if is_stuck => Tone::Bad,
+        conditions::PAUSED => Tone::Busy,
+        _ => Tone::Faint,
+    };
     let Concern {
         condition, reason, ..
     } = concern;

@@ -238,7 +238,9 @@ pub(super) async fn gather(
     let api: Api<Secret> = Api::namespaced(client.clone(), namespace);
     let mut secrets: BTreeMap<String, Option<Secret>> = BTreeMap::new();
     for reference in specs.iter().filter_map(|file| file.secret_ref.as_ref()) {
-        if secrets.contains_key(&reference.name) {
+        if secrets.contains_key(&reference.name)
+            || !nico_api::names::is_object_name(&reference.name)
+        {
             continue;
         }
         let secret = api

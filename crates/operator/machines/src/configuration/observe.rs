@@ -199,7 +199,11 @@ impl Observer {
             retry_in: None,
         };
         let name = &reference.name;
-        Ok(match api.get_opt(name).await? {
+        let secret = match nico_api::names::is_object_name(name) {
+            true => api.get_opt(name).await?,
+            false => None,
+        };
+        Ok(match secret {
             None => Err(missing(format!(
                 "Secret {namespace}/{name} in spec.credentialsRef does not exist"
             ))),

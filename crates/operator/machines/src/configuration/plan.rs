@@ -264,7 +264,7 @@ fn ready_to_start(observed: &Observed, purpose: Purpose) -> Result<(&Machine, &D
     let is_settled = purpose == Purpose::Install
         && observed.holder == Holder::This
         && status(configuration).is_some_and(|status| is_up_to_date(status, desired));
-    if machine.spec.maintenance && !is_settled {
+    if machine.is_in_maintenance() && !is_settled {
         return Err(waiting(
             ConfigurationReason::MachineInMaintenance,
             format!("Machine {name} is in maintenance; changes are applied when maintenance ends"),

@@ -394,8 +394,8 @@ impl Progress {
             Category::InvalidInput => (
                 ConditionStatus::True,
                 ConfigurationReason::WaitingForChange,
-                "retries are suspended until the spec, the commit, a Secret or the annotation \
-                 nio.homystack.com/reconcile-at changes",
+                "retries are suspended until the spec, the commit or a Secret changes, or \
+                 `nico reconcile` requests one",
             ),
             Category::Transient | Category::Waiting | Category::Conflict | Category::Bug => (
                 ConditionStatus::False,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use nico_api::labels::{RECONCILE_AT, SKIP_BOOT_CHECK};
+use nico_api::labels::SKIP_BOOT_CHECK;
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::Step;
 use nico_api::reason::ConfigurationReason;
@@ -40,7 +40,7 @@ pub(super) enum StepError {
     #[error(
         "the new system could not boot on this host, so it was not activated. Fix the flake and \
          push. If the check is wrong, annotate Machine {machine} with {SKIP_BOOT_CHECK}=true, then \
-         set the annotation {RECONCILE_AT} to a new value on this object or its cluster.\n{problems}"
+         run `nico reconcile` for this object or its cluster.\n{problems}"
     )]
     Unbootable { machine: String, problems: String },
     #[error(transparent)]

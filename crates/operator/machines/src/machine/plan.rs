@@ -282,8 +282,8 @@ impl Draft<'_> {
                 MachineReason::RemovalForced,
                 message,
             )
-        } else if self.machine.spec.maintenance {
-            let message = "spec.maintenance is set: NICO does not select or change this machine";
+        } else if self.machine.is_in_maintenance() {
+            let message = "the machine is in maintenance: NICO does not select or change it";
             (
                 ConditionStatus::False,
                 MachineReason::Maintenance,

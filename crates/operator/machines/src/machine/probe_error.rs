@@ -71,9 +71,9 @@ fn connect_reason(error: &ConnectError) -> Option<MachineReason> {
 
 fn access_reason(error: &AccessError) -> Option<MachineReason> {
     match error {
-        AccessError::NoAddress { .. } | AccessError::InvalidHostKey { .. } => {
-            Some(MachineReason::InvalidSpec)
-        }
+        AccessError::NoAddress { .. }
+        | AccessError::InvalidHostKey { .. }
+        | AccessError::InvalidSecretName { .. } => Some(MachineReason::InvalidSpec),
         AccessError::NoCredentials { .. }
         | AccessError::SecretNotFound { .. }
         | AccessError::KeyNotFound { .. } => Some(MachineReason::MissingCredentials),

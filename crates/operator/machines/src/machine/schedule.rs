@@ -44,6 +44,7 @@ struct Cause {
     generation: Option<i64>,
     reconcile_at: Option<String>,
     reset_host_key: Option<String>,
+    maintenance: Option<String>,
     needs_cleanup: bool,
 }
 
@@ -130,6 +131,7 @@ impl Cause {
             generation: machine.metadata.generation,
             reconcile_at: annotation(labels::RECONCILE_AT),
             reset_host_key: annotation(labels::RESET_HOST_KEY),
+            maintenance: annotation(labels::MAINTENANCE),
             needs_cleanup: condition::is_true(conditions.unwrap_or_default(), NEEDS_CLEANUP),
         }
     }

@@ -157,8 +157,8 @@ pub(super) fn advice(tail: &str) -> String {
         return String::new();
     };
     format!(
-        ", because the operator's Nix has no {remedy}; then retry by setting the annotation \
-         nio.homystack.com/reconcile-at to a new value on this object or its cluster"
+        ", because the operator's Nix has no {remedy}; then run `nico reconcile` for this \
+         object or its cluster"
     )
 }
 

@@ -139,7 +139,7 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         return Plan::InspectHost(machine);
     }
     let message = match &observed.conflict {
-        _ if machine.spec.maintenance => in_maintenance(machine),
+        _ if machine.is_in_maintenance() => in_maintenance(machine),
         _ if lacks_approval(operation, machine) => format!(
             "Waiting for cluster {} to approve the disruption; see its status.blockers",
             machine.label(labels::CLUSTER).unwrap_or_default()
@@ -182,7 +182,7 @@ pub(super) fn plan_for_host(
         let phase = OperationPhase::Succeeded;
         return Step::Report(finished(operation, phase, "The host has rebooted", now));
     }
-    if machine.spec.maintenance {
+    if machine.is_in_maintenance() {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));
     }
     if is_disruptive && host.is_activating {

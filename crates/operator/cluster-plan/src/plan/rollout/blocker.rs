@@ -15,7 +15,7 @@ const SHOWN: usize = 5;
 /// One reason why a change is blocked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {
-    /// `spec.paused` is set.
+    /// The cluster is paused.
     Paused,
     /// The desired revision is unknown.
     SourceUnresolved,
@@ -125,7 +125,7 @@ impl Blocker {
 impl fmt::Display for Blocker {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Paused => write!(out, "spec.paused is true"),
+            Self::Paused => write!(out, "the cluster is paused"),
             Self::SourceUnresolved => write!(out, "the Git reference cannot be resolved"),
             Self::StateUnknown(text)
             | Self::NotStaged(text)

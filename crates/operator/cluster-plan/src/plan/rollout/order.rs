@@ -4,7 +4,7 @@
 //! Under Kubernetes' version skew policy, a kubelet must not be newer than its API server, and an API
 //! server is upgraded one minor version at a time.
 
-use nico_api::kubernetes_cluster::RolloutOrder;
+use nico_api::kubernetes_cluster::{Rollback, RolloutOrder};
 
 use crate::role::Role;
 
@@ -23,19 +23,34 @@ pub struct Order {
 /// Decides which role is updated first. `so_far` is the order that this rollout has used until now.
 ///
 /// # Errors
-/// The reason why the version change is refused until a user sets the order explicitly.
+/// The reason why the version change is refused until a user sets the order explicitly. A rollback
+/// must allow a downgrade itself, because a commit that sets the order would end the rollback.
 pub fn decide(
     configured: RolloutOrder,
     so_far: Option<RolloutOrder>,
     members: &[MachineState],
+    rollback: Option<&Rollback>,
 ) -> Result<Order, String> {
+    let mut changes: Vec<Change<'_>> = members.iter().filter_map(Change::of).collect();
+    if let Some(rollback) = rollback {
+        let mut downgrades = changes.iter().filter(|change| change.to < change.from);
+        if let Some(refused) = downgrades.find_map(Change::refusal)
+            && !rollback.allow_downgrade
+        {
+            return Err(format!(
+                "{refused}; run `nico rollback` with --allow-downgrade to proceed anyway, or with --cancel"
+            ));
+        }
+        for change in &mut changes {
+            change.to = change.to.max(change.from);
+        }
+    }
     if configured != RolloutOrder::Auto {
         return Ok(Order {
             first: configured,
             why: "rollout.order requires it".to_owned(),
         });
     }
-    let changes: Vec<Change<'_>> = members.iter().filter_map(Change::of).collect();
     if let Some(refused) = changes.iter().find_map(Change::refusal) {
         return Err(format!(
             "{refused}; set rollout.order explicitly to proceed anyway"
@@ -138,7 +153,7 @@ mod tests {
 
     fn first(lines: &[&str]) -> Result<RolloutOrder, String> {
         let members: Vec<MachineState> = lines.iter().map(|line| member(line)).collect();
-        decide(RolloutOrder::Auto, None, &members).map(|order| order.first)
+        decide(RolloutOrder::Auto, None, &members, None).map(|order| order.first)
     }
 
     #[test]
@@ -176,7 +191,7 @@ mod tests {
             member("w-01 v1.31.0 1.31.0"),
         ];
         members[1].has_old_token = true;
-        let order = decide(RolloutOrder::Auto, None, &members).unwrap();
+        let order = decide(RolloutOrder::Auto, None, &members, None).unwrap();
         assert_eq!(order.first, RolloutOrder::ControlPlaneFirst);
     }
 
@@ -192,7 +207,7 @@ mod tests {
                 WorkersFirst,
             ),
         ] {
-            let order = decide(Auto, so_far, &[member(line)]).unwrap();
+            let order = decide(Auto, so_far, &[member(line)], None).unwrap();
             assert_eq!(order.first, expected, "{line} {so_far:?}");
         }
     }
@@ -206,8 +221,29 @@ mod tests {
             let refusal = first(&[line]).unwrap_err();
             assert!(refusal.contains(word), "{refusal}");
             assert!(refusal.contains("rollout.order"), "{refusal}");
-            let explicit = decide(RolloutOrder::WorkersFirst, None, &[member(line)]);
+            let explicit = decide(RolloutOrder::WorkersFirst, None, &[member(line)], None);
             assert_eq!(explicit.unwrap().first, RolloutOrder::WorkersFirst);
+        }
+    }
+
+    #[test]
+    fn a_rollback_downgrades_the_control_plane_only_if_it_allows_that() {
+        use RolloutOrder::{Auto, ControlPlaneFirst, WorkersFirst};
+        for (configured, line, allow_downgrade, expected) in [
+            (Auto, "cp-01 v1.31.2 1.31.2", false, Some(WorkersFirst)),
+            (Auto, "w-01 v1.31.2 1.31.0", false, Some(WorkersFirst)),
+            (Auto, "cp-01 v1.31.2 1.31.0", false, None),
+            (ControlPlaneFirst, "cp-01 v1.31.2 1.31.0", false, None),
+            (Auto, "cp-01 v1.31.2 1.31.0", true, Some(WorkersFirst)),
+        ] {
+            let rollback = Rollback {
+                allow_downgrade,
+                ..Rollback::default()
+            };
+            match decide(configured, None, &[member(line)], Some(&rollback)) {
+                Ok(order) => assert_eq!(Some(order.first), expected, "{line}"),
+                Err(why) => assert!(expected.is_none() && why.contains("--allow-downgrade")),
+            }
         }
     }
 }

@@ -39,7 +39,7 @@ pub enum State {
         /// Whether Pods cannot be evicted from one of them.
         is_drain_blocked: bool,
     },
-    /// No update starts, because `spec.paused` is set.
+    /// No update starts, because the cluster is paused.
     Paused,
     /// The update of a machine failed.
     Failed {

@@ -279,6 +279,7 @@ impl Case {
             attempt: ATTEMPT,
             is_resolved: true,
             order_so_far: None,
+            rollback: None,
             paused: self.paused,
             now: at(NOW),
         })

@@ -121,7 +121,12 @@ pub(super) fn start(planner: &mut Planner<'_>) -> Option<Result<Order, String>> 
     if nodes.iter().any(RolloutNode::blocks_staging) {
         return None;
     }
-    let order = order::decide(input.strategy.order, input.order_so_far, input.machines);
+    let order = order::decide(
+        input.strategy.order,
+        input.order_so_far,
+        input.machines,
+        input.rollback,
+    );
     if let Ok(order) = &order {
         start_role(planner, Role::ControlPlane, order.first);
         start_role(planner, Role::Worker, order.first);

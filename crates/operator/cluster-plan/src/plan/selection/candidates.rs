@@ -96,7 +96,7 @@ pub(super) fn unfit(
         Some(Skipped::Configured(other.clone()))
     } else if machine.has_configuration() && inventory.get(name).configuration.is_none() {
         Some(Skipped::Configured(applied.unwrap_or_default()))
-    } else if machine.spec.maintenance {
+    } else if machine.is_in_maintenance() {
         Some(Skipped::Maintenance)
     } else if condition::is_true(conditions, NEEDS_CLEANUP) {
         Some(Skipped::NeedsCleanup)

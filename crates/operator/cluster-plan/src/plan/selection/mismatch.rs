@@ -112,8 +112,8 @@ impl PlaneCandidates {
 
     /// The reason why no member can be replaced now.
     fn replacement_blocker(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
-        if inventory.observed.cluster.spec.paused {
-            return Some("spec.paused is true".to_owned());
+        if inventory.observed.cluster.is_paused() {
+            return Some("the cluster is paused".to_owned());
         }
         if self.members.len() < self.desired_count {
             return Some("machines are missing and must be added first".to_owned());

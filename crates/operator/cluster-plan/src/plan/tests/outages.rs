@@ -173,3 +173,17 @@ fn a_removed_machine_stays_claimed_until_the_nodes_can_be_listed() {
         assert_eq!(action_names, expected);
     }
 }
+
+#[test]
+fn every_control_plane_node_offers_a_kubeconfig_while_a_commit_is_staged_or_has_failed() {
+    let mut world = super::home().applied().with_secrets();
+    super::push(&mut world, "b");
+    world.step();
+    world.apply("cp-01");
+    world.report_not_ready("cp-02", "EvaluationFailed", "no such option");
+    let sources = crate::plan::queries::first_kubeconfig(&world.observed);
+    assert_eq!(
+        sources,
+        ["cp-01", "cp-02", "cp-03"].map(crate::fixtures::name)
+    );
+}

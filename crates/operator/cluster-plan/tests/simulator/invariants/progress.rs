@@ -45,7 +45,7 @@ fn every_node_is_current(
     number: usize,
     nodes: &[&NixosConfiguration],
 ) -> Result<(), String> {
-    let head = format!("{:040x}", world.clusters[number].head);
+    let head = world.clusters[number].desired_commit();
     for configuration in nodes {
         let machine = machine_of(configuration);
         let host = &world.hosts[&machine];

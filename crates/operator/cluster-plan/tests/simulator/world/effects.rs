@@ -92,6 +92,7 @@ impl World {
             }
             Event::Push(number, quality) => self.push(number, quality),
             Event::Revert(number) => self.cluster(number).head = 0,
+            Event::RollBack(number, allows) => self.cluster(number).roll_back(allows),
             Event::TogglePause(number) => {
                 let spec = &mut self.cluster(number).object.spec;
                 spec.paused = !spec.paused;

@@ -127,7 +127,7 @@ pub(in super::super) fn stops_kubernetes_first(
         && has_finalizer(configuration)
         && is_control_plane(configuration)
         && !is_forced(configuration)
-        && !machine.spec.maintenance
+        && !machine.is_in_maintenance()
         && status.is_some_and(touched_the_host)
         && status.and_then(|status| status.kubernetes_stopped) != Some(true)
 }

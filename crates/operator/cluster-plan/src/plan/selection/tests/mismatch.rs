@@ -139,7 +139,7 @@ fn no_machine_is_replaced_while_a_member_is_unhealthy_or_the_cluster_is_paused()
         ("w-01 is unhealthy", |world| {
             world.report_not_ready("w-01", "ActivationFailed", "");
         }),
-        ("spec.paused is true", |world| {
+        ("the cluster is paused", |world| {
             world.observed.cluster.spec.paused = true;
         }),
         ("machines are missing", |world| {

@@ -1,0 +1,105 @@
+//! The report of `nico history`. Performs no I/O.
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Rollback};
+use nico_terminal::text::printable;
+use nico_terminal::tree::{Branch, Line, Span, Tone, list, set};
+use serde::Serialize;
+
+use super::text::{self, age, short};
+
+/// The output of `nico history`.
+#[derive(Clone, Debug, Serialize)]
+pub struct History {
+    /// URL of the API that the report is about.
+    pub api: String,
+    /// Namespace of the cluster.
+    pub namespace: String,
+    /// Name of the cluster.
+    pub name: String,
+    /// The rollback that pins the cluster to an earlier commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<Rollback>,
+    /// The deployed commits, newest first.
+    pub entries: Vec<Entry>,
+}
+
+/// The deployment of one commit.
+#[derive(Clone, Debug, Serialize)]
+pub struct Entry {
+    /// The entry of the cluster's status.
+    #[serde(flatten)]
+    pub deployment: HistoryEntry,
+    /// Author of the commit, if known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+    /// First line of the commit message, if known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+}
+
+/// Returns the display style of a result.
+pub fn tone(result: HistoryResult) -> Tone {
+    match result {
+        HistoryResult::Succeeded => Tone::Good,
+        HistoryResult::InProgress => Tone::Busy,
+        HistoryResult::Failed => Tone::Bad,
+        HistoryResult::Superseded => Tone::Faint,
+    }
+}
+
+/// Returns the start and the duration of a deployment, such as `2h ago` and `5m`.
+pub fn times(entry: &HistoryEntry, now: Timestamp) -> [String; 2] {
+    let started = entry.started_at.as_ref().map(|time| time.0);
+    let times = started.zip(entry.finished_at.as_ref());
+    [
+        started.map(|started| format!("{} ago", age(started, now))),
+        times.map(|(started, finished)| age(started, finished.0)),
+    ]
+    .map(|text| text.unwrap_or_else(|| "-".to_owned()))
+}
+
+impl History {
+    /// Renders the report.
+    pub fn lines(&self, now: Timestamp, width: usize) -> Vec<Line> {
+        let rows = Vec::from_iter(self.entries.iter().map(|entry| entry.row(now)));
+        let titles = ["COMMIT", "RESULT", "STARTED", "DURATION", "KUBERNETES"];
+        let mut lines = match rows.is_empty() {
+            true => list("", &["No commit has been deployed yet.".into()], width),
+            false => set(&titles, &rows, width),
+        };
+        if let Some(rollback) = &self.rollback {
+            let note = text::sentence(&text::rollback(&self.name, rollback));
+            lines.extend(list("", &[Span::new(Tone::Busy, note)], width));
+        }
+        lines.extend(text::api(Some(&self.api), width));
+        lines
+    }
+}
+
+impl Entry {
+    /// Returns the subject of the commit, followed by its author.
+    pub fn description(&self) -> Option<String> {
+        let author: String = self.author.iter().map(|it| format!(" ({it})")).collect();
+        Some(printable(&format!("{}{author}", self.subject.as_ref()?)))
+    }
+
+    fn row(&self, now: Timestamp) -> Branch {
+        let entry = &self.deployment;
+        let [started, duration] = times(entry, now);
+        let rollback = entry.rollback_of.iter();
+        let notes = rollback.map(|commit| format!("rollback of {}", short(commit)));
+        let notes = notes.chain(self.description());
+        Branch {
+            name: Span::new(Tone::Strong, short(&entry.commit)),
+            cells: vec![
+                Span::new(tone(entry.result), format!("{:?}", entry.result)),
+                started.as_str().into(),
+                duration.as_str().into(),
+                entry.kubernetes_version.as_deref().unwrap_or("-").into(),
+            ],
+            notes: notes.map(|note| Span::new(Tone::Faint, note)).collect(),
+            branches: vec![],
+        }
+    }
+}
