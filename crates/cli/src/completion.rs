@@ -24,7 +24,7 @@ const VARIABLE: &str = "NICO_COMPLETE";
 const FOR_KUBECTL: &str = "kubectl_complete-nico";
 
 /// How long the API may keep a person waiting who pressed Tab.
-const PATIENCE: Duration = Duration::from_secs(3);
+const PATIENCE: Duration = Duration::from_secs(4);
 
 /// Print a shell completion script.
 ///
@@ -128,7 +128,7 @@ fn with_names(command: Command, connection: &Connection) -> Command {
 
 fn names(connection: &Connection, kind: &ApiResource) -> anyhow::Result<Vec<CompletionCandidate>> {
     let list = async {
-        let management = connection.open().await?;
+        let management = connection.open_unverified().await?;
         let api: Api<DynamicObject> = match kind.kind == "Namespace" {
             true => Api::all_with(management.client, kind),
             false => Api::namespaced_with(management.client, &management.namespace, kind),

@@ -217,7 +217,7 @@ async fn explain(arguments: &WhyArguments) -> anyhow::Result<u8> {
         arguments.connection.namespace.as_deref(),
     )?;
     let thresholds = arguments.looking.thresholds()?;
-    let client = arguments.connection.open().await?.client;
+    let client = arguments.connection.open_context().await?;
     let scope = Scope {
         namespace: None,
         wanted: Wanted::Layers(vec![]),
@@ -252,7 +252,7 @@ async fn ask_for(arguments: &ReconcileArguments) -> anyhow::Result<u8> {
         &arguments.object,
         arguments.connection.namespace.as_deref(),
     )?;
-    let client = arguments.connection.open().await?.client;
+    let client = arguments.connection.open_context().await?;
     let steps = reconcile::plan(&client, &object, arguments.with_source).await?;
     let screen = Screen::new();
     for step in &steps {

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use kube::Client;
 use nico_clusters::report::snapshot::{Scope, Snapshot};
+use nico_runtime::server_status::ServerStatus;
 use nico_runtime::shutdown::{self, SecondSignal};
 use nico_terminal::tree::Line;
 use serde::Serialize;
@@ -19,6 +20,9 @@ use crate::pager::{Live, Wish};
 
 /// How often a report is made without news: ages grow, and an operator falls silent.
 const TICK: Duration = Duration::from_secs(1);
+
+/// Interval at which the problems of the NICO server are read. They cannot be watched.
+const SERVER_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A report that can be followed.
 pub(crate) trait Followed: Serialize {
@@ -41,6 +45,11 @@ pub(crate) async fn follow<R: Followed>(
 ) -> anyhow::Result<ExitCode> {
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce)?;
     let mut snapshots = Snapshot::follow(client, scope).boxed();
+    let polls = futures::stream::unfold(Duration::ZERO, |delay| async move {
+        tokio::time::sleep(delay).await;
+        Some((ServerStatus::fetch(client).await, SERVER_INTERVAL))
+    });
+    let (mut polls, mut server) = (polls.boxed(), ServerStatus::default());
     let screen = Screen::new();
     let mut live = match format.is_text() && screen.is_live() {
         true => Some(Live::open(screen.has_colors())?),
@@ -62,15 +71,17 @@ pub(crate) async fn follow<R: Followed>(
                     latest = Some(newer);
                 }
             }
+            Some(status) = polls.next() => server = status,
             _ = ticks.tick() => {}
             wish = wish(&mut live) => match wish? {
                 Wish::Quit => return Ok(ExitCode::SUCCESS),
                 Wish::Resized => {}
             },
         }
-        let Some(snapshot) = &latest else {
+        let Some(snapshot) = &mut latest else {
             continue;
         };
+        snapshot.server.clone_from(&server);
         let now = Timestamp::now();
         let report = report(snapshot, now);
         match (&mut live, format) {

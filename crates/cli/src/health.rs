@@ -9,16 +9,20 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use k8s_openapi::jiff::Timestamp;
-use kube::Client;
+use kube::api::ListParams;
+use kube::{Api, Client, Resource};
+use nico_api::GitSync;
 use nico_health::collect::{Scope, Wanted, collect, talos};
 use nico_health::diagnose::diagnose;
+use nico_health::facts::server::ServerFacts;
 use nico_health::issue::{Layer, Severity};
 use nico_health::report::{Report, changes, prometheus, redact, text};
 use nico_health::thresholds::Thresholds;
+use nico_runtime::server_status::ServerStatus;
 use nico_terminal::tree::Line;
 
 use crate::COULD_NOT_CHECK;
-use crate::connection::Everywhere;
+use crate::connection::{Everywhere, Examined, cluster_name};
 use crate::duration::duration;
 use crate::format;
 use crate::output::Screen;
@@ -34,10 +38,17 @@ const THRESHOLDS: &str = ".nico.yaml";
 /// Flux, platform components, workloads and NICO's resources. With a talosconfig for the cluster, it also
 /// checks Talos. Issues are grouped under their root cause, and the one to investigate first is listed first.
 ///
+/// Without CLUSTER, examines the current context, or the NICO server on this host if there is no kubeconfig. The
+/// report names the API that was examined.
+///
 /// Exit codes: 0 healthy, 1 warnings, 2 critical issues, 3 some checks could not be run. With --watch, q and
 /// Ctrl-C exit with code 0.
 #[derive(Args)]
 pub(crate) struct Arguments {
+    /// Examine all namespaces of this workload cluster. --kubeconfig, --context and --namespace then say where its
+    /// KubernetesCluster is.
+    #[arg(value_name = "CLUSTER", value_parser = cluster_name)]
+    cluster: Option<String>,
     #[command(flatten)]
     connection: Everywhere,
     #[command(flatten)]
@@ -112,6 +123,9 @@ enum FailOn {
 /// What is asked, and how the answer is judged.
 struct Question {
     client: Client,
+    api: String,
+    /// The NICO server that the API is, or that manages it.
+    server: Option<Client>,
     talosconfig: talos::Talosconfig,
     scope: Scope,
     layers: Vec<Layer>,
@@ -139,17 +153,34 @@ async fn answer(arguments: &Arguments) -> anyhow::Result<u8> {
         context if is_meant => talos::Talosconfig::Named(context?),
         context => talos::Talosconfig::Found(context),
     };
-    let (client, namespace) = arguments.connection.open().await?;
-    let question = Question {
+    let Examined {
         client,
+        name,
+        namespace,
+        management,
+    } = (arguments.connection.examine(arguments.cluster.as_deref())).await?;
+    let is_server =
+        management.is_none() && is_nico_server(&client, arguments.looking.timeout).await;
+    // The NICO server has no Nodes or workloads, so calling those layers healthy would mislead.
+    let (layers, api) = match is_server && arguments.layer.is_empty() {
+        true => (
+            vec![Layer::Nico],
+            format!("{name}, a NICO server; run `nico health CLUSTER` for a workload cluster"),
+        ),
+        false => (arguments.layer.clone(), name),
+    };
+    let question = Question {
+        server: management.or(is_server.then(|| client.clone())),
+        client,
+        api,
         talosconfig,
         scope: Scope {
             namespace,
-            wanted: Wanted::Layers(arguments.layer.clone()),
+            wanted: Wanted::Layers(layers.clone()),
             is_closer: arguments.deep,
             timeout: arguments.looking.timeout,
         },
-        layers: arguments.layer.clone(),
+        layers,
         thresholds,
         rewrite: arguments.looking.rewrite(),
     };
@@ -195,10 +226,39 @@ impl Question {
         let mut world = collect(&self.client, &self.scope).await.world;
         let timeout = self.scope.timeout;
         world.talos = talos::collect(&self.talosconfig, &world, &self.layers, timeout).await;
+        if let Some(server) = &self.server {
+            let facts = tokio::time::timeout(timeout, server_facts(server)).await;
+            world.server = facts.unwrap_or_else(|_| ServerFacts {
+                warnings: vec!["the NICO server does not respond; check its log".to_owned()],
+                ..ServerFacts::default()
+            });
+        }
         let now = Timestamp::now();
         let mut report = diagnose(&world, &self.layers, &self.thresholds, now);
+        report.api = Some(self.api.clone());
         redact::rewrite(&mut report, self.rewrite);
         report
+    }
+}
+
+/// Whether an API serves GitSyncs, which only the NICO server does.
+async fn is_nico_server(client: &Client, timeout: Duration) -> bool {
+    let version = GitSync::api_version(&());
+    let served = tokio::time::timeout(timeout, client.list_api_group_resources(&version)).await;
+    let mut resources = served.iter().flatten().flat_map(|it| &it.resources);
+    resources.any(|it| it.kind == GitSync::kind(&()))
+}
+
+async fn server_facts(client: &Client) -> ServerFacts {
+    let ServerStatus {
+        failure, warnings, ..
+    } = ServerStatus::fetch(client).await;
+    let syncs = Api::<GitSync>::all(client.clone());
+    let syncs = syncs.list(&ListParams::default()).await;
+    ServerFacts {
+        failure,
+        warnings,
+        syncs: syncs.iter().flatten().map(GitSync::summary).collect(),
     }
 }
 

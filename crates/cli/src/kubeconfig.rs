@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
-use kube::Api;
 use nico_enrolment::kubeconfig;
 use nico_runtime::files::write_private;
 
-use crate::connection::{Connection, Management, cluster_name};
+use crate::connection::{Connection, cluster_name};
 use crate::output::Screen;
 
 /// Fetch the admin kubeconfig of a workload cluster.
@@ -36,16 +35,9 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Management {
-        client,
-        namespace,
-        url,
-    } = arguments.connection.open().await?;
-    let cluster = Api::namespaced(client.clone(), &namespace)
-        .get(&arguments.cluster)
-        .await;
-    let cluster = cluster.with_context(|| format!("cannot read the cluster at {url}"))?;
-    let published = kubeconfig::fetch(&client, &cluster).await?;
+    let management = arguments.connection.open().await?;
+    let cluster = management.cluster(&arguments.cluster).await?;
+    let published = kubeconfig::fetch(&management.client, &cluster).await?;
     let name = arguments.name.unwrap_or(arguments.cluster);
     let file = match arguments.file {
         Some(file) if file == Path::new("-") => {

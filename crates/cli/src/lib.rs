@@ -18,6 +18,7 @@ mod build;
 mod charts;
 #[cfg(feature = "gitops")]
 mod check;
+mod clusters;
 mod completion;
 mod confirm;
 mod connection;
@@ -52,6 +53,7 @@ mod process;
 mod reference;
 #[cfg(feature = "gitops")]
 mod rendering;
+mod rotate_key;
 #[cfg(feature = "dev")]
 mod sandbox;
 #[cfg(feature = "server")]
@@ -59,6 +61,7 @@ mod server;
 #[cfg(feature = "gitops")]
 mod showing;
 mod status;
+mod sync;
 #[cfg(feature = "talos")]
 mod talos;
 #[cfg(feature = "health")]
@@ -97,6 +100,7 @@ enum Command {
     Init(init::Arguments),
     Preflight(preflight::Arguments),
     Apply(apply::Arguments),
+    Sync(Box<sync::Arguments>),
     Kubeconfig(kubeconfig::Arguments),
     #[cfg(feature = "server")]
     Backup(backup::BackupArguments),
@@ -107,6 +111,17 @@ enum Command {
     /// Runs the controllers for Machines, NixosConfigurations, MachineOperations and KubernetesClusters.
     Operator(Box<operator::Arguments>),
     Status(status::Arguments),
+    /// Pause a cluster, so that NICO changes none of its machines.
+    ///
+    /// Updates in progress are completed. This also works for a cluster that is managed from Git, and the next sync
+    /// does not undo it.
+    Pause(clusters::pause::Arguments),
+    /// Resume a paused cluster.
+    Resume(clusters::pause::Arguments),
+    Reconcile(clusters::reconcile::Arguments),
+    History(clusters::history::Arguments),
+    Rollback(clusters::rollback::Arguments),
+    Delete(clusters::delete::Arguments),
     Plan(plan::Arguments),
     #[cfg(feature = "health")]
     Health(Box<health::Arguments>),
@@ -197,14 +212,21 @@ pub fn nico() -> ExitCode {
         Command::Init(arguments) => block_on(init::run(arguments)),
         Command::Preflight(arguments) => block_on(preflight::run(arguments)),
         Command::Apply(arguments) => block_on(apply::run(arguments)).map(done),
+        Command::Sync(arguments) => block_on(sync::run(*arguments)),
         Command::Kubeconfig(arguments) => block_on(kubeconfig::run(arguments)).map(done),
         #[cfg(feature = "server")]
         Command::Backup(arguments) => block_on(backup::back_up(arguments)).map(done),
         #[cfg(feature = "server")]
         Command::Restore(arguments) => backup::restore(&arguments).map(done),
         Command::Operator(arguments) => block_on(operator::run(*arguments)).map(done),
+        Command::Pause(arguments) => block_on(clusters::pause::run(arguments, true)).map(done),
+        Command::Resume(arguments) => block_on(clusters::pause::run(arguments, false)).map(done),
+        Command::Reconcile(arguments) => block_on(clusters::reconcile::run(arguments)).map(done),
+        Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
+        Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
+        Command::Delete(arguments) => block_on(clusters::delete::run(arguments)).map(done),
         Command::Status(arguments) => status::run(&arguments),
-        Command::Plan(arguments) => plan::run(arguments),
+        Command::Plan(arguments) => plan::run(&arguments),
         #[cfg(feature = "gitops")]
         Command::Bootstrap(arguments) => block_on(bootstrap::run(*arguments)),
         #[cfg(feature = "talos")]

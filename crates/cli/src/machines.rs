@@ -1,23 +1,25 @@
-//! `nico machines`: lists, adds, accepts, renames and blinks machines.
+//! `nico machines`: lists, adds, changes and removes machines.
 
+mod accept;
+mod lifecycle;
 mod list;
 mod remote;
 
 use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
-use clap::{Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand};
 use kube::ResourceExt;
 use nico_api::Machine;
 use nico_api::names::MachineName;
-use nico_enrolment::edits::{LabelChanges, parse_labels};
+use nico_enrolment::edits::LabelChanges;
 use nico_enrolment::{Destination, Fleet, manifests};
 
 use crate::connection::Connection;
 use crate::invocation::report;
 use crate::output::Screen;
 
-/// List, add and access machines.
+/// List, add, access and remove machines.
 ///
 /// Without a subcommand, lists the machines with their state and the reason for it.
 ///
@@ -34,8 +36,16 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// List machines with their state and the reason for it.
+    ///
+    /// Exit codes: 0 all listed machines are ready, 3 at least one is not, 1 the machines could not be read.
+    #[command(visible_alias = "ls")]
+    List(list::List),
     Add(Add),
-    Accept(Accept),
+    Accept(accept::Accept),
+    Maintenance(lifecycle::Maintenance),
+    #[command(visible_alias = "rm")]
+    Remove(lifecycle::Remove),
     Rename(Rename),
     /// Identify a machine by blinking its disk activity light.
     ///
@@ -43,6 +53,7 @@ enum Command {
     Blink(remote::Target),
     /// Print the public SSH key that NICO uses for added machines.
     Key(Connection),
+    RotateKey(crate::rotate_key::Arguments),
     #[command(flatten)]
     Remote(remote::Command),
 }
@@ -67,28 +78,6 @@ struct Add {
     connection: Connection,
 }
 
-/// Accept pending machines so that clusters can select them.
-#[derive(Args)]
-struct Accept {
-    /// Name of a pending Machine.
-    #[arg(required = true, value_name = "MACHINE")]
-    machines: Vec<MachineName>,
-    /// Rename the Machine. The name is also used for its flake output and its Node.
-    #[arg(long)]
-    name: Option<MachineName>,
-    /// Label to set, such as `role=control-plane`. Can be repeated.
-    #[arg(long, value_name = "NAME=VALUE")]
-    label: Vec<String>,
-    /// Print the resulting manifest without changing anything.
-    #[arg(long)]
-    dry_run: bool,
-    /// Print the resulting manifest in this format.
-    #[arg(long, short, visible_alias = "format", value_name = "FORMAT")]
-    output: Option<Manifest>,
-    #[command(flatten)]
-    connection: Connection,
-}
-
 /// Rename a Machine that belongs to no cluster.
 ///
 /// Replaces the Machine with a copy under the new name, and does not change the host. Kubernetes cannot rename a
@@ -103,16 +92,14 @@ struct Rename {
     connection: Connection,
 }
 
-#[derive(Clone, Copy, ValueEnum)]
-enum Manifest {
-    Yaml,
-}
-
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     match arguments.command {
         None => return list::run(&arguments.list).await,
         Some(Command::Add(arguments)) => return add(&arguments).await,
-        Some(Command::Accept(arguments)) => accept(&arguments).await?,
+        Some(Command::List(arguments)) => return list::run(&arguments).await,
+        Some(Command::Accept(arguments)) => accept::run(&arguments).await?,
+        Some(Command::Maintenance(arguments)) => lifecycle::maintenance(&arguments).await?,
+        Some(Command::Remove(arguments)) => lifecycle::remove(&arguments).await?,
         Some(Command::Rename(arguments)) => rename(&arguments).await?,
         Some(Command::Remote(command)) => return remote::run(command).await,
         Some(Command::Blink(remote::Target {
@@ -125,6 +112,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
             ));
             fleet.blink(machine.as_str()).await?;
         }
+        Some(Command::RotateKey(arguments)) => return crate::rotate_key::run(arguments).await,
         Some(Command::Key(connection)) => {
             Screen::new().say(&connection.fleet().await?.public_key().await?)?;
         }
@@ -159,7 +147,7 @@ async fn add(arguments: &Add) -> anyhow::Result<ExitCode> {
                 print(&Fleet::accepted(&machine, None, &LabelChanges::new()))?;
                 let name = machine.name_any();
                 Screen::remark(&format!(
-                    "{host} is pending: accept it in the web UI or with `nico machines accept {name}`"
+                    "{host} is pending: accept it in the web UI, or with `nico machines accept {name}` or `--all`"
                 ));
             }
             Ok(machine) => {
@@ -178,32 +166,9 @@ async fn add(arguments: &Add) -> anyhow::Result<ExitCode> {
     Ok(code)
 }
 
-async fn accept(arguments: &Accept) -> anyhow::Result<()> {
-    let (name, labels) = (
-        arguments.name.as_ref(),
-        parse_labels(&arguments.label.join(","))?,
-    );
-    ensure!(
-        name.is_none() || arguments.machines.len() == 1,
-        "--name can only be used with a single machine"
-    );
-    let fleet = arguments.connection.fleet().await?;
-    for pending in arguments.machines.iter().map(MachineName::as_str) {
-        let machine = match arguments.dry_run {
-            true => Fleet::accepted(&fleet.machines().get(pending).await?, name, &labels),
-            false => fleet.accept(pending, name, &labels).await?,
-        };
-        match arguments.dry_run || arguments.output.is_some() {
-            true => print(&machine)?,
-            false => Screen::new().say(&format!("{} accepted", machine.name_any()))?,
-        }
-    }
-    Ok(())
-}
-
 async fn rename(arguments: &Rename) -> anyhow::Result<()> {
     let Rename { machine, name, .. } = arguments;
-    let fleet = arguments.connection.fleet().await?;
+    let fleet = arguments.connection.fleet_for_changes().await?;
     fleet.rename(machine.as_str(), name).await?;
     Screen::new().say(&format!("{machine} renamed to {name}"))?;
     Screen::remark(&format!(

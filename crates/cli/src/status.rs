@@ -18,10 +18,11 @@ use crate::output::Screen;
 
 /// Show the status of clusters and their machines.
 ///
-/// Shows each cluster with its machines and configurations, and what they are waiting for. Resources that you
+/// Shows each cluster with its machines and configurations, and what they are waiting for. With the NICO server,
+/// it also shows the Git sync and the server's own problems. Resources that you
 /// are not allowed to read are reported and omitted.
 ///
-/// Exit codes: 0 all listed clusters are Ready, 3 at least one is not, 1 the clusters could not be read or the
+/// Exit codes: 0 all listed clusters are Ready, 3 at least one is not or the server cannot store changes, 1 the clusters could not be read or the
 /// named cluster does not exist, 2 invalid arguments. With --watch, q and Ctrl-C exit with code 0.
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -43,7 +44,10 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     tokio::runtime::Runtime::new()?.block_on(async {
-        let management = arguments.connection.open().await?;
+        let management = match arguments.watch {
+            true => arguments.connection.open_to_watch().await?,
+            false => arguments.connection.open().await?,
+        };
         let scope = Scope {
             namespace: (!arguments.all_namespaces).then_some(management.namespace.clone()),
             cluster: arguments.cluster.clone(),
@@ -54,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                     &management.client,
                     &scope,
                     arguments.output.format,
-                    status::report,
+                    |snapshot, now| report(&management, snapshot, now),
                 )
                 .await
             }
@@ -68,27 +72,35 @@ async fn once(management: &Management, scope: &Scope, format: Format) -> anyhow:
     if let Some(why) = snapshot.clusters.problem() {
         bail!("cannot read the clusters at {}: {why}", management.url);
     }
-    let report = status::report(&snapshot, Timestamp::now());
+    let report = report(management, &snapshot, Timestamp::now());
     if let (Some(name), true) = (&scope.cluster, report.clusters.is_empty())
         && snapshot.clusters.iter().next().is_none()
         && report.unread.iter().all(|what| !what.contains(name))
     {
-        let namespace = scope.namespace.as_deref().unwrap_or_default();
-        bail!("KubernetesCluster {namespace}/{name} not found");
-    }
-    if format.is_text() && report.clusters.is_empty() && report.unread.is_empty() {
-        let screen = Screen::new();
-        screen.say("No clusters found.")?;
-        if snapshot.machines.iter().next().is_some() {
-            screen.say("Run `nico machines` to list the machines.")?;
-        }
+        let (namespace, url) = (&management.namespace, &management.url);
+        let syncs = report.syncs.iter();
+        let syncs: String = syncs
+            .map(|sync| format!("; Git sync {}: {}", sync.name, sync.headline))
+            .collect();
+        bail!("KubernetesCluster {namespace}/{name} not found at {url}{syncs}");
     }
     format.print(&report, |width| text::of_status(&report, width))?;
-    let is_ready = |report: &StatusReport| report.clusters.iter().all(|cluster| cluster.ready);
-    Ok(match is_ready(&report) {
+    if format.is_text() && report.clusters.is_empty() && snapshot.machines.iter().next().is_some() {
+        Screen::new().say("Run `nico machines` to list the machines.")?;
+    }
+    let is_ready = report.clusters.iter().all(|cluster| cluster.ready);
+    Ok(match is_ready && report.server_failure.is_none() {
         true => ExitCode::SUCCESS,
         false => ExitCode::from(NOT_THERE_YET),
     })
+}
+
+/// Builds the status report, with the name of its API.
+pub(crate) fn report(management: &Management, snapshot: &Snapshot, now: Timestamp) -> StatusReport {
+    StatusReport {
+        api: Some(management.url.clone()),
+        ..status::report(snapshot, now)
+    }
 }
 
 impl Followed for StatusReport {
@@ -101,7 +113,10 @@ impl Followed for StatusReport {
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        (&self.clusters, &self.unread, &self.operator)
-            == (&other.clusters, &other.unread, &other.operator)
+        let other = Self {
+            observed_at: self.observed_at.clone(),
+            ..other.clone()
+        };
+        *self == other
     }
 }

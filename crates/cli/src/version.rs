@@ -38,6 +38,8 @@ pub(crate) struct Arguments {
 struct Versions {
     client: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
+    api: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     server: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     operator: Option<String>,
@@ -46,6 +48,7 @@ struct Versions {
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut versions = Versions {
         client: BUILD,
+        api: None,
         server: None,
         operator: None,
     };
@@ -61,13 +64,17 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<()> {
                 "Server:   Kubernetes {server}\nOperator: {operator}"
             ))?;
         }
+        if let Some(api) = &versions.api {
+            screen.say(&format!("API:      {api}"))?;
+        }
         Ok(())
     })?;
     asked.context("the API server did not respond")?
 }
 
 async fn ask(connection: &Connection, versions: &mut Versions) -> anyhow::Result<()> {
-    let Management { client, url, .. } = connection.open().await?;
+    let Management { client, url, .. } = connection.open_unverified().await?;
+    versions.api = Some(url.clone());
     let server = client
         .apiserver_version()
         .await

@@ -67,6 +67,7 @@ fn nico(kubeconfig: &Path, arguments: &[&str]) -> Result<Command> {
     command
         .args(arguments)
         .env("KUBECONFIG", kubeconfig)
+        .env("NICO_DATA", kubeconfig.with_file_name("no-server"))
         .env_remove("NICO_DEFAULT_GIT_REPO")
         .env_remove("COLUMNS");
     Ok(command)
@@ -140,7 +141,7 @@ async fn an_api_that_is_not_there_or_without_nico_is_said_to_be_so() -> Result<(
     let empty = ApiServer::start().await?;
     for arguments in [&["status"][..], &["plan", "home"]] {
         let (_, said) = run(empty.kubeconfig(), arguments, 1)?;
-        ensure!(said.contains("nico crds | kubectl apply -f -"), "{said}");
+        ensure!(said.contains("is not a NICO management cluster"), "{said}");
         ensure!(!said.contains("Status {"), "{said}");
     }
     let text = std::fs::read_to_string(empty.kubeconfig())?;

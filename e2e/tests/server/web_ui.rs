@@ -167,7 +167,7 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     browser.photograph("phone")?;
 
     // What is being typed stays with its machine while rows come and change.
-    browser.tab_to("[name=name]").await?;
+    browser.tab_to("[name^=name]").await?;
     browser.press("Typed")?;
     create(&machines, "earlier", true).await?;
     let changed = Timestamp::now();
@@ -178,19 +178,35 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
         "{bytes} bytes, first paint after {paints:?} ms, a change seen after {:#}",
         Timestamp::now().duration_since(changed)
     ));
-    browser.press(&format!("{TAB}rack=2{ENTER}"))?;
+    browser.press(&format!("{TAB}control{TAB}rack=2"))?;
+    // Accepting another row keeps it too, also through the live update that follows.
+    browser.tab_to("[name='name:default/earlier']").await?;
+    browser.press(ENTER)?;
     browser.shows("Home").await?;
-    ensure!(machines.get("typed").await?.label("rack") == Some("2"));
+    create(&machines, "later", true).await?;
+    browser.shows("later").await?;
+    ensure!(!machines.get("earlier").await?.is_pending());
+    ensure!(machines.get("node-200").await?.is_pending());
+    browser.tab_to("[value=accept-all]").await?;
+    browser.press(ENTER)?;
+    browser
+        .holds("!document.querySelector('[value=accept-all]')")
+        .await?;
+    let typed = machines.get("typed").await?;
+    ensure!([typed.label("role"), typed.label("rack")] == [Some("control-plane"), Some("2")]);
     ensure!(machines.get_opt("node-200").await?.is_none());
+    ensure!(!machines.get("later").await?.is_pending());
 
+    create(&machines, "last", true).await?;
     browser.open("machines/default/node-001")?;
     browser.shows(&as_text).await?;
     laptop.expect("machines", 3, &as_text)?;
     for field in ["name", "labels"] {
         browser.open("")?;
-        browser.tab_to(&format!("[name={field}]")).await?;
+        browser.tab_to(&format!("[name^={field}]")).await?;
         browser.press(&format!("a={HOSTILE}{ENTER}"))?;
         browser.shows("<script>alert(").await?;
+        browser.shows("Back to the form").await?;
         browser.holds("!document.querySelector('main script') && !document.body.innerText.includes('\\u202e')").await?;
     }
     Ok(())

@@ -22,10 +22,22 @@ pub(crate) const LISTED: &[Group] = &[
             "init",
             "preflight",
             "apply",
+            "sync",
             "status",
             "plan",
             "kubeconfig",
             "health",
+        ],
+    },
+    Group {
+        heading: "Cluster lifecycle",
+        commands: &[
+            "pause",
+            "resume",
+            "reconcile",
+            "history",
+            "rollback",
+            "delete",
         ],
     },
     Group {

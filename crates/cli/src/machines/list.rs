@@ -7,14 +7,14 @@ use clap::Args;
 use jiff::Timestamp;
 use nico_clusters::report::inventory::{self, Inventory};
 use nico_clusters::report::snapshot::{Scope, Snapshot};
-use nico_clusters::report::{changes, status, text};
+use nico_clusters::report::{changes, text};
 use nico_terminal::tree::Line;
 use serde::Serialize;
 
-use crate::NOT_THERE_YET;
-use crate::connection::Connection;
+use crate::connection::{Connection, Management};
 use crate::follow::{Followed, follow};
 use crate::format::{Format, Output};
+use crate::{NOT_THERE_YET, status};
 
 #[derive(Args)]
 pub(super) struct List {
@@ -48,9 +48,12 @@ struct Table {
 }
 
 pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
-    let management = list.connection.open().await?;
+    let management = match list.watch {
+        true => list.connection.open_to_watch().await?,
+        false => list.connection.open().await?,
+    };
     let scope = Scope {
-        namespace: (!list.all_namespaces).then_some(management.namespace),
+        namespace: (!list.all_namespaces).then(|| management.namespace.clone()),
         cluster: None,
     };
     if list.watch {
@@ -58,7 +61,7 @@ pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
             &management.client,
             &scope,
             list.output.format,
-            |snapshot, now| list.table(snapshot, now),
+            |snapshot, now| list.table(&management, snapshot, now),
         )
         .await;
     }
@@ -66,7 +69,7 @@ pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
     if let Some(why) = snapshot.machines.problem() {
         bail!("cannot read the machines at {}: {why}", management.url);
     }
-    let table = list.table(&snapshot, Timestamp::now());
+    let table = list.table(&management, &snapshot, Timestamp::now());
     list.output
         .format
         .print(&table, |width| table.lines(width))?;
@@ -79,8 +82,8 @@ pub(super) async fn run(list: &List) -> anyhow::Result<ExitCode> {
 }
 
 impl List {
-    fn table(&self, snapshot: &Snapshot, now: Timestamp) -> Table {
-        let mut inventory = inventory::report(snapshot, &status::report(snapshot, now));
+    fn table(&self, management: &Management, snapshot: &Snapshot, now: Timestamp) -> Table {
+        let mut inventory = inventory::report(snapshot, &status::report(management, snapshot, now));
         let machines = &mut inventory.machines;
         machines.retain(|it| !self.not_ready || !it.ready);
         machines.retain(|it| !self.pending || it.pending);

@@ -117,7 +117,7 @@ pub(super) async fn run(command: Command) -> anyhow::Result<ExitCode> {
             target.attach(&line(&words), Stdin::Closed).await
         }
         Command::Reboot { target, force, yes } => {
-            let (fleet, name) = (target.connection.fleet().await?, target.machine);
+            let (fleet, name) = (target.connection.fleet_for_changes().await?, target.machine);
             ensure!(
                 yes || is_meant(&format!("Reboot {name} without draining it?"))?,
                 "canceled; nothing was changed"
@@ -137,7 +137,7 @@ impl Target {
     async fn attach(&self, command: &str, stdin: Stdin) -> anyhow::Result<ExitCode> {
         let session = self
             .connection
-            .fleet()
+            .fleet_for_changes()
             .await?
             .session(self.machine.as_str())
             .await?;

@@ -40,6 +40,7 @@ pub(super) fn page() -> String {
             "Machines and NixosConfigurations",
             machines::RECONCILIATIONS,
         ),
+        ("Git sync (`nico server` only)", nico_sync::DESCRIPTIONS),
         ("Mesh", mesh::DESCRIPTIONS),
     ] {
         page += &format!("\n## {title}\n\n{TABLE}");
@@ -91,6 +92,7 @@ fn health_report() -> Report {
     };
     Report {
         status: Status::Critical,
+        api: None,
         timestamp: Timestamp::UNIX_EPOCH,
         summary: Summary::default(),
         layers: vec![layer],

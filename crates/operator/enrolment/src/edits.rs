@@ -1,4 +1,4 @@
-//! Manual changes to Machines and clusters. Changes to objects that are managed from Git are rejected.
+//! Manual changes to Machines and clusters. A change that the next sync from Git would undo is rejected.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -6,11 +6,13 @@ use std::fmt::Debug;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::{Api, Resource, ResourceExt};
-use nico_api::labels::RECONCILE_AT;
+use nico_api::kubernetes_cluster::Rollback;
+use nico_api::labels::{MAINTENANCE, PAUSED, RECONCILE_AT, ROLLBACK};
+use nico_api::{KubernetesCluster, Machine, git_sync};
 use nico_runtime::events::{Event, EventKind, Events};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::error::Error;
 use crate::manifests;
@@ -20,6 +22,9 @@ const EDITOR: &str = "nico";
 
 /// Field managers of one-off manual changes. No tool reapplies the fields that they own, so editing those is safe.
 const MANUAL_MANAGERS: [&str; 3] = [EDITOR, "kubectl-edit", "kubectl-patch"];
+
+/// The whole spec, as a pointer into `fieldsV1`.
+const SPEC: &str = "/f:spec";
 
 /// The maximum number of attempts at an update. An update is retried when it conflicts with a controller's write.
 const MAX_ATTEMPTS: usize = 5;
@@ -70,19 +75,33 @@ pub fn relabel(object: &mut impl ResourceExt, changes: &LabelChanges) {
     }
 }
 
-/// Rejects a change if the affected fields are owned by a tool that applies manifests, such as Flux or `nico apply`.
-/// `fields` identifies them as a JSON pointer into the `fieldsV1` of a `managedFields` entry.
-pub(crate) fn reject_if_managed_from_git<K: Editable>(
-    changed: &K,
-    fields: &str,
-) -> Result<(), Error> {
-    let owner = changed.managed_fields().iter().find_map(|entry| {
+/// Returns the tool that applies an object's spec from a file: a GitSync, Flux or `nico apply`, for example.
+pub fn applied_by(object: &impl Editable) -> Option<String> {
+    let sync = git_sync::managed_by(object.meta()).map(|name| format!("GitSync {name}"));
+    sync.or_else(|| owner_of(object, SPEC))
+}
+
+/// Returns the field manager of a tool that applies manifests and owns `fields`, which is a JSON pointer into the
+/// `fieldsV1` of a `managedFields` entry.
+fn owner_of(object: &impl Editable, fields: &str) -> Option<String> {
+    object.managed_fields().iter().find_map(|entry| {
         entry.fields_v1.as_ref()?.0.pointer(fields)?;
         entry
             .manager
             .clone()
             .filter(|it| !MANUAL_MANAGERS.contains(&&**it))
-    });
+    })
+}
+
+/// Rejects a change if a tool that applies manifests owns the affected `fields`.
+pub(crate) fn reject_if_managed_from_git<K: Editable>(
+    changed: &K,
+    fields: &str,
+) -> Result<(), Error> {
+    let owner = match fields {
+        SPEC => applied_by(changed),
+        _ => owner_of(changed, fields),
+    };
     owner.map_or(Ok(()), |manager| {
         Err(Error::OwnedByGit {
             object: format!("{} {}", K::kind(&()), changed.name_any()),
@@ -101,7 +120,7 @@ pub async fn edit<K: Editable>(
     name: &str,
     change: impl Fn(&mut K),
 ) -> Result<K, Error> {
-    edit_unless_managed_from_git(api, name, "/f:spec", change).await
+    edit_unless_managed_from_git(api, name, SPEC, change).await
 }
 
 pub(crate) async fn edit_unless_managed_from_git<K: Editable>(
@@ -134,8 +153,93 @@ pub async fn annotate<K: Editable>(
     annotation: &str,
     value: &str,
 ) -> Result<K, Error> {
-    let patch = Patch::Merge(json!({"metadata": {"annotations": {annotation: value}}}));
-    Ok(api.patch(name, &PatchParams::apply(EDITOR), &patch).await?)
+    let patch = json!({"metadata": {"annotations": {annotation: value}}});
+    merge(api, name, patch).await
+}
+
+async fn merge<K: Editable>(api: &Api<K>, name: &str, patch: Value) -> Result<K, Error> {
+    let parameters = PatchParams::apply(EDITOR);
+    Ok(api.patch(name, &parameters, &Patch::Merge(patch)).await?)
+}
+
+/// Pauses or resumes a cluster in a way that applying its manifest again does not undo.
+///
+/// # Errors
+/// If the cluster is to be resumed but its manifest pauses it, or the API request fails.
+pub async fn set_paused(
+    api: &Api<KubernetesCluster>,
+    name: &str,
+    is_on: bool,
+) -> Result<KubernetesCluster, Error> {
+    let patch = switch(&api.get(name).await?, "paused", PAUSED, is_on)?;
+    merge(api, name, patch).await
+}
+
+/// Starts or ends the maintenance of a machine in a way that applying its manifest again does not undo.
+///
+/// # Errors
+/// If the maintenance is to end but the machine is pending or its manifest sets the maintenance, or the API
+/// request fails.
+pub async fn set_maintenance(
+    api: &Api<Machine>,
+    name: &str,
+    is_on: bool,
+) -> Result<Machine, Error> {
+    let machine = api.get(name).await?;
+    if machine.is_pending() && !is_on {
+        return Err(Error::Refused(format!(
+            "cannot end the maintenance of {name}: it is pending; run `nico machines accept {name}`"
+        )));
+    }
+    let patch = switch(&machine, "maintenance", MAINTENANCE, is_on)?;
+    merge(api, name, patch).await
+}
+
+/// Returns the merge patch that turns a boolean `field` of the spec on or off.
+///
+/// Applying a manifest leaves alone the fields that it does not mention, and a GitSync changes these fields only
+/// when they change in Git. Other tools would reset the field to the manifest's `false`, so in that case the
+/// equivalent `annotation` is set.
+fn switch<K: Editable>(
+    object: &K,
+    field: &str,
+    annotation: &str,
+    is_on: bool,
+) -> Result<Value, Error> {
+    let is_synced = git_sync::managed_by(object.meta()).is_some();
+    let owner = owner_of(object, &format!("{SPEC}/f:{field}")).filter(|_| !is_synced);
+    let is_set = json!(object)["spec"][field] == true;
+    let annotate = |value: Option<&str>| json!({"annotations": {annotation: value}});
+    Ok(match (is_on, owner) {
+        (true, None) => json!({"spec": {field: true}}),
+        (true, Some(_)) => json!({"metadata": annotate(Some("true"))}),
+        (false, None) => json!({"metadata": annotate(None), "spec": {field: null}}),
+        (false, Some(_)) if !is_set => json!({"metadata": annotate(None)}),
+        (false, Some(manager)) => {
+            return Err(Error::Refused(format!(
+                "cannot change {} {}: its manifest, which {manager} applies, says `{field}: true`; remove that \
+                 line and apply the manifest",
+                K::kind(&()),
+                object.name_any()
+            )));
+        }
+    })
+}
+
+/// Requests a rollback, or cancels it with `None`. The request also retries a rollout that has failed.
+///
+/// # Errors
+/// If the API request fails.
+pub async fn set_rollback(
+    api: &Api<KubernetesCluster>,
+    name: &str,
+    rollback: Option<&Rollback>,
+) -> Result<KubernetesCluster, Error> {
+    let annotations = json!({
+        ROLLBACK: rollback.map(|rollback| json!(rollback).to_string()),
+        RECONCILE_AT: Timestamp::now().to_string(),
+    });
+    merge(api, name, json!({"metadata": {"annotations": annotations}})).await
 }
 
 /// Requests an immediate reconciliation of an object, which also retries stalled work.

@@ -1,7 +1,7 @@
 //! Operations that the CLI and the web UI share, from enrolling hosts to creating the first cluster.
 //!
 //! - [`Fleet`]: adds, accepts, identifies and reboots machines over SSH
-//! - [`edits`]: changes objects that are not managed from Git
+//! - [`edits`]: changes objects without conflicting with Git; [`acceptance`]: default names and roles
 //! - [`manifests`]: writes, reads and applies manifests
 //! - [`erasure`]: predicts which disks are erased as a result of applying manifests
 //! - [`init`]: creates a flake repository for the enrolled machines, and upgrades its generated files
@@ -19,4 +19,4 @@ pub mod preflight;
 mod programs;
 
 pub use error::Error;
-pub use fleet::{Destination, Fleet, KEY_SECRET};
+pub use fleet::{Destination, Fleet, KEY_SECRET, Removal, acceptance, rotation};

@@ -38,7 +38,7 @@ pub fn of(world: &World) -> Vec<Ongoing> {
         })
     });
     let configurations = world.configurations.iter().filter_map(configuration);
-    let machines = world.machines.iter().filter(|one| one.spec.maintenance);
+    let machines = world.machines.iter().filter(|one| one.is_in_maintenance());
     let machines = machines.map(|machine| Ongoing {
         object: machine.reference(),
         layer: Layer::Nico,
@@ -78,7 +78,7 @@ fn cluster(cluster: &Cluster) -> Option<Ongoing> {
             format!("rollout in progress: {}", rolling.words()),
             rolling.last_transition_time,
         ),
-        (None, _) if cluster.spec.paused => {
+        (None, _) if cluster.is_paused() => {
             ("is paused: no new updates are started".to_owned(), None)
         }
         (None, _) => return None,

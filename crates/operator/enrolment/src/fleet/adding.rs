@@ -119,6 +119,8 @@ impl Fleet {
     ) -> Result<Session, Error> {
         let key = self.public_key().await?;
         let mut target = self.access.target(machine).await?;
+        // A host that accepts only a revoked key needs the current one.
+        target.credentials = target.credentials.without_fallback_keys();
         match connect(&target, &Deadlines::default()).await {
             Err(ConnectError::AuthenticationFailed { .. }) => {
                 let host_keys = authorize(destination, &key, ssh_arguments).await?;
@@ -146,13 +148,7 @@ impl Fleet {
             maintenance: true,
             ..MachineSpec::default()
         };
-        let port = if port == 22 {
-            String::new()
-        } else {
-            port.to_string()
-        };
-        let name = format!("m-{}-{port}", host.replace(['.', ':', '_'], "-"));
-        let mut machine = Machine::new(name.trim_end_matches('-'), spec);
+        let mut machine = Machine::new(&name_from_address(host, port), spec);
         machine.metadata.namespace = Some(self.namespace.clone());
         machine
             .labels_mut()
@@ -219,6 +215,17 @@ async fn authorize(
         .lines()
         .filter_map(|line| line.parse::<PublicKey>().ok());
     Ok(keys.collect())
+}
+
+/// Returns the provisional name of a Machine whose host name is not usable.
+pub(super) fn name_from_address(host: &str, port: u16) -> String {
+    let port = if port == 22 {
+        String::new()
+    } else {
+        port.to_string()
+    };
+    let name = format!("m-{}-{port}", host.replace(['.', ':', '_'], "-"));
+    name.trim_end_matches('-').to_owned()
 }
 
 /// Returns the first label of a host name, if it is usable as a Machine name.

@@ -1,9 +1,12 @@
-//! Operations on the machines of one namespace: add, accept, rename, identify, reboot, and trust a host key.
+//! Operations on the machines of one namespace: add, accept, rename, remove, identify, reboot, and trust a host key.
 
+pub mod acceptance;
 mod adding;
 mod destination;
 mod reboot;
+mod removal;
 mod renaming;
+pub mod rotation;
 
 use std::time::Duration;
 
@@ -20,6 +23,7 @@ use crate::edits::{self, LabelChanges};
 use crate::error::Error;
 pub use adding::KEY_SECRET;
 pub use destination::Destination;
+pub use removal::Removal;
 
 const BLINK: &str = include_str!("blink.sh");
 
@@ -57,6 +61,14 @@ impl Fleet {
             namespace: namespace.to_owned(),
             client,
         })
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        &self.namespace
     }
 
     /// Returns the API client for the Machines of the namespace.
@@ -169,6 +181,7 @@ impl Fleet {
         let target = self.access.target(machine).await?;
         Ok(target
             .credentials
+            .without_fallback_keys()
             .public_keys()
             .map(nico_ssh::encode)
             .collect())

@@ -172,7 +172,7 @@ fn reason_to_withdraw(
     cluster: &KubernetesCluster,
     is_overdue: bool,
 ) -> Option<String> {
-    if machine.spec.maintenance {
+    if machine.is_in_maintenance() {
         return Some("it is in maintenance".to_owned());
     }
     let mut blockers = cluster.status.iter().flat_map(|status| &status.blockers);

@@ -4,25 +4,23 @@ use std::sync::Arc;
 
 use axum::Form;
 use axum::extract::{Path, State};
-use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, SET_COOKIE};
-use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::{IntoResponse, Redirect, Response};
 use kube::Api;
-use maud::html;
-use nico_api::KubernetesCluster;
 use nico_api::names::MachineName;
+use nico_api::{GitSync, KubernetesCluster, git_sync};
 use nico_enrolment::edits::{self, edit};
 use nico_enrolment::{Error, Fleet, kubeconfig};
 use nico_runtime::events::Events;
 use serde::Deserialize;
 
-use super::components::{View, path};
+use super::components::path;
 use super::error::RequestError;
-use super::session::{Session, cookie};
+use super::session::Session;
 use super::state::{WebUi, is_cached};
-use crate::login::SESSION_LIFETIME;
 
 /// The reporting controller of the Events that the web UI publishes.
-const REPORTER: &str = "nico-page";
+pub(super) const REPORTER: &str = "nico-page";
 
 /// The fields of all forms.
 #[derive(Default, Deserialize)]
@@ -33,41 +31,6 @@ pub(super) struct Fields {
     name: String,
     labels: String,
     fingerprint: String,
-}
-
-/// Shows a login button instead of logging in directly, because link previews in terminals and
-/// chats would otherwise consume the link.
-pub(super) async fn offer_login() -> Html<String> {
-    let body = html! {
-        p { "This browser stays logged in for 30 days." }
-        form method="post" { button.primary autofocus { "Log in" } }
-    };
-    View::new("Welcome", body).document(None)
-}
-
-pub(super) async fn log_in(
-    State(ui): State<Arc<WebUi>>,
-    Path(token): Path<String>,
-) -> Result<impl IntoResponse, RequestError> {
-    let session = ui
-        .logins
-        .redeem(&token)
-        .await?
-        .ok_or(RequestError::NotLoggedIn)?;
-    Ok((
-        [(SET_COOKIE, cookie(&session, SESSION_LIFETIME.as_secs()))],
-        Redirect::to("/ui/"),
-    ))
-}
-
-pub(super) async fn log_out(
-    State(ui): State<Arc<WebUi>>,
-    session: Session,
-    Form(fields): Form<Fields>,
-) -> Result<impl IntoResponse, RequestError> {
-    session.check_csrf(&fields.csrf)?;
-    ui.logins.log_out(&session.token).await?;
-    Ok(([(SET_COOKIE, cookie("", 0))], Redirect::to("/ui/")))
 }
 
 pub(super) async fn on_machine(
@@ -82,7 +45,7 @@ pub(super) async fn on_machine(
         .machines
         .get(&namespace, &name)
         .ok_or(RequestError::NotFound)?;
-    let fleet = Fleet::open(ui.client.clone(), &namespace, REPORTER).await?;
+    let fleet = Fleet::open(session.client(&ui), &namespace, REPORTER).await?;
     let (api, labels) = (fleet.machines(), edits::parse_labels(&fields.labels)?);
     let back = Redirect::to(&path("machines", &namespace, &name));
     let (machine, reason, note) = match &*fields.action {
@@ -110,7 +73,7 @@ pub(super) async fn on_machine(
         }
         action @ ("begin-maintenance" | "end-maintenance") => {
             let enable = action == "begin-maintenance";
-            let machine = edit(&api, &name, |it| it.spec.maintenance = enable).await?;
+            let machine = edits::set_maintenance(&api, &name, enable).await?;
             (
                 machine,
                 "MaintenanceChanged",
@@ -134,7 +97,7 @@ pub(super) async fn on_machine(
         _ => return Err(RequestError::NotFound),
     };
     edits::record(
-        &Events::new(ui.client.clone(), REPORTER),
+        &Events::new(session.client(&ui), REPORTER),
         &machine,
         reason,
         note,
@@ -152,29 +115,37 @@ pub(super) async fn on_cluster(
     Form(fields): Form<Fields>,
 ) -> Result<Response, RequestError> {
     session.authorize_change(&fields.csrf)?;
-    ui.snapshot()
-        .await
+    let snapshot = ui.snapshot().await;
+    snapshot
         .clusters
         .get(&namespace, &name)
         .ok_or(RequestError::NotFound)?;
-    let api: Api<KubernetesCluster> = Api::namespaced(ui.client.clone(), &namespace);
+    let api: Api<KubernetesCluster> = Api::namespaced(session.client(&ui), &namespace);
     let mut response = Redirect::to(&path("clusters", &namespace, &name)).into_response();
     let (cluster, reason, note) = match &*fields.action {
         "pause" => (
-            edit(&api, &name, |it| it.spec.paused = true).await?,
+            edits::set_paused(&api, &name, true).await?,
             "Paused",
             "paused the cluster",
         ),
         "resume" => (
-            edit(&api, &name, |it| it.spec.paused = false).await?,
+            edits::set_paused(&api, &name, false).await?,
             "Resumed",
             "resumed the cluster",
         ),
-        "reconcile" => (
-            edits::reconcile(&api, &name).await?,
-            "ReconcileRequested",
-            "requested a reconcile and a retry",
-        ),
+        "reconcile" => {
+            let cluster = edits::reconcile(&api, &name).await?;
+            let sync = git_sync::managed_by(&cluster.metadata);
+            if let Some(sync) = sync.filter(|it| snapshot.syncs.get(&namespace, it).is_some()) {
+                let syncs: Api<GitSync> = Api::namespaced(session.client(&ui), &namespace);
+                edits::reconcile(&syncs, sync).await?;
+            }
+            (
+                cluster,
+                "ReconcileRequested",
+                "requested a reconcile and a retry",
+            )
+        }
         "kubeconfig" => {
             let cluster = api.get(&name).await?;
             let file = format!("attachment; filename=\"{name}.kubeconfig\"");
@@ -188,7 +159,7 @@ pub(super) async fn on_cluster(
         _ => return Err(RequestError::NotFound),
     };
     edits::record(
-        &Events::new(ui.client.clone(), REPORTER),
+        &Events::new(session.client(&ui), REPORTER),
         &cluster,
         reason,
         note.to_owned(),
@@ -197,4 +168,18 @@ pub(super) async fn on_cluster(
     ui.catch_up(|cache| is_cached(&cache.clusters, &cluster))
         .await;
     Ok(response)
+}
+
+pub(super) async fn on_sync(
+    State(ui): State<Arc<WebUi>>,
+    session: Session,
+    Path((namespace, name)): Path<(String, String)>,
+    Form(fields): Form<Fields>,
+) -> Result<Redirect, RequestError> {
+    session.authorize_change(&fields.csrf)?;
+    let syncs = ui.snapshot().await.syncs;
+    syncs.get(&namespace, &name).ok_or(RequestError::NotFound)?;
+    let api: Api<GitSync> = Api::namespaced(session.client(&ui), &namespace);
+    edits::reconcile(&api, &name).await?;
+    Ok(Redirect::to("/ui/"))
 }

@@ -51,3 +51,10 @@ events.onerror = () => {
   const isClosed = events.readyState === EventSource.CLOSED;
   connection.textContent = isClosed ? "Disconnected: reload the page" : "Reconnecting…";
 };
+
+// All pending machines share one form, so Enter has to choose the button of its own row.
+main.addEventListener("keydown", (event) => {
+  if (event.key !== "Enter" || event.isComposing || !event.target.matches(".fields input")) return;
+  event.preventDefault();
+  event.target.closest(".fields").querySelector("button").click();
+});

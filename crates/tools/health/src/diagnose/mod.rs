@@ -80,6 +80,7 @@ pub fn diagnose(
     let status = status(&issues, &layers);
     Report {
         status,
+        api: None,
         timestamp: now,
         summary,
         layers,

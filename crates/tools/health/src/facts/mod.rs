@@ -12,5 +12,6 @@ pub mod node;
 pub mod platform;
 pub mod pod;
 pub mod scheduling;
+pub mod server;
 pub mod talos;
 pub mod workload;

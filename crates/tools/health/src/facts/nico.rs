@@ -140,7 +140,19 @@ impl<P> Object<P, NicoStatus> {
     }
 }
 
+impl Machine {
+    /// Whether `spec.maintenance` or the equivalent annotation is set.
+    pub fn is_in_maintenance(&self) -> bool {
+        self.spec.maintenance || self.metadata.annotation(labels::MAINTENANCE) == Some("true")
+    }
+}
+
 impl Cluster {
+    /// Whether `spec.paused` or the equivalent annotation is set.
+    pub fn is_paused(&self) -> bool {
+        self.spec.paused || self.metadata.annotation(labels::PAUSED) == Some("true")
+    }
+
     /// The condition `EtcdHealthy`, if it says that etcd has lost its quorum.
     pub fn lost_quorum(&self) -> Option<&Condition> {
         condition(&self.status.conditions, ETCD_HEALTHY)

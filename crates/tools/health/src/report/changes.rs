@@ -84,6 +84,7 @@ mod tests {
             ..Summary::default()
         };
         Report {
+            api: None,
             status,
             timestamp: Timestamp::UNIX_EPOCH,
             summary,

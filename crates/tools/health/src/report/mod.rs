@@ -19,6 +19,9 @@ use crate::ongoing::Ongoing;
 pub struct Report {
     /// How it is as a whole.
     pub status: Status,
+    /// The API that was examined.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
     /// When it was read.
     pub timestamp: Timestamp,
     /// How many objects are how.

@@ -113,6 +113,7 @@ pub fn without_addresses(text: &str) -> String {
 
 /// Rewrites all text of a report that comes from the cluster. Names of objects stay.
 pub fn rewrite(report: &mut Report, with: fn(&str) -> String) {
+    report.api = report.api.as_deref().map(with);
     for issue in &mut report.issues {
         issue.message = with(&issue.message);
         issue.fix = with(&issue.fix);

@@ -27,7 +27,9 @@ pub fn of_watch(report: &Report, now: &str, changes: &[String], width: usize) ->
 }
 
 fn body(report: &Report, width: usize) -> Vec<Line> {
-    let mut lines = vec![];
+    let api = report.api.iter();
+    let api = api.map(|api| Span::new(Tone::Faint, format!("API: {api}")));
+    let mut lines = list("", &Vec::from_iter(api), width);
     if let Some(why) = nothing_read(report) {
         lines.push(Line::default());
         let told = format!("Cannot read the cluster: {why}");
@@ -300,6 +302,7 @@ mod tests {
             fix: "look".to_owned(),
         };
         let report = Report {
+            api: None,
             status: Status::Critical,
             timestamp: now,
             summary: Summary::default(),

@@ -22,6 +22,7 @@ use crate::facts::platform::{
     AcmeStep, Certificate, Claim, ExternalSecret, Issuer, LonghornVolume, SecretStore, StorageClass,
 };
 use crate::facts::pod::Pod;
+use crate::facts::server::ServerFacts;
 use crate::facts::talos::TalosFacts;
 use crate::facts::workload::{DaemonSet, Deployment, DisruptionBudget, Job, StatefulSet};
 use crate::issue::Layer;
@@ -112,6 +113,8 @@ macro_rules! kinds {
             pub deep: DeepFacts,
             /// The answers of Talos; none unless it was asked.
             pub talos: Option<TalosFacts>,
+            /// The state of the NICO server that this API is or is managed by; empty if there is none.
+            pub server: ServerFacts,
             $($(#[$doc])* pub $field: Reading<$facts>,)+
         }
 

@@ -1,6 +1,8 @@
 //! The views of one cluster and of its plan.
 
 use maud::{Markup, html};
+use nico_api::kubernetes_cluster::HistoryEntry;
+use nico_clusters::report::history;
 use nico_clusters::report::plan_report::PlanReport;
 use nico_clusters::report::status::{ClusterReport, MachineReport};
 use nico_clusters::report::text::{self, age, cluster_tone, short};
@@ -22,7 +24,9 @@ impl Reports<'_> {
             .clusters
             .iter()
             .find(|it| it.namespace == namespace && it.name == name)?;
-        let is_paused = self.snapshot.clusters.get(namespace, name)?.spec.paused;
+        let object = self.snapshot.clusters.get(namespace, name)?;
+        let is_paused = object.is_paused();
+        let history = object.status.as_ref().map_or(&[][..], |it| &it.history);
         let path = path("clusters", namespace, name);
         let buttons = html! {
             (button("reconcile", "Reconcile"))
@@ -42,6 +46,8 @@ impl Reports<'_> {
             (self.session.form(&path, &buttons))
             p { a href={ (path) "/plan" } { "Plan: what NICO will do next, and why" } }
             div {
+                @if let Some(pin) = &cluster.rollback { p.banner { (Text(&text::sentence(&text::rollback(name, pin)))) } }
+                @for warning in &cluster.warnings { p.banner { (Text(&text::sentence(warning))) } }
                 @if !cluster.waits_for.is_empty() {
                     dl { @for concern in &cluster.waits_for { dt { (Text(&concern.reason)) } dd { (message(&concern.message)) } } }
                 }
@@ -49,6 +55,7 @@ impl Reports<'_> {
             (self.plane("Control plane", cluster, &cluster.control_plane.machines))
             (self.plane("Workers", cluster, &cluster.data_plane.machines))
             (self.plane("Leaving", cluster, &cluster.leaving))
+            (self.history(history))
             h2 { "Events" }
             (events(log.iter().take(MAX_SECTION_ROWS), self.now))
             p { "To browse workloads, open the kubeconfig in " a href="https://headlamp.dev" { "Headlamp" } "." }
@@ -64,6 +71,24 @@ impl Reports<'_> {
             p { "Back to " (link("clusters", &report.namespace, &report.name)) }
         };
         View::new(&format!("Plan for {}", report.name), body)
+    }
+
+    fn history(&self, entries: &[HistoryEntry]) -> Markup {
+        let rows = html! {
+            @for entry in entries {
+                tr {
+                    td {
+                        code { (Text(short(&entry.commit))) }
+                        @if let Some(commit) = &entry.rollback_of { small { " rollback of " (Text(short(commit))) } }
+                    }
+                    td { (state(history::tone(entry.result), &format!("{:?}", entry.result))) }
+                    @for time in history::times(entry, self.now) { td { (time) } }
+                }
+            }
+        };
+        html! {
+            section { @if !entries.is_empty() { h2 { "History" } (table(&["Commit", "Result", "Started", "Duration"], &rows)) } }
+        }
     }
 
     fn plane(&self, title: &str, cluster: &ClusterReport, machines: &[MachineReport]) -> Markup {

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 use nico_clusters::report::inventory::Entry;
-use nico_clusters::report::text::cluster_tone;
+use nico_clusters::report::text::{cluster_tone, sentence, sync_name, sync_tone};
 use nico_terminal::text::abridge;
 use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, View, events, link, message, state, table};
+use super::super::components::{Text, View, button, events, link, message, path, state, table};
 use super::super::state::EventRecord;
 use super::{MAX_SECTION_ROWS, Reports};
 
@@ -29,6 +29,7 @@ impl Reports<'_> {
             (section("Needs attention", Tone::Bad))
             (self.pending())
             section { h2 { "Clusters" } (self.clusters()) }
+            (self.syncs())
             (section("In progress", Tone::Busy))
         };
         View::new("Home", body)
@@ -75,32 +76,15 @@ impl Reports<'_> {
         html! { p aria-live="polite" { "Ready machines: " (ready) " of " (machines.len()) } }
     }
 
-    fn pending(&self) -> Markup {
-        let pending = Vec::from_iter(self.inventory.machines.iter().filter(|it| it.pending));
-        let serial = |it: &Entry| {
-            self.snapshot
-                .machines
-                .get(&it.namespace, &it.name)?
-                .fact("system.serial")?
-                .as_str()
-        };
-        let rows = html! {
-            @for machine in pending.iter().take(MAX_SECTION_ROWS) {
-                tr id={ (machine.namespace) "/" (machine.name) } {
-                    td {
-                        (link("machines", &machine.namespace, &machine.name)) " " (Text(&machine.address))
-                        p { small { (Text(&machine.hardware)) @if let Some(serial) = serial(machine) { ", serial " (Text(serial)) } } }
-                    }
-                    td { (self.accept_form(machine)) }
-                }
-            }
-        };
+    /// Renders the state of each Git sync.
+    fn syncs(&self) -> Markup {
         html! {
             section {
-                @if !pending.is_empty() {
-                    h2 { "Waiting to be accepted" }
-                    (table(&["Machine", "Accept it so that clusters can select it"], &rows))
-                    (more(pending.len()))
+                @for sync in &self.status.syncs {
+                    h2 { "Git sync " (Text(&sync_name(sync))) }
+                    p aria-live="polite" { (state(sync_tone(sync), &sentence(&sync.headline))) }
+                    div { @for detail in &sync.details { pre { (Text(detail)) } } }
+                    (self.session.form(&path("syncs", &sync.namespace, &sync.name), &button("sync", "Sync now")))
                 }
             }
         }

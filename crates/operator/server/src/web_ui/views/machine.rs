@@ -47,7 +47,7 @@ impl Reports<'_> {
                 (form(html! {
                     label { "Labels" input name="labels" placeholder="rack=2, old-" autocapitalize="none"; }
                     (button("label", "Change labels")) (button("reconcile", "Refresh")) (button("blink", "Blink"))
-                    @if machine.spec.maintenance { (button("end-maintenance", "End maintenance")) }
+                    @if machine.is_in_maintenance() { (button("end-maintenance", "End maintenance")) }
                     @else { (button("begin-maintenance", "Start maintenance")) }
                 }))
             }
@@ -78,7 +78,7 @@ impl Reports<'_> {
     }
 
     /// Renders the form for naming and accepting a pending machine.
-    pub(super) fn accept_form(&self, machine: &Entry) -> Markup {
+    fn accept_form(&self, machine: &Entry) -> Markup {
         let fields = html! {
             label { "Name" input name="name" value=(machine.name) required autocapitalize="none"; }
             label { "Labels" input name="labels" placeholder="role=worker" autocapitalize="none"; }

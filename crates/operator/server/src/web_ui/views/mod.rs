@@ -4,12 +4,14 @@
 mod cluster;
 mod lists;
 mod machine;
+mod pending;
 
 use jiff::Timestamp;
 use nico_clusters::report::inventory::Inventory;
 use nico_clusters::report::snapshot::Snapshot;
 use nico_clusters::report::status::StatusReport;
 
+use super::accept::Draft;
 use super::session::Session;
 
 /// Maximum number of rows in a list that is only one section of a view.
@@ -21,5 +23,7 @@ pub(super) struct Reports<'a> {
     pub(super) status: &'a StatusReport,
     pub(super) inventory: &'a Inventory,
     pub(super) session: &'a Session,
+    /// The input that the form for pending machines is filled with.
+    pub(super) draft: &'a Draft,
     pub(super) now: Timestamp,
 }

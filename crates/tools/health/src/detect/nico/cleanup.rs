@@ -19,7 +19,7 @@ pub(super) static DETECTOR: Detector = Detector {
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     let machines = context.world.machines.iter();
-    for machine in machines.filter(|one| !one.spec.maintenance && one.is_observed()) {
+    for machine in machines.filter(|one| !one.is_in_maintenance() && one.is_observed()) {
         let conditions = &machine.status.conditions;
         let is_silent = condition(conditions, "Reachable").is_some_and(Condition::is_false);
         let Some(ready) = condition(conditions, "Ready").filter(|it| {

@@ -80,7 +80,7 @@ fn progress<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'
     let (severity, condition, summary) = match (stop, wait, ready) {
         (Some(stop), _, _) => (Severity::Critical, stop, "the rollout has stopped"),
         (_, Some(wait), _) => (Severity::Warning, wait, "the rollout is waiting"),
-        (_, _, Some(ready)) if !is_rolling && !cluster.spec.paused => {
+        (_, _, Some(ready)) if !is_rolling && !cluster.is_paused() => {
             (Severity::Critical, ready, "is not Ready")
         }
         _ => return None,

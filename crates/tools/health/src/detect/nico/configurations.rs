@@ -11,8 +11,8 @@ pub(super) static DETECTOR: Detector = Detector {
          machine in maintenance counts as healthy.",
     severity: "critical if it is no longer retried or it failed a rollout, warning while it is being \
          retried",
-    fix: "fix the configuration and push; a new commit triggers another attempt, as does a new \
-         value of the annotation nio.homystack.com/reconcile-at",
+    fix: "fix the configuration and push; a new commit triggers another attempt, as does \
+         `nico reconcile`",
     detect,
 };
 

@@ -29,7 +29,7 @@ const LOGIN: &[Reason] = &[
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     let machines = context.world.machines.iter();
-    for machine in machines.filter(|one| !one.spec.maintenance && one.is_observed()) {
+    for machine in machines.filter(|one| !one.is_in_maintenance() && one.is_observed()) {
         let conditions = &machine.status.conditions;
         let is_wrong = |one: &&Condition| !one.is_true();
         let ready = condition(conditions, "Ready").filter(is_wrong);

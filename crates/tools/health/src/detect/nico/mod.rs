@@ -8,11 +8,14 @@ mod followed;
 mod machines;
 mod operator;
 mod quorum;
+mod server;
 
 use super::Detector;
 
 /// In the order in which they are asked.
 pub(super) const DETECTORS: &[&Detector] = &[
+    &server::SERVER,
+    &server::SYNC,
     &operator::DETECTOR,
     &quorum::DETECTOR,
     &cleanup::DETECTOR,

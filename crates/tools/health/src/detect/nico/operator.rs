@@ -18,6 +18,10 @@ pub(super) static DETECTOR: Detector = Detector {
 
 fn detect(context: &Context<'_>, found: &mut Found) {
     let world = context.world;
+    // A server that cannot store changes cannot renew the Lease either.
+    if world.server.failure.is_some() {
+        return;
+    }
     let absence = absence(world.leases.iter(), context.now);
     let Some(absence) = absence.filter(|_| world.leases.is_known()) else {
         return;

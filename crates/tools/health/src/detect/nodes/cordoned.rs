@@ -9,7 +9,7 @@ pub(super) static DETECTOR: Detector = Detector {
     finds: "A Node has been cordoned for a long time, although NICO is not draining it and its \
          Machine is not in maintenance.",
     severity: "warning",
-    fix: "run `kubectl uncordon`, or set `spec.maintenance` on its Machine if this is intended",
+    fix: "run `kubectl uncordon`, or `nico machines maintenance` for its Machine if this is intended",
     detect,
 };
 
@@ -25,7 +25,7 @@ fn detect(context: &Context<'_>, found: &mut Found) {
         let by_nico = metadata.annotation(nico_api::labels::CORDONED) == Some("true");
         let machines = context.world.machines.iter();
         let mut own = machines.filter(|machine| machine.metadata.name == metadata.name);
-        let is_on_purpose = by_nico || own.any(|machine| machine.spec.maintenance);
+        let is_on_purpose = by_nico || own.any(crate::facts::nico::Machine::is_in_maintenance);
         if is_on_purpose || !context.lasts(since, context.thresholds.cordoned) {
             continue;
         }

@@ -1,0 +1,85 @@
+//! The form with the machines that wait to be accepted.
+
+use kube::ResourceExt;
+use maud::{Markup, html};
+use nico_api::Machine;
+use nico_enrolment::acceptance::{self, Acceptance, CONTROL_PLANE, WORKER};
+
+use super::super::accept::row;
+use super::super::components::{Text, button, link, table};
+use super::{MAX_SECTION_ROWS, Reports};
+
+impl Reports<'_> {
+    pub(super) fn pending(&self) -> Markup {
+        let pending = self.suggestions();
+        let shown = &pending[..pending.len().min(MAX_SECTION_ROWS)];
+        let rows = html! { @for machine in shown { (self.pending_row(machine)) } };
+        let fields = html! {
+            // Enter presses a form's first button, which belongs to another row. The script handles Enter.
+            button hidden disabled {}
+            (table(&["Machine", "Accept it so that clusters can select it"], &rows))
+            (button("accept-all", "Accept all"))
+        };
+        html! {
+            section id="pending" {
+                @if !pending.is_empty() {
+                    h2 { "Waiting to be accepted" }
+                    (self.session.form("/ui/accept", &fields))
+                    @if pending.len() > shown.len() {
+                        p { (pending.len() - shown.len()) " more are shown once these are accepted." }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the pending machines, with the roles that `nico machines accept --all` would give them.
+    fn suggestions(&self) -> Vec<Acceptance> {
+        let machines = || self.snapshot.machines.iter();
+        let pending = machines().filter(|it| it.is_pending());
+        let mut namespaces = Vec::from_iter(pending.map(ResourceExt::namespace));
+        namespaces.dedup();
+        let of_namespace = |namespace: Option<String>| {
+            let machines = machines().filter(|it| it.namespace() == namespace);
+            let machines: Vec<Machine> = machines.cloned().collect();
+            let mut pending = acceptance::pending(&machines);
+            if (self.snapshot.clusters.iter()).all(|it| it.namespace() != namespace) {
+                acceptance::assign_roles(&mut pending, &machines);
+            }
+            pending
+        };
+        namespaces.into_iter().flat_map(of_namespace).collect()
+    }
+
+    fn pending_row(&self, suggestion: &Acceptance) -> Markup {
+        let (machine, id) = (&suggestion.machine, row(&suggestion.machine));
+        let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
+        let mut entries = self.inventory.machines.iter();
+        let entry = entries.find(|it| it.namespace == namespace && it.name == name);
+        let serial = machine.fact("system.serial").and_then(|it| it.as_str());
+        let entered = |field| self.draft.get(field, &id);
+        let new_name = entered("name").unwrap_or(if suggestion.needs_name() { "" } else { &name });
+        let role = entered("role").or(suggestion.role()).unwrap_or_default();
+        html! {
+            tr id=(id) {
+                td {
+                    (link("machines", &namespace, &name)) " " (Text(machine.spec.address().unwrap_or_default()))
+                    p { small {
+                        @if let Some(entry) = entry { (Text(&entry.hardware)) }
+                        @if let Some(serial) = serial { ", serial " (Text(serial)) }
+                    } }
+                }
+                td { div.fields {
+                    label { "Name" input name={ "name:" (id) } value=(Text(new_name)) placeholder="automatic" autocapitalize="none"; }
+                    label { "Role" select name={ "role:" (id) } {
+                        @for (value, text) in [("", "none"), (CONTROL_PLANE, "control plane"), (WORKER, "worker")] {
+                            option value=(value) selected[value == role] { (text) }
+                        }
+                    } }
+                    label { "Labels" input name={ "labels:" (id) } value=(Text(entered("labels").unwrap_or_default())) placeholder="rack=2" autocapitalize="none"; }
+                    (button(&format!("accept:{id}"), "Accept")) (button(&format!("blink:{id}"), "Blink"))
+                } }
+            }
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! Detects problems of the NICO server and of its Git syncs.
+
+use nico_api::git_sync::Severity;
+
+use crate::detect::{Context, Detector, Found};
+use crate::issue::{Layer, ObjectRef};
+
+pub(super) static SERVER: Detector = Detector {
+    id: "server-unhealthy",
+    layer: Layer::Nico,
+    finds: "The NICO server cannot store changes, for example because its disk is full, or it has \
+         warnings, such as a missing tool or a failed backup.",
+    severity: "critical if it cannot store changes, otherwise warning",
+    fix: "follow the advice in the message on the server's host",
+    detect: detect_server,
+};
+
+pub(super) static SYNC: Detector = Detector {
+    id: "git-sync",
+    layer: Layer::Nico,
+    finds: "The NICO server cannot fetch or apply the latest commit, or waits for a confirmation.",
+    severity: "critical if the commit cannot be fetched or was rejected, otherwise warning",
+    fix: "run `nico sync status`",
+    detect: detect_sync,
+};
+
+fn detect_server(context: &Context<'_>, found: &mut Found) {
+    let server = &context.world.server;
+    if let Some(failure) = &server.failure {
+        found.critical(ObjectRef::new("Server", "", "storage"), failure.clone());
+    }
+    if !server.warnings.is_empty() {
+        let host = ObjectRef::new("Server", "", "host");
+        found.warning(host, server.warnings.join(". "));
+    }
+}
+
+fn detect_sync(context: &Context<'_>, found: &mut Found) {
+    for sync in &context.world.server.syncs {
+        let object = ObjectRef::new("GitSync", &sync.namespace, &sync.name);
+        let details: String = sync.details.iter().map(|it| format!("; {it}")).collect();
+        let message = format!("{}{details}", sync.headline);
+        match sync.severity {
+            Severity::Error => found.critical(object, message),
+            Severity::Warning => found.warning(object, message),
+            Severity::Ok | Severity::Waiting => continue,
+        };
+    }
+}

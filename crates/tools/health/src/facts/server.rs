@@ -1,0 +1,16 @@
+//! The state of a NICO server, which is not among the kinds that are listed.
+
+use nico_api::git_sync::Summary;
+use serde::Deserialize;
+
+/// The problems and the Git syncs of a NICO server.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ServerFacts {
+    /// The reason why the server cannot store changes, with advice.
+    pub failure: Option<String>,
+    /// Problems that do not stop the server, each with advice.
+    pub warnings: Vec<String>,
+    /// The state of each Git sync.
+    pub syncs: Vec<Summary>,
+}
