@@ -1,26 +1,21 @@
 //! The operations behind `nico sync`, and those that `nico init` and the server need.
 
+pub(crate) mod secrets;
+
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::runtime::conditions::is_deleted;
 use kube::runtime::wait::{Condition, await_condition};
 use kube::{Api, Client, ResourceExt};
-use nico_api::git_sync::{Decryption, READY, Webhook};
+use nico_api::git_sync::READY;
 use nico_api::reason::SyncReason;
-use nico_api::references::LocalReference;
 use nico_api::{GitSync, GitSyncSpec, condition, labels};
-use nico_sops::{Identity, KeyKind};
-use rand::distr::{Alphanumeric, SampleString};
 use serde_json::{Value, json};
 
 use crate::object::{Key, Kind};
 use crate::patch;
-
-/// The key of the webhook's shared secret in its Secret, as in Flux.
-const TOKEN: &str = "token";
 
 /// The reason why an operation on a GitSync failed.
 #[derive(Debug, thiserror::Error)]
@@ -75,30 +70,7 @@ pub async fn enable(
     if let Some(existing) = &existing {
         spec.interval = existing.interval;
     }
-    if spec.decryption.is_none() && existing.as_ref().is_none_or(|it| it.decryption.is_none()) {
-        let key = Identity::generate(KeyKind::Classic).to_text();
-        let secret_ref = create_secret(
-            client,
-            namespace,
-            format!("{name}-sync-age"),
-            "identity.agekey",
-            key,
-        )
-        .await?;
-        spec.decryption = Some(Decryption { secret_ref });
-    }
-    if spec.webhook.is_none() && existing.as_ref().is_none_or(|it| it.webhook.is_none()) {
-        let token = Alphanumeric.sample_string(&mut rand::rng(), 40);
-        let secret_ref = create_secret(
-            client,
-            namespace,
-            format!("{name}-sync-webhook"),
-            TOKEN,
-            token,
-        )
-        .await?;
-        spec.webhook = Some(Webhook { secret_ref });
-    }
+    secrets::create_missing(client, namespace, name, &mut spec, existing.as_ref()).await?;
     let api: Api<GitSync> = Api::namespaced(client.clone(), namespace);
     Ok(match existing {
         Some(_) => {
@@ -114,29 +86,6 @@ pub async fn enable(
                 .await?
         }
     })
-}
-
-/// Keeps an existing Secret, because files in Git and the Git server depend on its value.
-async fn create_secret(
-    client: &Client,
-    namespace: &str,
-    name: String,
-    key: &str,
-    value: String,
-) -> Result<LocalReference, Error> {
-    let mut secret = Secret {
-        string_data: Some([(key.to_owned(), value)].into()),
-        ..Secret::default()
-    };
-    secret.metadata.name = Some(name.clone());
-    match Api::namespaced(client.clone(), namespace)
-        .create(&PostParams::default(), &secret)
-        .await
-    {
-        Err(kube::Error::Api(status)) if status.is_already_exists() => {}
-        created => drop(created?),
-    }
-    Ok(LocalReference { name })
 }
 
 /// Deletes a GitSync, and waits until its objects are released.
@@ -351,84 +300,6 @@ pub async fn forget_commits(client: &Client) -> Result<(), Error> {
         }
     }
     Ok(())
-}
-
-/// Returns the public age keys for which Secrets in Git can be encrypted.
-///
-/// # Errors
-/// If the GitSync has no age key.
-pub async fn recipients(client: &Client, sync: &GitSync) -> Result<Vec<String>, Error> {
-    let secret = secret(
-        client,
-        sync,
-        "decryption",
-        sync.spec.decryption.as_ref().map(|it| &it.secret_ref),
-    )
-    .await?;
-    let keys = age_keys(&secret);
-    let identities = keys.lines().filter_map(|line| Identity::parse(line).ok());
-    let recipients = Vec::from_iter(identities.map(|it| it.recipient().to_owned()));
-    if recipients.is_empty() {
-        let name = secret.name_any();
-        return Err(Error::Refused(format!(
-            "Secret {name} has no age key under a name that ends with .agekey"
-        )));
-    }
-    Ok(recipients)
-}
-
-/// Returns the shared secret of the webhook.
-///
-/// # Errors
-/// If the GitSync has no webhook, or its secret is missing or empty.
-pub async fn webhook_token(client: &Client, sync: &GitSync) -> Result<String, Error> {
-    let secret = secret(
-        client,
-        sync,
-        "webhook",
-        sync.spec.webhook.as_ref().map(|it| &it.secret_ref),
-    )
-    .await?;
-    let token = secret.data.as_ref().and_then(|data| data.get(TOKEN));
-    let token = token
-        .map(|it| String::from_utf8_lossy(&it.0).trim().to_owned())
-        .filter(|it| !it.is_empty());
-    token.ok_or_else(|| {
-        Error::Refused(format!(
-            "Secret {} has no value under the key {TOKEN}",
-            secret.name_any()
-        ))
-    })
-}
-
-/// Returns the text of all age keys in a Secret.
-pub(crate) fn age_keys(secret: &Secret) -> String {
-    let keys = secret
-        .data
-        .iter()
-        .flatten()
-        .filter(|(name, _)| name.ends_with(".agekey"));
-    Vec::from_iter(keys.map(|(_, key)| String::from_utf8_lossy(&key.0))).join("\n")
-}
-
-async fn secret(
-    client: &Client,
-    sync: &GitSync,
-    field: &str,
-    reference: Option<&LocalReference>,
-) -> Result<Secret, Error> {
-    let Some(LocalReference { name }) = reference else {
-        return Err(Error::Refused(format!(
-            "the sync has no spec.{field}; run `nico sync enable` to add it"
-        )));
-    };
-    let api: Api<Secret> = Api::namespaced(client.clone(), &sync.namespace().unwrap_or_default());
-    let secret = api.get_opt(name).await?;
-    secret.ok_or_else(|| {
-        Error::Refused(format!(
-            "Secret {name} from spec.{field} does not exist; create it"
-        ))
-    })
 }
 
 async fn annotate(

@@ -8,7 +8,7 @@
 //! | [`manifests`] | parses and decrypts the files of a directory |
 //! | `admission`, `flake_source` | decide which objects a commit may contain, and which of them run its flake; no I/O |
 //! | `patch`, `erasure` | compute the write for one object, and the disks that a commit erases; no I/O |
-//! | `repository`, `observe` | read Git and the API, and dry-run the writes |
+//! | `repository`, `observe`, `observed` | read Git and the API, and dry-run the writes |
 //! | `plan` | decides the writes, the status and the Events; no I/O |
 //! | `execute`, `controller`, `metrics` | perform the plan, and run the control loop |
 //! | `client` | the operations behind `nico sync` |
@@ -23,13 +23,14 @@ pub mod manifests;
 mod metrics;
 mod object;
 mod observe;
+mod observed;
 mod patch;
 mod plan;
 mod repository;
 
+pub use client::secrets::{recipients, webhook_token};
 pub use client::{
-    Error, approve, disable, enable, forget_commits, get, list, prunable, prune, recipients,
-    release, sync_now, webhook_token,
+    Error, approve, disable, enable, forget_commits, get, list, prunable, prune, release, sync_now,
 };
 pub use controller::{Settings, run};
 pub use metrics::{DESCRIPTIONS, Metrics};

@@ -122,7 +122,7 @@ pub(crate) fn secret_references(spec: &Value) -> Vec<(String, &str)> {
             let path = format!("{path}.{field}");
             match child["name"].as_str() {
                 Some(name) if field.ends_with("Ref") && field != "machineRef" => {
-                    found.push((path, name))
+                    found.push((path, name));
                 }
                 _ => visit(child, &path, found),
             }

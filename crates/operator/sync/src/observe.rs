@@ -17,7 +17,7 @@ use crate::admission::{Rules, Violation};
 use crate::controller::Settings;
 use crate::flake_source::{self, Defaults};
 use crate::object::{self, Key, Kind, Objects};
-use crate::plan::{Change, Checked, Observed};
+use crate::observed::{Change, Checked, Observed};
 use crate::repository::{Failure, LOOKUP_TIMEOUT, Snapshots, Source};
 use crate::{client, erasure, execute, manifests, patch};
 
@@ -151,7 +151,7 @@ impl Observer {
             None => Credentials::Anonymous,
         };
         let keys = match &spec.decryption {
-            Some(it) => Keys::from_text(&client::age_keys(&secret(
+            Some(it) => Keys::from_text(&client::secrets::age_keys(&secret(
                 "decryption.secretRef",
                 &it.secret_ref,
             )?)),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
-use nico_api::git_sync::{AcceptedCommit, Drift, READY};
+use nico_api::git_sync::{Drift, READY};
 use nico_api::names::CommitId;
 use nico_api::reason::SyncReason;
 use nico_api::{GitSync, GitSyncStatus, condition, labels};
@@ -17,6 +17,7 @@ use serde_json::json;
 
 use crate::flake_source;
 use crate::object::{self, Key, Kind, Objects};
+use crate::observed::{Change, Checked, Observed};
 use crate::patch::Write;
 use crate::repository::Failure;
 
@@ -27,38 +28,6 @@ const DRIFT_RETENTION: SignedDuration = SignedDuration::from_hours(24);
 
 /// The period after a GitSync's creation in which a user is probably waiting for its first result.
 const SETUP_PERIOD: SignedDuration = SignedDuration::from_hours(1);
-
-/// All inputs of a plan.
-pub(crate) struct Observed {
-    pub(crate) sync: GitSync,
-    /// The objects in the namespace, unless they could not be listed.
-    pub(crate) live: Option<Objects>,
-    /// The commit that `spec.ref` resolves to.
-    pub(crate) head: Option<CommitId>,
-    /// The result of checking `head`.
-    pub(crate) latest: Result<Checked, Failure>,
-    /// The commit that was accepted before, if `latest` cannot be applied.
-    pub(crate) fallback: Option<Checked>,
-}
-
-/// A commit whose writes have all passed a dry run.
-pub(crate) struct Checked {
-    pub(crate) accepted: AcceptedCommit,
-    pub(crate) subject: String,
-    pub(crate) inventory: BTreeSet<Key>,
-    pub(crate) changes: Vec<Change>,
-    /// The objects in the namespace after the changes.
-    pub(crate) after: Objects,
-    /// The Machines whose installed system the changes erase.
-    pub(crate) erasures: Vec<String>,
-}
-
-pub(crate) struct Change {
-    pub(crate) key: Key,
-    pub(crate) write: Write,
-    /// The fields that change, or `None` if the object is created.
-    pub(crate) fields: Option<Vec<String>>,
-}
 
 pub(crate) enum Action {
     SetStatus(Box<GitSyncStatus>),
@@ -77,27 +46,6 @@ pub(crate) struct Plan {
     /// The number of objects whose drift the actions correct.
     pub(crate) corrections: usize,
     pub(crate) requeue: Duration,
-}
-
-impl Checked {
-    pub(crate) fn unapproved_erasures(&self, sync: &GitSync) -> Vec<String> {
-        let approved = self.approval(sync).unwrap_or_default();
-        Vec::from_iter(
-            self.erasures
-                .iter()
-                .filter(|it| !approved.contains(&it.as_str()))
-                .cloned(),
-        )
-    }
-
-    /// Returns the Machines that this commit may erase, if a user has approved it.
-    fn approval<'a>(&self, sync: &'a GitSync) -> Option<Vec<&'a str>> {
-        let mut words = sync
-            .annotations()
-            .get(labels::APPROVED_ERASURES)?
-            .split_whitespace();
-        (words.next()? == self.accepted.commit).then(|| words.collect())
-    }
 }
 
 pub(crate) fn plan(observed: &Observed, now: Timestamp) -> Plan {

@@ -77,7 +77,7 @@ impl Snapshots {
         }
         let verdict = self.fetch(source, commit, credentials).await?;
         self.with(uid, |entries| {
-            entries.push((source.clone(), commit.clone(), verdict.clone()))
+            entries.push((source.clone(), commit.clone(), verdict.clone()));
         });
         verdict
     }
@@ -85,7 +85,7 @@ impl Snapshots {
     /// Drops the entries of a GitSync, except those of `source` for `commits`.
     pub(crate) fn retain(&self, uid: &str, source: &Source, commits: &[&CommitId]) {
         self.with(uid, |entries| {
-            entries.retain(|it| it.0 == *source && commits.contains(&&it.1))
+            entries.retain(|it| it.0 == *source && commits.contains(&&it.1));
         });
     }
 
