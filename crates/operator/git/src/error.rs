@@ -214,11 +214,16 @@ impl GitError {
 
 /// The last lines that say something, on one line, without user information in URLs.
 fn last_words(standard_error: &str) -> String {
-    let lines: Vec<&str> = standard_error
+    let mut lines: Vec<&str> = standard_error
         .lines()
         .map(str::trim)
         .filter(|line| !line.is_empty())
         .collect();
+    // Git appends the same three lines to every failure of `ssh`, which would displace the cause.
+    let advice = "fatal: Could not read from remote repository.";
+    if let Some(start @ 1..) = lines.iter().position(|line| *line == advice) {
+        lines.truncate(start);
+    }
     let last = lines[lines.len().saturating_sub(3)..].join("; ");
     if last.is_empty() {
         "it said nothing".to_owned()
@@ -251,6 +256,16 @@ pub(crate) fn without_user_information(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_cause_of_an_ssh_failure_is_kept_without_the_generic_advice() {
+        let cause = "git@git.example: Permission denied (publickey).";
+        let output = format!(
+            "{cause}\r\nfatal: Could not read from remote repository.\n\n\
+             Please make sure you have the correct access rights\nand the repository exists.\n"
+        );
+        assert_eq!(last_words(&output), cause);
+    }
     use proptest::prelude::*;
 
     #[test]
