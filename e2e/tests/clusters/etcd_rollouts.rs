@@ -5,6 +5,7 @@ mod balancer;
 mod etcd;
 mod manual_changes;
 mod outage;
+mod preview;
 mod restore;
 mod token;
 mod unhealthy;
@@ -125,6 +126,7 @@ async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
     let mut lab = lab().await?;
     lab.run(async |lab| {
         let world = World::create(lab).await?;
+        let prediction = preview::of_upgrade(lab, "1.33.1+k3s1").await?;
         let leader = etcd::Watch::start(&control_planes(lab)?)?;
         let user = User::start(world.user.clone());
 
@@ -150,6 +152,7 @@ async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
             order[..3].iter().all(|name| name.starts_with("cp-")),
             "{order:?}"
         );
+        prediction.assert_came_true(lab, &order).await?;
 
         manual_changes::drift_waits_for_its_turn(lab, &world.user).await?;
         manual_changes::a_new_machine_id_removes_nothing(lab, &world.user).await?;

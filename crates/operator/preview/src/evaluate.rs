@@ -159,7 +159,12 @@ fn message_first(output: &str, root: &Path) -> String {
             directory.is_some_and(|it| root.join(it).is_dir())
         };
         match relative.filter(is_own) {
-            Some(rest) => message.push_str(rest),
+            Some(rest) => {
+                // A store that is not at the root directory adds its own location.
+                let start = message.rfind([' ', '\'', '"', '\n']);
+                message.truncate(start.map_or(0, |at| at + 1));
+                message.push_str(rest);
+            }
             None => message.extend(["/nix/store/", part]),
         }
     }
@@ -177,7 +182,7 @@ mod tests {
         let source = format!("/nix/store/{}-source", "a".repeat(32));
         let output = format!(
             "warning: x\nerror:\n       … while calling 'head'\n       error: undefined variable 'htp'\n       \
-             at {source}/hosts/a.nix:3:9:\n       from {source}/lib/modules.nix"
+             at /home/store{source}/hosts/a.nix:3:9:\n       from {source}/lib/modules.nix"
         );
         assert_eq!(
             message_first(&output, root.path()),

@@ -37,9 +37,15 @@
         arguments:
         let
           inherit (import ./nixpkgs/nixos/lib/eval-config.nix arguments) config;
+          inherit (toplevel config arguments) options;
+          withSource = name: file: config.environment.etc.${name} or { } // file;
         in
         {
           config = config // {
+            systemd = config.systemd // options.systemd;
+            environment = config.environment // {
+              etc = builtins.mapAttrs withSource options.environment.etc;
+            };
             system.build = {
               toplevel = builtins.seq config.system.build.toplevel (toplevel config arguments);
               ${if config ? disko then "diskoScript" else null} = builtins.deepSeq config.disko.devices package;
