@@ -504,6 +504,6 @@ mod tests {
             );
             world.apply_all();
         }
-        assert_eq!(reasons_seen, ["ControlPlaneReady"]);
+        assert_eq!(reasons_seen, ["SecretsExposed", "ControlPlaneReady"]);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use nico_api::references::SecretReference;
-use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
+use nico_api::{GitSync, KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_cluster_plan::naming::label_value;
 use nico_cluster_plan::plan::configuration::SSH_KEY;
 
@@ -112,6 +112,35 @@ pub(super) fn ambiguous_file(
     ))
 }
 
+/// Explains why NICO would lose its access to Git: an object also uses the Secret as its Git credentials.
+pub(super) fn git_user(
+    secret: &str,
+    clusters: &[KubernetesCluster],
+    configurations: &[NixosConfiguration],
+    syncs: &[GitSync],
+) -> Option<String> {
+    let clusters = clusters
+        .iter()
+        .map(|it| ("KubernetesCluster", it.name_any(), &it.spec.credentials_ref));
+    let configurations = configurations.iter().map(|it| {
+        (
+            "NixosConfiguration",
+            it.name_any(),
+            &it.spec.credentials_ref,
+        )
+    });
+    let syncs = syncs
+        .iter()
+        .map(|it| ("GitSync", it.name_any(), &it.spec.credentials_ref));
+    let mut users = clusters.chain(configurations).chain(syncs);
+    let (kind, name, _) =
+        users.find(|(_, _, reference)| reference.as_ref().is_some_and(|it| it.name == secret))?;
+    Some(format!(
+        "{kind} {name} also uses it for Git, and the Git server does not know the new key; give its credentialsRef \
+         a Secret of its own"
+    ))
+}
+
 /// Explains why a login would stop working: it has one of the `old` keys from another Secret than `rotated`.
 pub(super) fn duplicate_key(
     rotated: &str,
@@ -201,6 +230,31 @@ mod tests {
                 .unwrap()
                 .starts_with("u@outer:22 uses")
         );
+    }
+
+    #[test]
+    fn other_users_of_the_secret_are_found() {
+        let file =
+            |reference| json!([{"path": "a", "valueType": "SecretRef", "secretRef": reference}]);
+        for (field, value, expected) in [
+            ("credentialsRef", json!({"name": "key"}), (true, false)),
+            ("credentialsRef", json!({"name": "git"}), (false, false)),
+            (
+                "additionalFiles",
+                file(json!({"name": "key"})),
+                (false, true),
+            ),
+            (
+                "additionalFiles",
+                file(json!({"name": "key", "key": SSH_KEY})),
+                (false, false),
+            ),
+        ] {
+            let spec = json!({"flake": "#a", "machineRef": {"name": "a"}, field: value});
+            let all = [NixosConfiguration::new("web", from_value(spec).unwrap())];
+            let found = (git_user("key", &[], &all, &[]), ambiguous_file("key", &all));
+            assert_eq!((found.0.is_some(), found.1.is_some()), expected, "{field}");
+        }
     }
 
     #[test]
