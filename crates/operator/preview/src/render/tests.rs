@@ -135,7 +135,7 @@ fn text_from_a_repository_is_never_markup_a_mention_or_a_terminal_command() {
         ) {
             match event {
                 Event::Text(text) => {
-                    assert!(is_code || !text.contains(['@', '#', '<']), "{comment}")
+                    assert!(is_code || !text.contains(['@', '#', '<']), "{comment}");
                 }
                 Event::Code(_) => {}
                 other => {

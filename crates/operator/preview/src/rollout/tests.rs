@@ -179,7 +179,7 @@ fn a_rollout_that_would_not_finish_names_its_blocker() {
         (
             |it| {
                 it.change("cp-03", |it| {
-                    it.status.as_mut().unwrap().discoverable = Some(false)
+                    it.status.as_mut().unwrap().discoverable = Some(false);
                 });
                 if let Workload::Reachable(view) = &mut it.observed.workload {
                     view.nodes[2].ready = false;
