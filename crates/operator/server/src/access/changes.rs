@@ -62,7 +62,7 @@ impl Drop for Entry {
         };
         match self.is_verified {
             true => {
-                info!(target: TARGET, user, %address, request = brief(request), "change interrupted")
+                info!(target: TARGET, user, %address, request = brief(request), "change interrupted");
             }
             false => audit::refusal("change interrupted", address, &format!("{user}: {request}")),
         }
