@@ -1,104 +1,57 @@
-//! The steps of docs/getting-started/first-cluster.md, and what goes wrong on the way.
+//! What goes wrong on the way to the first cluster, and how `nico init` and `nico preflight` help.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use kube::Api;
 use nico_api::KubernetesCluster;
 use nico_e2e::{condition, eventually, output, skipped, skipped_without};
-use nico_sandbox::FIVE_HOSTS;
-use nico_testbed::manual::{self, Code};
+use nico_git::test_server::GitServer;
+use nico_sandbox::tutorial::REPOSITORY;
 use serde_json::json;
 
 use crate::browser::{self, Browser, ENTER};
 use crate::laptop::Laptop;
 
-/// What an installation of NixOS leaves on a machine.
-const NIXOS: &str = r#"mkdir -p /etc/nixos /boot/EFI/systemd && cd /etc/nixos
-echo '{ fileSystems."/".device = "/dev/sda1"; }' >hardware-configuration.nix
-printf '{\n  boot.loader.systemd-boot.enable = true;\n  system.stateVersion = "25.05"; # Keep.\n}\n' >configuration.nix"#;
+/// `kubectl` for the NICO server of the tutorial's workstation.
+const KUBECTL: &str = "kubectl --kubeconfig $NICO_DATA/admin.kubeconfig";
 
-/// Makes the repository that stands in for nixpkgs, and the one that the person pushes to.
-const REPOSITORIES: &str = "git init -q --bare -b main origin && git clone -q $SANDBOX sandbox
-git init -q -b main inputs && cd inputs
-cp -r $TESTS/example_flake/nixpkgs $TESTS/example_flake/disko.nix . && cp $TESTS/server/inputs.nix flake.nix
-cp -r ../sandbox/clusters/home sandbox && git add . && git commit -qm inputs";
-
-fn shell(laptop: &Laptop, script: &str) -> Result<String> {
-    output(
-        Command::new("sh")
-            .args(["-ec", script])
-            .current_dir(laptop.path(""))
-            .env("HOME", laptop.path(""))
-            .env_remove("KUBECONFIG")
-            .envs([
-                ("GIT_AUTHOR_NAME", "test"),
-                ("GIT_COMMITTER_NAME", "test"),
-                ("EMAIL", "test@example.com"),
-            ])
-            .env("TESTS", concat!(env!("CARGO_MANIFEST_DIR"), "/tests"))
-            .env("SANDBOX", laptop.sandbox()?.repository().url()),
-    )
+pub(crate) fn shell(laptop: &Laptop, script: &str) -> Result<String> {
+    output(&mut laptop.shell(script)?)
 }
 
-/// What the person's `~/.ssh` would say.
-const OWN_SSH: &str = "--ssh-option IdentityFile=key --ssh-option UserKnownHostsFile=known";
-
-/// Gives all hosts NixOS, and the person their keys.
-fn prepare_hosts(laptop: &Laptop) -> Result<()> {
+/// Adds all hosts, which accept only the user's key.
+pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
     let sandbox = laptop.sandbox()?;
     fs::write(laptop.path("key"), sandbox.private_key()?)?;
     fs::set_permissions(laptop.path("key"), fs::Permissions::from_mode(0o600))?;
-    let mut known = String::new();
+    let known = sandbox
+        .hosts()
+        .iter()
+        .map(|it| format!("{} {}\n", it.address(), it.public_key()));
+    fs::write(laptop.path("known"), String::from_iter(known))?;
     for host in sandbox.hosts() {
-        ensure!(host.run(NIXOS)?.status.success());
-        known += &format!("{} {}\n", host.address(), host.public_key());
-    }
-    Ok(fs::write(laptop.path("known"), known)?)
-}
-
-/// The repository for `nico init`, with options for the stand-ins of its inputs.
-fn repositories(laptop: &Laptop) -> String {
-    let home = format!("file://{}", laptop.path("").display());
-    format!("{home}origin --nixpkgs git+{home}inputs?ref=main --disko git+{home}inputs?ref=main")
-}
-
-/// The blocks of the manual that have this mark, with this sandbox's addresses, keys and repositories.
-fn printed(laptop: &Laptop, mark: &str) -> Result<String> {
-    let lines = Vec::from_iter(manual::marked(mark).iter().flat_map(Code::typed));
-    let [a, b, c, _] = laptop.sandbox()?.hosts()[0].address().octets();
-    Ok(lines
-        .join("\n")
-        .replace("10.0.0.", &format!("{a}.{b}.{c}."))
-        .replace("machines add", &format!("machines add {OWN_SSH}"))
-        .replace("https://git.example/clusters.git", &repositories(laptop)))
-}
-
-/// Adds all hosts, which know only the person's key.
-pub(crate) fn add_machines(laptop: &Laptop) -> Result<()> {
-    prepare_hosts(laptop)?;
-    for host in laptop.sandbox()?.hosts() {
-        let add = format!("machines add {} {OWN_SSH}", host.address());
+        let ssh = "--ssh-option IdentityFile=key --ssh-option UserKnownHostsFile=known";
+        let add = format!("machines add {} {ssh}", host.address());
         laptop.expect(&add, 0, &format!("name: {}", host.name()))?;
     }
     Ok(())
 }
 
-async fn init(laptop: &Laptop) -> Result<String> {
-    laptop
-        .until("machines --not-ready", 0, "No machines")
-        .await?;
-    shell(laptop, REPOSITORIES)?;
-    let init = format!("init clusters --repository {}", repositories(laptop));
-    laptop.expect(&init, 0, "first commit")?;
-    Ok(init)
+/// Lets the Git sync notice a push without the usual wait of up to a minute.
+pub(crate) fn poll_every_second(laptop: &Laptop) -> Result<()> {
+    let patch = json!({"spec": {"interval": "1s"}});
+    shell(
+        laptop,
+        &format!("{KUBECTL} patch gitsync main --type=merge -p '{patch}'"),
+    )
+    .map(drop)
 }
 
 /// Waits until all nodes run the last commit.
-async fn rolled_out(laptop: &Laptop) -> Result<()> {
-    let commit = shell(laptop, "git -C origin rev-parse main")?;
+pub(crate) async fn rolled_out(laptop: &Laptop) -> Result<()> {
+    let commit = shell(laptop, "git -C clusters rev-parse origin/main")?;
     let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
     let ready = async {
         eventually("the commit runs", async || {
@@ -115,87 +68,7 @@ async fn rolled_out(laptop: &Laptop) -> Result<()> {
     ready
         .await
         .map(drop)
-        .with_context(|| format!("{:?}", laptop.nico("status")))
-}
-
-fn reconcile(laptop: &Laptop) -> Result<()> {
-    let annotate = "annotate --overwrite kcluster home nio.homystack.com/reconcile-at=$(date +%N)";
-    shell(
-        laptop,
-        &format!("kubectl --kubeconfig data/admin.kubeconfig {annotate}"),
-    )
-    .map(drop)
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn five_hosts_are_added_and_accepted_on_the_page_and_become_a_cluster() -> Result<()> {
-    if skipped_without(browser::PROGRAMS) {
-        return Ok(());
-    }
-    let laptop = Laptop::with_hosts(FIVE_HOSTS)?;
-    prepare_hosts(&laptop)?;
-    shell(&laptop, REPOSITORIES)?;
-    let run = |mark| output(&mut laptop.shell(&printed(&laptop, mark)?)?);
-    let start = |mark, more: &str| {
-        let line = format!("{} {more}", printed(&laptop, mark)?);
-        laptop.spawn(line.strip_prefix("nico ").context(mark)?)
-    };
-    // The sandbox has no default route that would tell the address.
-    let address = laptop.sandbox()?.network().management();
-    let server = start("server", &format!("--advertise-name {address}"))?;
-    let link = server.says("/ui/login/").await?;
-    run("add")?;
-    laptop.expect("init clusters", 1, "has not been accepted yet")?;
-
-    // Without script, and by the keyboard alone.
-    let browser = Browser::log_in(laptop.sandbox()?, &link, false).await?;
-    browser.photograph("home")?;
-    for (name, _) in FIVE_HOSTS {
-        browser
-            .tab_to(&format!("[name=name][value={name}]"))
-            .await?;
-        browser.press(ENTER)?;
-        browser
-            .holds(&format!("!document.querySelector('[value={name}]')"))
-            .await?;
-    }
-
-    laptop
-        .until("machines --not-ready", 0, "No machines")
-        .await?;
-    let said = run("create")?;
-    ensure!(
-        said.contains("w-02: #minimal-w-02 evaluates and accepts NICO's SSH key"),
-        "{said}"
-    );
-    let watch = start("watch", "")?;
-    rolled_out(&laptop).await?;
-    watch.says("Ready").await?;
-    laptop.expect("status", 0, "3/3 ready")?;
-    ensure!(run("nodes")?.matches(" Ready").count() == 5);
-    ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
-
-    for (path, words) in [
-        ("log", "claimed Machine w-02"),
-        ("machines/default/cp-01", "Configuration home-cp-01"),
-        ("clusters/default/home/plan", "Desired revision:"),
-        ("clusters/default/home", "Control plane"),
-    ] {
-        browser.open(path)?;
-        browser.shows(words).await?;
-    }
-    browser.photograph("cluster")?;
-    browser.tab_to("[value=pause]").await?;
-    browser.press(ENTER)?;
-    browser.shows("paused: true").await?;
-    let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
-    ensure!(
-        !clusters.get("home").await?.spec.paused,
-        "the page changed what Git owns"
-    );
-    run("on a cluster")?;
-    run("delete")?;
-    server.stop().await
+        .with_context(|| format!("{:?}", laptop.expect("status", -1, "")))
 }
 
 /// Makes a host look as if it had started its own kernel, with the ESP at /boot/efi.
@@ -210,12 +83,16 @@ fn boot_settings_are_kept_and_checked(laptop: &Laptop) -> Result<()> {
     ensure!(prepared.status.success(), "{prepared:?}");
     let fix = r#"boot.loader.efi.efiSysMountPoint = "/boot/efi";"#;
     laptop.expect("preflight clusters", 3, "w: #w would not boot")?;
-    let skip = "kubectl --kubeconfig data/admin.kubeconfig annotate machine w nio.homystack.com/skip-boot-check";
+    let skip = format!("{KUBECTL} annotate machine w nio.homystack.com/skip-boot-check");
     shell(laptop, &format!("{skip}=true"))?;
-    laptop.expect("preflight clusters", 0, "efiSysMountPoint")?;
+    let findings = [
+        "efiSysMountPoint",
+        "warning  the remote does not have main yet",
+    ];
+    laptop.expect_all("preflight clusters", 0, &findings)?;
     shell(laptop, &format!("{skip}-"))?;
 
-    let init = format!("init second --repository {}", repositories(laptop));
+    let init = format!("init second --repository {REPOSITORY} --no-sync");
     laptop.expect(&init, 0, "boot.initrd.network.enable")?;
     ensure!(fs::read_to_string(laptop.path("second/hosts/w.nix"))?.contains(fix));
     let copies = shell(laptop, "grep -rl hunter2 second")?;
@@ -238,13 +115,40 @@ fn boot_settings_are_kept_and_checked(laptop: &Laptop) -> Result<()> {
     Ok(())
 }
 
+/// Makes mistakes that are found without an evaluation of their own, each kind in one run of `nico preflight`.
+fn the_remote_and_the_manifests_are_checked(laptop: &Laptop) -> Result<()> {
+    let outdated = "{ }\n# Generated by `nico init` as modules/from-scratch.nix, version 7.\n";
+    fs::write(laptop.path("clusters/modules/from-scratch.nix"), outdated)?;
+    shell(
+        laptop,
+        "cd clusters && git commit -qam older && touch hosts/new.nix
+         sed -i 's/clusters.git/cluster.git/; s/secretDelivery/secretDelivry/' manifests/cluster.yaml
+         sed -i 's/name: nico-machines/name: My key/' manifests/machines.yaml",
+    )?;
+    let findings = [
+        "warning  the generated modules are older",
+        "push them: manifests/cluster.yaml, manifests/machines.yaml",
+        "push them: hosts/new.nix",
+        "FAILED   cannot find a Git repository at git@git.example:cluster.git",
+        "FAILED   KubernetesCluster home is invalid",
+        "FAILED   Machine w: spec.sshKeySecretRef.name is \"My key\"",
+        "no Git sync follows",
+    ];
+    laptop.expect_all("preflight clusters", 3, &findings)?;
+    shell(
+        laptop,
+        "cd clusters && git reset -q --hard HEAD~ && git clean -qf",
+    )
+    .map(drop)
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_changes_no_machine()
+async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_no_machine()
 -> Result<()> {
     if skipped() {
         return Ok(());
     }
-    let mut laptop = Laptop::with_hosts(&[("cp", 11), ("w", 21)])?;
+    let mut laptop = Laptop::for_tutorial(&[("cp", 11), ("w", 21)])?;
     laptop.environment.push((
         "NIX_CONFIG",
         "build-users-group = missing\nsandbox = false\nsubstitute = false".to_owned(),
@@ -252,8 +156,10 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     let (server, _) = laptop.serve().await?;
     add_machines(&laptop)?;
     laptop.nico("machines accept cp w")?;
-    let init = init(&laptop).await?;
+    let init = format!("init clusters --repository {REPOSITORY} --deploy-key");
+    laptop.expect(&init, 0, "first commit")?;
     boot_settings_are_kept_and_checked(&laptop)?;
+    the_remote_and_the_manifests_are_checked(&laptop)?;
     for (mistake, words) in [
         (
             "echo ssh-ed25519 AAAA >authorized_keys",
@@ -286,28 +192,36 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
         0,
         "kept modules/base.nix, which already exists with different content",
     )?;
+    // Scripts for earlier releases apply the manifests themselves.
     shell(&laptop, "git -C clusters push -q -u origin main")?;
     laptop.nico("apply clusters/manifests")?;
     laptop.until("status", 3, "EvaluationFailed").await?;
 
-    shell(
-        &laptop,
-        "cd clusters && git revert --no-edit HEAD && git push -q",
-    )?;
-    reconcile(&laptop)?;
+    shell(&laptop, "git -C clusters revert --no-edit HEAD")?;
+    laptop.expect("preflight clusters", 0, "warning  1 commit is not pushed")?;
+    shell(&laptop, "git -C clusters push -q")?;
+    laptop.nico("reconcile home")?;
     laptop.until("status", 3, "Nix has no build users").await?;
     server.stop().await?;
     laptop.environment.clear();
     let (server, _) = laptop.serve().await?;
-    reconcile(&laptop)?;
+    laptop.nico("reconcile home")?;
     rolled_out(&laptop).await?;
+
+    let other = "init other --repository git@git.example:other.git --git-ssh-key-file key";
+    laptop.expect(
+        other,
+        1,
+        "cluster home reads another repository with Secret home-git",
+    )?;
 
     laptop.nico("backup backup.jsonl")?;
     shell(
         &laptop,
-        "cd clusters && echo '# new' >>authorized_keys && git commit -qam new && git push -q",
+        "cd clusters && echo '  rollout: {minHealthyTime: 0s}' >>manifests/cluster.yaml
+         echo '# new' >>authorized_keys && git commit -qam new && git push -q",
     )?;
-    reconcile(&laptop)?;
+    laptop.nico("reconcile home")?;
     rolled_out(&laptop).await?;
     let hosts = laptop.sandbox()?.hosts();
     let activations = || {
@@ -319,7 +233,7 @@ async fn a_failed_bring_up_goes_on_after_one_annotation_and_an_old_backup_change
     };
     let before = activations();
     drop(server);
-    fs::remove_dir_all(laptop.path("data"))?;
+    fs::remove_dir_all(laptop.data())?;
     laptop.nico("restore backup.jsonl")?;
     let (server, _) = laptop.serve().await?;
     laptop.expect("machines --cluster home", 0, "w     Ready")?;
@@ -348,11 +262,11 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     if skipped_without(browser::PROGRAMS) {
         return Ok(());
     }
-    let laptop = Laptop::with_hosts(&[("m", 11)])?;
+    let laptop = Laptop::for_tutorial(&[("m", 11)])?;
     let host = &laptop.sandbox()?.hosts()[0];
     let prepared = host.run(INSTALLER)?;
     ensure!(prepared.status.success(), "{prepared:?}");
-    let (_server, link) = laptop.serve().await?;
+    let (server, link) = laptop.serve().await?;
     add_machines(&laptop)?;
     let pending = format!("m-{}", host.address()).replace('.', "-");
     laptop.nico(&format!("machines blink {pending}"))?;
@@ -369,9 +283,7 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     let another = json!({"spec": {"sshHostKeys": [laptop.nico("machines key")?.trim()]}});
     shell(
         &laptop,
-        &format!(
-            "kubectl --kubeconfig data/admin.kubeconfig patch machine cp --type=merge -p '{another}'"
-        ),
+        &format!("{KUBECTL} patch machine cp --type=merge -p '{another}'"),
     )?;
     let browser = Browser::log_in(laptop.sandbox()?, &link, true).await?;
     let fingerprint = shell(&laptop, "ssh-keygen -lf known | cut -d ' ' -f 2")?;
@@ -387,23 +299,83 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
     }
     browser.shows("Available at").await?;
 
-    init(&laptop).await?;
+    laptop
+        .until("machines --not-ready", 0, "No machines")
+        .await?;
+    let erased = "on these disks:\n  cp (10.0.0.11, NixOS (a host of nico sandbox))\n    /dev/disk/by-id/ata-SSD";
+    let init = format!("init clusters --repository {REPOSITORY} --git-ssh-key-file key");
+    laptop.expect_all(&init, 0, &["first commit", erased])?;
     let module = fs::read_to_string(laptop.path("clusters/hosts/cp.nix"))?;
     ensure!(
         module.contains(r#"device = "/dev/disk/by-id/ata-SSD";"#),
         "{module}"
     );
     ensure!(laptop.path("clusters/hosts/hardware/cp.nix").exists());
-    laptop.expect(
-        "preflight clusters",
-        0,
-        "cp: the disk layout of #cp evaluates",
-    )?;
+    let installer = laptop
+        .sandbox()?
+        .directory()
+        .join("workstation/bin/nixos-anywhere");
+    if nico_sandbox::tools::find("nixos-anywhere").is_none() {
+        laptop.expect("preflight clusters", 3, "nixos-anywhere is not in the PATH")?;
+    }
+    // The server finds it without a restart.
+    std::os::unix::fs::symlink("/bin/false", installer)?;
+    let layout = "cp: the disk layout of #cp evaluates, and will erase /dev/disk/by-id/ata-SSD";
+    laptop.expect_all("preflight clusters", 0, &[layout, "has nixos-anywhere"])?;
     let without_layout =
         r#"{ fileSystems."/".device = "/dev/sda1"; boot.loader.systemd-boot.enable = true; }"#;
     shell(
         &laptop,
         &format!("cd clusters && echo '{without_layout}' >hosts/cp.nix && git commit -qam mistake"),
     )?;
-    laptop.expect("preflight clusters", 3, "#cp has no disk layout")
+    laptop.expect("preflight clusters", 3, "#cp has no disk layout")?;
+    server.stop().await?;
+    a_management_cluster_gets_a_token_and_no_sync(&laptop).await
+}
+
+async fn a_management_cluster_gets_a_token_and_no_sync(laptop: &Laptop) -> Result<()> {
+    const TOKEN: &str = "token-for-the-test";
+    let api = laptop.spawn("apiserver --listen 127.0.0.1:0 --kubeconfig-out management")?;
+    api.says("serving").await?;
+    let run = |script: &str| {
+        shell(
+            laptop,
+            &format!("export KUBECONFIG=~/management; {script} 2>&1"),
+        )
+    };
+    run("nico crds | nico apply - && git init -q --bare served/private.git")?;
+    let operator =
+        laptop.shell("KUBECONFIG=~/management exec nico operator --base-config-path work")?;
+    let _operator = nico_e2e::Process::start(operator, laptop.path("operator.log"))?;
+    let address = laptop.sandbox()?.network().gateway();
+    let login = Some(("x-access-token", TOKEN));
+    let remote = GitServer::start_at(address, &laptop.path("served"), login).await?;
+    let url = remote.url("private.git");
+
+    let with_password = url.replace("://", &format!("://me:{TOKEN}@"));
+    let refused = run(&format!("! nico init private --repository {with_password}"))?;
+    ensure!(
+        refused.contains("contains a password") && !refused.contains(TOKEN),
+        "{refused}"
+    );
+    let init = format!("nico init private --repository {url}");
+    let printed = run(&format!("{init} --add cp=10.0.0.11"))?;
+    for words in [
+        "run `nico init --git-token-file`",
+        "Flux or Argo CD",
+        "nico apply private/manifests",
+    ] {
+        ensure!(printed.contains(words), "{printed}");
+    }
+    let printed = run(&format!("NICO_GIT_TOKEN={TOKEN} {init}"))?;
+    ensure!(
+        !printed.contains("TO DO") && printed.contains("commit --all"),
+        "{printed}"
+    );
+    ensure!(!printed.contains(TOKEN) && run(&format!("! grep -r {TOKEN} private"))?.is_empty());
+    let applied = run(
+        "nico apply private/manifests && kubectl get kcluster home -o jsonpath={.spec.credentialsRef.name}",
+    )?;
+    ensure!(applied.ends_with("home-git"), "{applied}");
+    Ok(())
 }

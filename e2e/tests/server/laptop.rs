@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use kube::Client;
 use nico_e2e::{Process, eventually, nico_binary, output};
+use nico_sandbox::tutorial::Tutorial;
 use nico_sandbox::{Sandbox, stack};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -17,6 +18,8 @@ const PROGRAMS: &[&str] = &["git", "nix", "nix-store", "ssh", "basename", "sed",
 pub(crate) struct Laptop {
     /// Its network; without one, it has only the loopback address.
     sandbox: Option<Sandbox>,
+    /// Replaces the network, the home directory and the programs with those of the tutorial's workstation.
+    tutorial: Option<Tutorial>,
     pub(crate) environment: Vec<(&'static str, String)>,
     folder: TempDir,
 }
@@ -25,6 +28,7 @@ impl Laptop {
     pub(crate) fn new() -> Result<Self> {
         let laptop = Self {
             sandbox: None,
+            tutorial: None,
             environment: vec![],
             folder: TempDir::new()?,
         };
@@ -46,19 +50,45 @@ impl Laptop {
         })
     }
 
+    /// The workstation of `nico sandbox tutorial`, with these hosts. Only its commands can reach their addresses.
+    pub(crate) fn for_tutorial(hosts: &[(&str, u8)]) -> Result<Self> {
+        Ok(Self {
+            tutorial: Some(Tutorial::create(&nico_binary()?, hosts)?),
+            ..Self::new()?
+        })
+    }
+
+    pub(crate) fn tutorial(&self) -> Result<&Tutorial> {
+        self.tutorial.as_ref().context("it is not the tutorial's")
+    }
+
     pub(crate) fn sandbox(&self) -> Result<&Sandbox> {
-        self.sandbox.as_ref().context("it has no network")
+        let of_tutorial = self.tutorial.as_ref().map(Tutorial::sandbox);
+        (self.sandbox.as_ref().or(of_tutorial)).context("it has no network")
+    }
+
+    /// The data directory of its `nico server`.
+    pub(crate) fn data(&self) -> PathBuf {
+        match self.tutorial {
+            Some(_) => self.path(".local/share/nico/server"),
+            None => self.path("data"),
+        }
     }
 
     /// A path in its home.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        match &self.tutorial {
+            Some(tutorial) => tutorial.home().join(name),
+            None => self.folder.path().join(name),
+        }
     }
 
     /// `nico` with arguments that are apart by spaces, started by the programs in `before`.
     pub(crate) fn command(&self, before: &str, arguments: &str) -> Result<Command> {
         let mut command = self.at_home(before)?;
-        command.arg(format!("PATH={}", self.path("bin").display()));
+        if self.tutorial.is_none() {
+            command.arg(format!("PATH={}", self.path("bin").display()));
+        }
         command
             .arg(nico_binary()?)
             .args(arguments.split_whitespace());
@@ -68,17 +98,27 @@ impl Laptop {
     /// A script for bash, with `nico` and all programs of this machine.
     pub(crate) fn shell(&self, script: &str) -> Result<Command> {
         let mut command = self.at_home("")?;
-        command.arg(format!(
-            "PATH={}:{}",
-            nico_binary()?.with_file_name("").display(),
-            std::env::var("PATH")?
-        ));
+        if self.tutorial.is_none() {
+            command.arg(format!(
+                "PATH={}:{}",
+                nico_binary()?.with_file_name("").display(),
+                std::env::var("PATH")?
+            ));
+        }
         command.args(["bash", "-ec", script]);
         Ok(command)
     }
 
     /// `env` in its home, with its variables.
     fn at_home(&self, before: &str) -> Result<Command> {
+        if let Some(tutorial) = &self.tutorial {
+            let mut command = tutorial.on_workstation()?;
+            command
+                .args(before.split_whitespace())
+                .args(["env", "COLUMNS=300"])
+                .envs(self.environment.clone());
+            return Ok(command);
+        }
         let mut command = match &self.sandbox {
             Some(sandbox) => stack::on_management_host(sandbox)?,
             None => Command::new("env"),
@@ -107,11 +147,16 @@ impl Laptop {
 
     /// Checks that a command ends with this code and says these words.
     pub(crate) fn expect(&self, arguments: &str, code: i32, words: &str) -> Result<()> {
+        self.expect_all(arguments, code, &[words])
+    }
+
+    /// Like [`expect`](Self::expect), for several phrases.
+    pub(crate) fn expect_all(&self, arguments: &str, code: i32, phrases: &[&str]) -> Result<()> {
         let ended = self.command("", arguments)?.output()?;
         let said = String::from_utf8([ended.stdout, ended.stderr].concat())?;
         ensure!(
-            ended.status.code() == Some(code) && said.contains(words),
-            "nico {arguments}, {}:\n{said}",
+            ended.status.code() == Some(code) && phrases.iter().all(|it| said.contains(it)),
+            "nico {arguments}, {}, expected {phrases:?}:\n{said}",
             ended.status
         );
         Ok(())
@@ -140,8 +185,8 @@ impl Laptop {
     /// Starts `nico server`, and gives its login link.
     pub(crate) async fn serve(&self) -> Result<(Process, String)> {
         let address = self
-            .sandbox
-            .as_ref()
+            .sandbox()
+            .ok()
             .map(|it| format!("{}:6443", it.network().management()));
         let address = address.as_deref().unwrap_or("127.0.0.1:0");
         let server = self.spawn(&format!("server --listen {address}"))?;
@@ -150,7 +195,7 @@ impl Laptop {
     }
 
     pub(crate) async fn client(&self) -> Result<Client> {
-        Ok(stack::client(&self.path("data/admin.kubeconfig")).await?)
+        Ok(stack::client(&self.data().join("admin.kubeconfig")).await?)
     }
 }
 

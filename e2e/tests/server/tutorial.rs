@@ -1,0 +1,284 @@
+//! Follows docs/getting-started/first-cluster.md word for word, in the sandbox of `nico sandbox tutorial`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use anyhow::{Context, Result, ensure};
+use kube::Api;
+use nico_api::KubernetesCluster;
+use nico_e2e::needles::assert_secrets_are_confined;
+use nico_e2e::{Process, eventually, skipped_without};
+use nico_sandbox::host::Host;
+use nico_sandbox::tutorial::HOSTS;
+use nico_testbed::manual::{self, Code};
+
+use crate::browser::{self, Browser, ENTER};
+use crate::first_cluster::{poll_every_second, rolled_out, shell};
+use crate::laptop::Laptop;
+
+const PAGE: &str = "docs/getting-started/first-cluster.md";
+
+/// Adds the machine w-04 to the repository with nothing but an editor, as the end of step 9 describes.
+const ADD_BY_HAND: &str = "cd clusters
+sed /hardware.w-02/d hosts/w-02.nix >hosts/w-04.nix
+sed -i 's/^\\( *- \\)w-03$/&\\n\\1w-04/' manifests/cluster.yaml
+cat >>manifests/machines.yaml <<END
+---
+apiVersion: nio.homystack.com/v1alpha1
+kind: Machine
+metadata: {name: w-04}
+spec: {ipAddress: 10.0.0.24, sshUser: root, sshKeySecretRef: {name: nico-machines}}
+END
+git add . && git commit -qm 'Add w-04'";
+
+/// A command of the tutorial, with the output that the page shows for it.
+#[derive(Debug)]
+struct Step {
+    command: String,
+    output: Vec<String>,
+}
+
+/// Returns the code blocks from the heading that starts with `first` up to the one that starts with `end`.
+fn blocks(first: &str, end: &str) -> Result<Vec<Code>> {
+    let page = fs::read_to_string(format!("{}/{PAGE}", manual::ROOT))?;
+    let find = |heading: &str| {
+        page.find(&format!("\n## {heading}"))
+            .context(heading.to_owned())
+    };
+    let mut blocks = manual::parse(PAGE, &page[find(first)?..find(end)?]);
+    blocks.retain(|it| it.language.is_some());
+    Ok(blocks)
+}
+
+/// Returns the `N` commands in those blocks. Fails if there are more, or if a line hides several.
+fn steps<const N: usize>(first: &str, end: &str) -> Result<[Step; N]> {
+    let mut steps: Vec<Step> = Vec::new();
+    for block in blocks(first, end)? {
+        if matches!(block.language.as_deref(), Some("nix" | "yaml")) {
+            continue;
+        }
+        ensure!(block.text.starts_with("$ "), "no prompt: {}", block.text);
+        for line in block.text.lines() {
+            match (line.strip_prefix("$ "), steps.last_mut()) {
+                (None, Some(step)) => step.output.push(line.to_owned()),
+                (command, _) => steps.push(Step {
+                    command: command.unwrap_or(line).to_owned(),
+                    output: Vec::new(),
+                }),
+            }
+        }
+    }
+    let is_single = |it: &Step| !it.command.contains([';', '&', '|', '`', '$']);
+    ensure!(steps.iter().all(is_single), "{steps:#?}");
+    (steps.try_into()).map_err(|steps| anyhow::anyhow!("expected {N} commands: {steps:#?}"))
+}
+
+impl Step {
+    fn run(&self, laptop: &Laptop) -> Result<String> {
+        let output = shell(laptop, &format!("{} 2>&1", self.command))?;
+        self.check(&output)?;
+        Ok(output)
+    }
+
+    fn start(&self, laptop: &Laptop) -> Result<Process> {
+        laptop.spawn(self.command.strip_prefix("nico ").context("not nico")?)
+    }
+
+    /// Checks that `output` has the lines of the page, in their order. `…` stands for any text.
+    fn check(&self, output: &str) -> Result<()> {
+        let mut rest = output;
+        for part in self.output.iter().flat_map(|line| line.split('…')) {
+            let found = rest.split_once(part);
+            let missing = || format!("`{}` does not print {part:?}:\n{output}", self.command);
+            rest = found.with_context(missing)?.1;
+        }
+        Ok(())
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Result<()> {
+    let [server, add, accept, init, push, watch] = steps("2.", "7.")?;
+    if skipped_without(browser::PROGRAMS) {
+        return Ok(());
+    }
+    let laptop = Laptop::for_tutorial(&[HOSTS, &[("w-04", 24)]].concat())?;
+    let (sandbox, git_server) = (laptop.sandbox()?, laptop.tutorial()?.git_server());
+    // Unlike the sandbox's users, this test has to add the deploy key.
+    fs::write(git_server.disk().join("etc/ssh/deploy-keys"), "#!/bin/sh\n")?;
+
+    let running = server.start(&laptop)?;
+    let link = running.says("/ui/login/").await?;
+    server.check(&running.log())?;
+    // This process is outside the sandbox, like the user's browser.
+    let origin = format!("https://{}:6443/", sandbox.network().management());
+    ensure!(link.starts_with(&origin), "{link}");
+    let client = laptop.client().await?;
+    let clusters: Api<KubernetesCluster> = Api::default_namespaced(client.clone());
+
+    add.run(&laptop)?;
+    laptop.expect("init clusters", 1, "has not been accepted yet")?;
+    // The web UI works without scripts, and by the keyboard alone.
+    let browser = Browser::log_in(sandbox, &link, false).await?;
+    browser.photograph("home")?;
+    let button = r#"[value="accept:default/w-02"]"#;
+    browser.tab_to(button).await?;
+    browser.press(ENTER)?;
+    browser
+        .holds(&format!("!document.querySelector('{button}')"))
+        .await?;
+    accept.run(&laptop)?;
+
+    let printed = init.run(&laptop)?;
+    for next in [&push, &watch] {
+        ensure!(
+            printed.contains(&format!("  {}\n", next.command)),
+            "{printed}"
+        );
+    }
+    let key = printed.lines().find(|it| it.starts_with("  ssh-ed25519"));
+    let key = key.context("no deploy key")?.trim();
+    laptop.expect_all(
+        "init clusters --deploy-key",
+        0,
+        &[key, "cannot authenticate"],
+    )?;
+    let authorize = format!("mkdir /var/git/.ssh && echo {key} >/var/git/.ssh/authorized_keys");
+    ensure!(git_server.run(&authorize)?.status.success());
+    ensure!(
+        clusters.get_opt("home").await?.is_none(),
+        "deployed before the push"
+    );
+    push.run(&laptop)?;
+    let watching = watch.start(&laptop)?;
+    rolled_out(&laptop).await?;
+    watching.says("Ready").await?;
+    drop(watching);
+    assert_secrets_are_confined(sandbox, &client, "home", "nico-machines", 5).await?;
+
+    let [kubeconfig, nodes] = steps("7.", "8.")?;
+    kubeconfig.run(&laptop)?;
+    nodes.run(&laptop)?;
+    ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
+    laptop.expect("status", 0, "3/3 ready")?;
+    let [preflight] = steps("Check before", "If something")?;
+    let findings = preflight.run(&laptop)?;
+    ensure!(
+        findings.lines().all(|it| it.starts_with("ok ")),
+        "{findings}"
+    );
+
+    poll_every_second(&laptop)?;
+    change_settings(&laptop, &clusters).await?;
+    add_machines(&laptop).await?;
+    ensure!(nodes.run(&laptop)?.matches(" Ready").count() == 7);
+    assert_secrets_are_confined(sandbox, &client, "home", "nico-machines", 7).await?;
+
+    use_the_web_ui(&browser, &clusters).await?;
+    let others = manual::marked("on a cluster");
+    let others = Vec::from_iter(others.iter().flat_map(Code::typed)).join("\n");
+    shell(
+        &laptop,
+        &format!("export KUBECONFIG=$NICO_DATA/admin.kubeconfig\n{others}"),
+    )?;
+
+    let [remove, commit, push, mut delete] = steps("Clean up", "Next steps")?;
+    // There is no terminal at which to confirm.
+    delete.command += " --yes";
+    for step in [remove, commit, push, delete] {
+        step.run(&laptop)?;
+    }
+    let is_gone = async || Ok(clusters.get_opt("home").await?.is_none().then_some(()));
+    eventually("the cluster is deleted", is_gone).await?;
+    running.stop().await
+}
+
+/// Step 8: one push changes the flake and a manifest.
+async fn change_settings(laptop: &Laptop, clusters: &Api<KubernetesCluster>) -> Result<()> {
+    let blocks = blocks("8.", "9.")?;
+    let (module, manifest) = (
+        laptop.path("clusters/modules/base.nix"),
+        laptop.path("clusters/manifests/cluster.yaml"),
+    );
+    let mut text = fs::read_to_string(&module)?;
+    text.insert_str(text.rfind('}').context("no module")?, &blocks[0].text);
+    fs::write(module, text)?;
+    let text = fs::read_to_string(&manifest)?;
+    // By default, a rollout watches each updated node for 30 seconds.
+    let settings = format!("{}    minHealthyTime: 0s\n", blocks[1].text);
+    fs::write(manifest, format!("# My comment.\n{text}{settings}"))?;
+    for step in steps::<2>("8.", "9.")? {
+        step.run(laptop)?;
+    }
+    // Workers are updated first. The next step's rollout updates the rest, which saves time.
+    let worker = laptop.sandbox()?.host("w-01").context("no w-01")?;
+    eventually("the time zone is set", async || {
+        Ok(has_time_zone(worker)?.then_some(()))
+    })
+    .await?;
+    let rollout = serde_json::json!(clusters.get("home").await?.spec.rollout());
+    ensure!(rollout["maxUnavailableWorkers"] == 2, "{rollout}");
+    Ok(())
+}
+
+fn has_time_zone(host: &Host) -> Result<bool> {
+    Ok(host.run("cat /etc/timezone")?.stdout == b"Europe/Berlin\n")
+}
+
+/// Step 9: one machine is added with `nico init --add`, and one with Git alone.
+async fn add_machines(laptop: &Laptop) -> Result<()> {
+    let [init, push] = steps("9.", "Check before")?;
+    init.run(laptop)?;
+    let changed = shell(
+        laptop,
+        "git -C clusters status --short; git -C clusters show --format= -- manifests",
+    )?;
+    let is_removal = |line: &str| line.starts_with('-') && !line.starts_with("--- a/");
+    ensure!(
+        changed.starts_with("diff") && !changed.lines().any(is_removal),
+        "{changed}"
+    );
+
+    let key = laptop.nico("machines key")?;
+    let host = laptop.sandbox()?.host("w-04").context("no w-04")?;
+    let authorize = format!("echo {} >>/etc/ssh/authorized_keys", key.trim());
+    ensure!(host.run(&authorize)?.status.success());
+    shell(laptop, ADD_BY_HAND)?;
+    push.run(laptop)?;
+    rolled_out(laptop).await?;
+    laptop.until("status", 0, "4/4 ready").await?;
+    for host in laptop.sandbox()?.hosts() {
+        ensure!(has_time_zone(host)?, "{}", host.name());
+    }
+    Ok(())
+}
+
+async fn use_the_web_ui(browser: &Browser, clusters: &Api<KubernetesCluster>) -> Result<()> {
+    for (path, words) in [
+        ("log", "claimed Machine w-04"),
+        ("machines/default/cp-01", "Configuration home-cp-01"),
+        ("clusters/default/home/plan", "Desired revision:"),
+        ("clusters/default/home", "Control plane"),
+    ] {
+        browser.open(path)?;
+        browser.shows(words).await?;
+    }
+    browser.photograph("cluster")?;
+    for (button, is_paused) in [("pause", true), ("resume", false)] {
+        let button = format!("[value={button}]");
+        browser
+            .holds(&format!("!!document.querySelector('{button}')"))
+            .await?;
+        browser.tab_to(&button).await?;
+        browser.press(ENTER)?;
+        let has_changed =
+            async || Ok((clusters.get("home").await?.is_paused() == is_paused).then_some(()));
+        eventually(
+            "the button works although Git owns the cluster",
+            has_changed,
+        )
+        .await?;
+        browser.open("clusters/default/home")?;
+    }
+    Ok(())
+}
