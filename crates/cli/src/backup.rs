@@ -61,7 +61,12 @@ pub(crate) async fn back_up(arguments: BackupArguments) -> anyhow::Result<()> {
         Some(folder) if !folder.exists() => bail!("directory {} does not exist", folder.display()),
         Some(folder) => encode(arguments.keys.open(folder)?.backup().await?),
         None => match download(&arguments.connection.open().await?).await? {
-            encrypted if Backup::is_encrypted(&encrypted) => (encrypted, "the server".to_owned()),
+            encrypted if Backup::is_encrypted(&encrypted) => match keys.is_empty() {
+                true => (encrypted, "the server".to_owned()),
+                false => encode(Backup::decode_with(&encrypted, &keys).context(
+                    "the server encrypts backups with its own age key; pass that key, or omit --age-key-file",
+                )?),
+            },
             plain => encode(Backup::decode(&plain)?),
         },
     };

@@ -163,7 +163,7 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
         nixpkgs: input(arguments.nixpkgs, "NICO_INIT_NIXPKGS", NIXPKGS),
         disko: input(arguments.disko, "NICO_INIT_DISKO", DISKO),
     };
-    let management = arguments.connection.open().await?;
+    let management = arguments.connection.open_for_changes().await?;
     let fleet = Fleet::open(management.client.clone(), &management.namespace, "nico-cli").await;
     let fleet = fleet.with_context(|| format!("cannot use the API at {}", management.url))?;
     let mut outcome = init::create(&fleet, &directory, &options).await?;

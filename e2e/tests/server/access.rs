@@ -221,14 +221,23 @@ async fn the_kubeconfig_of_an_earlier_release_is_revoked_for_good_with_all_it_cr
     drop(server);
 
     let kubeconfigs = ["lost", "third"];
-    for (restore, is_new_directory, is_revoked) in [
-        (None, false, true),
-        (Some("before.jsonl --force"), false, true),
-        (Some("before.jsonl"), true, false),
-        (Some("before.jsonl --revoke-kubeconfigs"), true, true),
+    for (restore, removed, is_revoked) in [
+        (None, None, true),
+        (Some("before.jsonl --force"), None, true),
+        (
+            Some("before.jsonl --force"),
+            Some("data/objects/certificates"),
+            true,
+        ),
+        (Some("before.jsonl"), Some("data"), false),
+        (
+            Some("before.jsonl --revoke-kubeconfigs"),
+            Some("data"),
+            true,
+        ),
     ] {
-        if is_new_directory {
-            fs::remove_dir_all(laptop.path("data"))?;
+        if let Some(directory) = removed {
+            fs::remove_dir_all(laptop.path(directory))?;
         }
         if let Some(arguments) = restore {
             let said = laptop.nico(&format!("restore {arguments}"))?;

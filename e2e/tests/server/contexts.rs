@@ -71,6 +71,8 @@ async fn commands_find_the_local_server_and_write_nothing_to_another_api() -> Re
     fs::write(laptop.path(".kube/config"), gone.to_string())?;
     laptop.expect("machines", 0, "warning: using the NICO server on this host")?;
     laptop.expect("delete home --yes", 1, "add --kubeconfig")?;
+    let mistyped = output(&mut laptop.shell("! KUBECONFIG=mistyped nico machines 2>&1")?)?;
+    ensure!(mistyped.contains("cannot use the kubeconfig"), "{mistyped}");
     let explicit = output(&mut laptop.shell("! KUBECONFIG=.kube/config nico machines 2>&1")?)?;
     ensure!(
         explicit.contains("127.0.0.1:1") && !explicit.contains(&local),

@@ -179,7 +179,7 @@ impl Arguments {
         if !progress.begins(Step::Wait) {
             return Ok(());
         }
-        let management = self.connection.open().await?;
+        let management = self.connection.open_for_changes().await?;
         let (cluster, limit) = (Managed { management, name }, self.reboot_timeout);
         let installation = match of_helmfile {
             Some(installation) => installation,

@@ -87,7 +87,7 @@ pub(super) async fn choose(api: &Api) -> anyhow::Result<Choice> {
         Ok(config) if local::manages(&choice.management.client, &config).await => {
             Fallback::OtherApi(config.cluster_url.to_string())
         }
-        config if std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty()) => {
+        config if is_variable_set() => {
             let mut choice = probe(config?, SHORT_TIMEOUT * 2).await?;
             choice.has_resources = (choice.has_resources).map_err(|it| anyhow!("{it:#}; {advice}"));
             return Ok(choice);
@@ -114,10 +114,17 @@ async fn fall_back(local: LocalServer, fallback: Fallback) -> anyhow::Result<Cho
 pub(super) fn has_context() -> bool {
     match Kubeconfig::read() {
         Ok(kubeconfig) => kubeconfig.current_context.is_some_and(|it| !it.is_empty()),
-        Err(KubeconfigError::ReadConfig(error, _)) => error.kind() != std::io::ErrorKind::NotFound,
+        Err(KubeconfigError::ReadConfig(error, _)) => {
+            // A mistyped `KUBECONFIG` must not send a command to the local server.
+            error.kind() != std::io::ErrorKind::NotFound || is_variable_set()
+        }
         Err(KubeconfigError::FindPath) => false,
         Err(_) => true,
     }
+}
+
+fn is_variable_set() -> bool {
+    std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty())
 }
 
 /// Asks an API for its groups, which every authenticated user may read.

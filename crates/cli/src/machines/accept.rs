@@ -63,7 +63,7 @@ fn renaming(text: &str) -> anyhow::Result<(Option<String>, MachineName)> {
 }
 
 pub(super) async fn run(arguments: &Accept) -> anyhow::Result<()> {
-    let management = arguments.connection.open().await?;
+    let management = arguments.connection.open_for_changes().await?;
     let (fleet, screen, all) = (
         management.fleet().await?,
         Screen::new(),

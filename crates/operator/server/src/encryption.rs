@@ -21,6 +21,11 @@ pub struct AgeKeys(Vec<Identity>);
 pub(crate) struct DataKey(LessSafeKey);
 
 impl AgeKeys {
+    /// Returns whether there are no keys.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Reads files in the format of `age-keygen`.
     ///
     /// # Errors

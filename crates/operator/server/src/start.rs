@@ -78,6 +78,10 @@ impl Server {
         monitor.warn(Source::Encryption, directory.encrypt().await?);
         let storage = Arc::new(directory.database()?);
         let registry = watch::Sender::new(directory.registry()?);
+        // A CA without a registry would count as that of an earlier release.
+        if !directory.certificates().exists() {
+            directory.save_registry(&registry.borrow())?;
+        }
         let gate = Arc::new(Gate::new(registry.subscribe(), monitor.subscribe()));
         let mut builder = nico_apiserver::Server::builder()
             .listen(options.listen)

@@ -164,15 +164,21 @@ impl DataDirectory {
         // An unreadable CA counts as the same one, which at worst lists kubeconfigs that do not work.
         let ca = self.read_certificates(CA_FILE);
         let is_same_ca = ca.map_or(true, |it| it.as_ref() == Some(&backup.header.certificates));
-        let current = self.registry().ok().filter(|_| is_same_ca);
-        match (current, backup.header.access.clone()) {
-            (Some(mut current), Some(restored)) => {
-                current.merge(restored);
+        let earlier = || Registry::of_earlier_release(Timestamp::now());
+        let restored = backup.header.access.clone();
+        match self.registry() {
+            Ok(mut current) if is_same_ca => {
+                current.merge(restored.unwrap_or_default());
                 current
             }
-            (current, restored) => current
-                .or(restored)
-                .unwrap_or_else(|| Registry::of_earlier_release(Timestamp::now())),
+            current => {
+                // The CA may have been replaced because a kubeconfig was stolen, so revocations still hold.
+                let mut revoked = current.unwrap_or_default();
+                revoked.kubeconfigs.retain(|it| it.revoked.is_some());
+                let mut restored = restored.unwrap_or_else(earlier);
+                restored.merge(revoked);
+                restored
+            }
         }
     }
 

@@ -126,6 +126,7 @@ impl<'a> Rotation<'a> {
         };
         let conflict = scope::exposing_cluster(&members, &clusters)
             .or_else(|| scope::git_user(name, &clusters, &configurations, &syncs))
+            .or_else(|| scope::exposing_file(name, &configurations))
             .or_else(|| scope::ambiguous_file(name, &configurations))
             .or_else(|| scope::duplicate_key(name, &keys.old, &logins, &secrets));
         if let Some(cause) = conflict {

@@ -95,6 +95,21 @@ pub(super) fn exposing_cluster(
     ))
 }
 
+/// Explains why a configuration would put the new key into the Nix store.
+pub(super) fn exposing_file(secret: &str, configurations: &[NixosConfiguration]) -> Option<String> {
+    let configuration = configurations.iter().find(|configuration| {
+        let files = configuration.spec.additional_files.iter();
+        let files =
+            files.filter(|file| file.deliver == nico_api::nixos_configuration::Delivery::Flake);
+        let mut references = files.filter_map(|file| file.secret_ref.as_ref());
+        references.any(|reference| reference.name == secret)
+    })?;
+    Some(format!(
+        "NixosConfiguration {} would copy the new key into the Nix store; remove that file, or set `deliver: Host`",
+        configuration.name_any()
+    ))
+}
+
 /// Explains why a configuration would fail once the Secret has more than one entry.
 pub(super) fn ambiguous_file(
     secret: &str,
@@ -254,6 +269,10 @@ mod tests {
             let all = [NixosConfiguration::new("web", from_value(spec).unwrap())];
             let found = (git_user("key", &[], &all, &[]), ambiguous_file("key", &all));
             assert_eq!((found.0.is_some(), found.1.is_some()), expected, "{field}");
+            assert_eq!(
+                exposing_file("key", &all).is_some(),
+                field == "additionalFiles"
+            );
         }
     }
 
