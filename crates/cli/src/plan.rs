@@ -22,7 +22,7 @@ use crate::connection::{Connection, Management, cluster_name};
 use crate::format::Format;
 use crate::output::Screen;
 
-/// Show what the operator would do next, or preview a change before you merge it.
+/// Show what the operator would do next, or preview a change.
 ///
 /// This is a dry run of the operator's own logic. It reads the same inputs, including the cluster's Secrets,
 /// the Git repository and the API of the workload cluster. It changes nothing and does not connect to machines
