@@ -97,7 +97,7 @@ impl Rotation<'_> {
                     }
                 }
                 (Step::Commit(_) | Step::Push, None) => {
-                    observed.repository = RepositoryState::Absent
+                    observed.repository = RepositoryState::Absent;
                 }
                 (Step::Wait, _) => {
                     let since = *waiting_since.get_or_insert_with(Instant::now);

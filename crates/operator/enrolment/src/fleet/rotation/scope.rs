@@ -186,7 +186,10 @@ mod tests {
     fn machine(namespace: &str, name: &str, spec: Value) -> Machine {
         let metadata =
             json!({"namespace": namespace, "name": name, "labels": {labels::CLUSTER: "home"}});
-        from_value(json!({"metadata": metadata, "spec": spec})).unwrap()
+        Machine {
+            metadata: from_value(metadata).unwrap(),
+            ..Machine::new(name, from_value(spec).unwrap())
+        }
     }
 
     #[test]
