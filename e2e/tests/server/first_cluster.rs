@@ -343,7 +343,9 @@ async fn a_management_cluster_gets_a_token_and_no_sync(laptop: &Laptop) -> Resul
             &format!("export KUBECONFIG=~/management; {script} 2>&1"),
         )
     };
-    run("nico crds | nico apply - && git init -q --bare served/private.git")?;
+    run(
+        "nico crds | nico apply --kubeconfig management - && git init -q --bare served/private.git",
+    )?;
     let operator =
         laptop.shell("KUBECONFIG=~/management exec nico operator --base-config-path work")?;
     let _operator = nico_e2e::Process::start(operator, laptop.path("operator.log"))?;

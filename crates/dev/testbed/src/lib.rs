@@ -83,7 +83,7 @@ pub struct ControlPlane {
 #[derive(Debug)]
 enum Running {
     Embedded(Box<Server>),
-    Real(Real),
+    Real(Box<Real>),
 }
 
 impl ControlPlane {
@@ -147,7 +147,7 @@ impl ControlPlane {
         Ok(Self {
             url: real.url(),
             kubeconfig: real.kubeconfig().to_owned(),
-            running: Running::Real(real),
+            running: Running::Real(Box::new(real)),
         })
     }
 

@@ -100,8 +100,37 @@ pub(super) async fn candidates(
 fn awaits_first_probe(machine: &Machine) -> bool {
     let status = machine.status.clone().unwrap_or_default();
     let inspection = condition::find(&status.conditions, HARDWARE_INSPECTED);
-    !machine.is_pending()
-        && status.discoverable != Some(false)
-        && machine.facts().architecture().is_none()
-        && inspection.is_none_or(|it| it.status == "Unknown")
+    // The facts and the rest of the status are written separately.
+    let is_probed = match status.discoverable {
+        None => false,
+        Some(false) => true,
+        Some(true) => {
+            machine.facts().architecture().is_some()
+                || inspection.is_some_and(|it| it.status == "False")
+        }
+    };
+    !machine.is_pending() && !is_probed
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_machine_is_awaited_until_both_its_facts_and_the_result_of_its_probe_are_written() {
+        let facts = json!({"architecture": "x86_64"});
+        for (status, is_awaited) in [
+            (json!({}), true),
+            (json!({"hardwareFacts": facts}), true),
+            (json!({"discoverable": true}), true),
+            (json!({"discoverable": false}), false),
+            (json!({"discoverable": true, "hardwareFacts": facts}), false),
+        ] {
+            let machine = json!({"metadata": {"name": "a"}, "spec": {}, "status": status});
+            let machine: Machine = serde_json::from_value(machine).unwrap();
+            assert_eq!(awaits_first_probe(&machine), is_awaited, "{status}");
+        }
+    }
 }
