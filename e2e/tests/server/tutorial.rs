@@ -255,7 +255,7 @@ async fn add_machines(laptop: &Laptop) -> Result<()> {
 
 async fn use_the_web_ui(browser: &Browser, clusters: &Api<KubernetesCluster>) -> Result<()> {
     for (path, words) in [
-        ("log", "claimed Machine w-04"),
+        ("log", "7 of 7 nodes run the desired revision"),
         ("machines/default/cp-01", "Configuration home-cp-01"),
         ("clusters/default/home/plan", "Desired revision:"),
         ("clusters/default/home", "Control plane"),
