@@ -76,7 +76,7 @@ fn read_files(files: &[PathBuf]) -> Result<Vec<DynamicObject>, Error> {
 }
 
 /// Lists the manifests in name order. Like kubectl, it does not follow symbolic links to directories.
-fn files(path: &Path, is_recursive: bool) -> Result<Vec<PathBuf>, Error> {
+pub(crate) fn files(path: &Path, is_recursive: bool) -> Result<Vec<PathBuf>, Error> {
     if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
