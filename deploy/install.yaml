@@ -262,6 +262,14 @@ spec:
                   rule: "!has(self.count) || self.count == 0 || (has(self.machines) && size(self.machines) > 0) || has(self.machineSelector)"
                 - message: dataPlane.machineSelector requires count
                   rule: "!has(self.machineSelector) || (has(self.machines) && size(self.machines) > 0) || has(self.count)"
+              deliverSshKey:
+                description: |-
+                  Whether each machine receives the private SSH key with which NICO logs in to it, as the file
+                  `machine-ssh-key`. Set it to `false` unless the flake reads that file, because the key gives
+                  root access to every machine that shares it. For compatibility, the key is delivered if this
+                  field is not set.
+                nullable: true
+                type: boolean
               flux:
                 description: |-
                   The Flux installation that `nico bootstrap` sets up in the cluster. The operator ignores
@@ -435,9 +443,9 @@ spec:
               secretDelivery:
                 default: Flake
                 description: |-
-                  Delivery method for the join token and the SSH key. `Flake` adds them to the flake's source,
-                  which puts them in the world-readable Nix store. `Host` writes them directly to the host,
-                  and never to a Nix store.
+                  Delivery method for the join token and the SSH key. `Host` writes them directly to the host,
+                  and never to a Nix store. `Flake` adds them to the flake's source, which puts them in the
+                  world-readable Nix store; it is the default only for compatibility.
                 enum:
                 - Flake
                 - Host
@@ -686,6 +694,51 @@ spec:
                 required:
                 - members
                 type: object
+              history:
+                description: >-
+                  The last 20 commits that were deployed, newest first. The first is the desired
+                  commit.
+                items:
+                  description: The deployment of one commit.
+                  properties:
+                    commit:
+                      description: Git commit.
+                      type: string
+                    finishedAt:
+                      description: Time at which the deployment succeeded, failed or was superseded.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    kubernetesVersion:
+                      description: >-
+                        Highest Kubernetes version on the control plane nodes when the deployment
+                        finished.
+                      nullable: true
+                      type: string
+                    result:
+                      description: Result of the deployment.
+                      enum:
+                      - InProgress
+                      - Succeeded
+                      - Failed
+                      - Superseded
+                      type: string
+                    rollbackOf:
+                      description: The commit that this deployment rolled back. Absent unless it is a rollback.
+                      nullable: true
+                      type: string
+                    startedAt:
+                      description: |-
+                        Time at which the commit became the desired one. Absent if that was before NICO kept a
+                        history.
+                      format: date-time
+                      nullable: true
+                      type: string
+                  required:
+                  - commit
+                  - result
+                  type: object
+                type: array
               kubeconfigSecret:
                 description: |-
                   Name of the Secret that contains the kubeconfig. Set once the kubeconfig has been verified
@@ -724,6 +777,27 @@ spec:
                 - commit
                 - configurationHash
                 - shortCommit
+                type: object
+              rollback:
+                description: |-
+                  The rollback that pins the cluster to an earlier commit. Absent if the cluster follows its
+                  `ref`.
+                nullable: true
+                properties:
+                  allowDowngrade:
+                    description: Whether the rollback may downgrade Kubernetes on the control plane nodes.
+                    type: boolean
+                  commit:
+                    description: The commit that the cluster is pinned to.
+                    type: string
+                  insteadOf:
+                    description: >-
+                      The commit that the cluster's `ref` resolves to. The rollback ends when that
+                      changes.
+                    type: string
+                required:
+                - commit
+                - insteadOf
                 type: object
               rollout:
                 description: The rollout in progress, or the most recent one.
