@@ -230,7 +230,8 @@ impl Observer {
             match execute::write(&self.client, &namespace, key, &write, true).await {
                 Ok(result) => {
                     let result = essentials(key.kind, json!(result));
-                    let fields = current.map(|current| patch::differences(current, &result));
+                    let fields =
+                        current.map(|current| patch::differences(current, &result, &write));
                     if fields.as_ref().is_none_or(|fields| !fields.is_empty()) {
                         changes.push(Change {
                             key: key.clone(),

@@ -112,16 +112,25 @@ pub(crate) fn release() -> Value {
     }})
 }
 
-/// Returns the paths of the fields that differ between two versions of an object.
-pub(crate) fn differences(before: &Value, after: &Value) -> Vec<String> {
-    fn visit(patch: &Value, path: &str, found: &mut Vec<String>) {
-        match patch.as_object().filter(|fields| !fields.is_empty()) {
-            Some(fields) => fields
-                .iter()
-                .for_each(|(name, value)| visit(value, &format!("{path}.{name}"), found)),
+/// Returns the paths of the fields that a write has changed. Fields that differ although the write does not touch
+/// them were changed by another client in the meantime, and are omitted.
+pub(crate) fn differences(before: &Value, after: &Value, write: &Write) -> Vec<String> {
+    fn visit(change: &Value, written: Option<&Value>, path: &str, found: &mut Vec<String>) {
+        let Some(written) = written else { return };
+        match change.as_object().filter(|fields| !fields.is_empty()) {
+            Some(fields) => fields.iter().for_each(|(name, value)| {
+                visit(value, part(written, name), &format!("{path}.{name}"), found);
+            }),
             None => found.push(path.to_owned()),
         }
     }
+    /// A value other than an object replaces or removes all fields below it.
+    fn part<'a>(written: &'a Value, name: &str) -> Option<&'a Value> {
+        written
+            .as_object()
+            .map_or(Some(written), |fields| fields.get(name))
+    }
+    let (Write::Create(written) | Write::Patch(written)) = write;
     let mut found = Vec::new();
     for path in [
         "metadata.labels",
@@ -134,7 +143,12 @@ pub(crate) fn differences(before: &Value, after: &Value) -> Vec<String> {
         let [before, after] =
             [before, after].map(|object| path.split('.').fold(object, |it, name| &it[name]));
         if let Some(patch) = merge_patch(before, after) {
-            visit(&patch, path, &mut found);
+            visit(
+                &patch,
+                path.split('.').try_fold(written, part),
+                path,
+                &mut found,
+            );
         }
     }
     found
@@ -163,6 +177,16 @@ fn fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_concurrent_change_is_not_a_difference() {
+        let before = json!({"metadata": {}, "spec": {"sshPort": 22, "jumpHost": {"port": 1}}});
+        let after = json!({"metadata": {"labels": {"claimed": "yes"}}, "spec": {"sshPort": 22, "maintenance": true}});
+        let write = Write::Patch(
+            json!({"metadata": {"uid": "1"}, "spec": {"sshPort": null, "jumpHost": null}}),
+        );
+        assert_eq!(differences(&before, &after, &write), ["spec.jumpHost"]);
+    }
 
     #[test]
     fn the_pause_flag_is_written_only_when_its_value_in_git_changes() {
