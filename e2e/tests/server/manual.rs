@@ -71,6 +71,7 @@ fn unknown_fields(codes: &[Code]) -> Vec<String> {
     let crds = Vec::from_iter(
         nico_api::crds::all()
             .into_iter()
+            .chain(nico_api::crds::server_only())
             .map(|(_, crd)| json!(crd.spec)),
     );
     let is_known = |object: &Value| {

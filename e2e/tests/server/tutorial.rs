@@ -20,7 +20,8 @@ const PAGE: &str = "docs/getting-started/first-cluster.md";
 
 /// Adds the machine w-04 to the repository with nothing but an editor, as the end of step 9 describes.
 const ADD_BY_HAND: &str = "cd clusters
-sed /hardware.w-02/d hosts/w-02.nix >hosts/w-04.nix
+sed s/w-02/w-04/ hosts/w-02.nix >hosts/w-04.nix
+cp hosts/hardware/w-02.nix hosts/hardware/w-04.nix
 sed -i 's/^\\( *- \\)w-03$/&\\n\\1w-04/' manifests/cluster.yaml
 cat >>manifests/machines.yaml <<END
 ---
