@@ -18,7 +18,13 @@ use nico_enrolment::{Fleet, erasure};
 use crate::NOT_THERE_YET;
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
-#[cfg(test)]
+#[cfg(all(
+    test,
+    feature = "dev",
+    feature = "mesh",
+    feature = "server",
+    feature = "talos"
+))]
 pub(crate) use login::TOKEN_VARIABLE;
 pub(crate) use sync::sync_of;
 

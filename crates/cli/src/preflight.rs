@@ -49,7 +49,9 @@ pub(crate) struct Arguments {
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let Management {
-        client, namespace, ..
+        client,
+        namespace,
+        url,
     } = arguments.connection.open().await?;
     // Without the right to list Git syncs, the other checks are still useful.
     let syncs = nico_sync::list(&client, None).await.ok();
@@ -64,6 +66,11 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let is_server = ServerStatus::fetch(&client).await.has_installer.is_some();
     let (directory, format, mut findings) =
         (&arguments.folder, arguments.output.format, Vec::new());
+    if format.is_text() {
+        Screen::new().print(&[line(&Finding::Passed(format!(
+            "the API at {url} has NICO's resources"
+        )))])?;
+    }
     let mut tell = |finding| {
         // Clusters can share a repository, and so its findings.
         if findings.contains(&finding) {

@@ -116,7 +116,8 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
         Some(Command::Enable(arguments)) => return enable::run(*arguments).await,
         Some(Command::Status { output, target }) => {
-            return report(&target.open().await?.1, output.format);
+            let (management, sync) = target.open().await?;
+            return report(&sync, &management.url, output.format);
         }
         Some(Command::Approve(confirmed)) => return approve(&confirmed).await,
         Some(Command::Resume(target)) => {
@@ -228,7 +229,7 @@ impl Target {
     }
 
     async fn sync_and_report(&self, management: &Management) -> anyhow::Result<ExitCode> {
-        report(&self.sync(management).await?, Format::Text)
+        report(&self.sync(management).await?, &management.url, Format::Text)
     }
 
     async fn suspend(&self, suspend: bool) -> anyhow::Result<Management> {
@@ -246,7 +247,7 @@ fn api(management: &Management) -> Api<GitSync> {
     Api::namespaced(management.client.clone(), &management.namespace)
 }
 
-fn report(sync: &GitSync, format: Format) -> anyhow::Result<ExitCode> {
+fn report(sync: &GitSync, api: &str, format: Format) -> anyhow::Result<ExitCode> {
     let (summary, spec) = (sync.summary(), &sync.spec);
     let mut lines = vec![format!("Git sync {}: {}", summary.name, summary.headline)];
     let signers = spec.verify.as_ref().map_or("", |_| ", signed commits only");
@@ -255,7 +256,8 @@ fn report(sync: &GitSync, format: Format) -> anyhow::Result<ExitCode> {
         spec.git_repo, spec.reference, spec.path
     ));
     lines.extend(summary.details.iter().map(|line| format!("  {line}")));
-    let document = json!({"summary": summary, "spec": spec, "status": sync.status});
+    lines.push(format!("API: {api}"));
+    let document = json!({"api": api, "summary": summary, "spec": spec, "status": sync.status});
     format.print_with(&document, |screen| screen.say(&lines.join("\n")))?;
     Ok(match summary.severity {
         Severity::Ok => ExitCode::SUCCESS,
