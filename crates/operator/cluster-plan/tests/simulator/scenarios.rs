@@ -194,6 +194,26 @@ fn a_fix_reaches_a_stopped_control_plane_whose_configurations_were_lost_in_a_res
 }
 
 #[test]
+fn an_upgrade_ends_although_a_control_plane_stops_and_loses_its_configuration_in_a_restore() {
+    for (rounds, host) in (1..8).flat_map(|rounds| (0..3).map(move |host| (rounds, host))) {
+        let script = Script {
+            setup: Setup::one_cluster(K3s, 3, 1),
+            events: vec![
+                Event::Push(0, Quality::Upgrade),
+                Event::Run {
+                    rounds,
+                    seconds: 10,
+                },
+                Event::Strand(host),
+                Event::Restore { with_owners: true },
+            ],
+        };
+        let outcome = script.play().1;
+        outcome.unwrap_or_else(|violation| panic!("{violation}\n{script:?}"));
+    }
+}
+
+#[test]
 fn during_a_partition_a_fix_reaches_only_the_stopped_worker() {
     let events = [
         Event::TogglePartition(0),

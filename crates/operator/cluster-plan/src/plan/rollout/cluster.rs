@@ -218,12 +218,15 @@ impl<'a> ClusterState<'a> {
             let votes = input
                 .peer_of(machine)
                 .is_some_and(|it| it.is_up && !it.is_learner);
-            // In a long outage, a stopped member is recognized by its data, so that a fix can reach it.
+            // A stopped member is recognized by its data, so that a fix can reach it. In a long outage, etcd
+            // cannot confirm the membership.
             let has_data = matches!(
                 machine.host.etcd,
                 LocalEtcd::Down(_) | LocalEtcd::Running(_)
             );
-            let is_member = votes || has_data && input.workload.is_long_unreachable(input.now);
+            let is_listed = input.peer_of(machine).is_some_and(|it| !it.is_learner);
+            let is_member =
+                votes || has_data && (is_listed || input.workload.is_long_unreachable(input.now));
             let stage = match machine.configuration {
                 // A healthy etcd voter that has lost its configuration is not treated as a new machine: a first
                 // configuration is activated at once, which would restart etcd without the disruption check.

@@ -46,6 +46,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
             unstaged
                 .into_iter()
                 .chain(earlier_installation(cluster, machine))
+                .chain(other_reconfigurations(cluster, machine).filter(|_| machine.is_alive()))
                 .chain(restart(cluster, machine))
                 .collect()
         }
