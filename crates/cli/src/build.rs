@@ -81,7 +81,9 @@ fn print_kustomization(arguments: &Arguments, name: &str) -> anyhow::Result<u8> 
         bail!("several clusters have this Kustomization; set --cluster to one of {homes}");
     }
     if !kustomization.is_here {
-        bail!("Kustomization {namespace}/{name} comes from another repository");
+        bail!(
+            "Kustomization {namespace}/{name} comes from another repository; if its source is a directory of this one, name that under `sources` in .nico.yaml"
+        );
     }
     let mut built =
         kustomize::build_flux(&repository, &kustomization.object, &kustomization.variables);
@@ -97,9 +99,9 @@ fn print_folder(arguments: &Arguments) -> anyhow::Result<u8> {
         None => root_of(&path)?,
     };
     let folder = way_to(&path, &root)?;
-    let repository = disk::load(&root)?;
-    let built = kustomize::build(&repository, &folder)
-        .with_context(|| format!("no kustomization found in {}", arguments.path.display()))?;
+    let (repository, built) = disk::build(&root, &folder)?;
+    let built =
+        built.with_context(|| format!("no kustomization found in {}", arguments.path.display()))?;
     print_objects(&repository, built, arguments.output)
 }
 

@@ -128,8 +128,18 @@ pub static FLX021: Rule = Rule {
 pub static FLX022: Rule = Rule {
     id: "FLX022",
     title: "a kustomization needs nothing from the network",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the build fails while that server is unreachable, and applies whatever it serves",
     fix: "keep a copy in the repository, or make it a source of its own",
     page: include_str!("rules/pages/FLX022.md"),
+};
+
+/// A Kustomization whose cluster or whose files are not known.
+pub static FLX028: Rule = Rule {
+    id: "FLX028",
+    title: "the cluster and the files of a Kustomization are known",
+    severity: Severity::Info,
+    consequence: "its objects are not checked or compared",
+    fix: "if the source has the files of a directory of this repository, name that under `sources` in .nico.yaml",
+    page: include_str!("rules/pages/FLX028.md"),
 };

@@ -52,7 +52,7 @@ impl Check<'_> {
         let mut findings = Vec::new();
         for release in &releases {
             if let Ok(rendered) = &release.rendered {
-                clusters.add_rendered(release.cluster, &rendered.objects);
+                clusters.add_rendered(release.cluster, &release.name, &rendered.objects);
                 let own = rules::only(&rules, rendered.findings.clone()).into_iter();
                 findings.extend(own.map(|finding| finding.about(release.name.clone())));
             }

@@ -68,6 +68,8 @@ pub enum Error {
 struct File {
     rules: BTreeMap<String, Level>,
     ignore: Vec<String>,
+    clusters: Vec<String>,
+    sources: BTreeMap<String, String>,
     kubernetes_version: Option<String>,
     flux_version: Option<String>,
     tiers: Option<Vec<FileTier>>,
@@ -133,6 +135,7 @@ impl Config {
             let ignored = glob("ignore", pattern.trim_start_matches("./"))?;
             config.ignored.push(ignored);
         }
+        check_layout(&file.clusters, &file.sources)?;
         let settings = &mut config.settings;
         let version = |field: &str, text: Option<String>, major| {
             let minor = text.map(|text| minor_version(field, &text, major));
@@ -180,7 +183,11 @@ impl Config {
         let with_severity = |finding: Finding| match self.severities.get(finding.rule.id) {
             None => Some(finding),
             Some(Level::Off) => None,
-            Some(level) => Some(finding.severity(level.severity())),
+            // The owner knows what the files do not show, so this also applies to unproven findings.
+            Some(level) => Some(Finding {
+                severity: level.severity(),
+                ..finding
+            }),
         };
         let looked_at = findings.into_iter().filter(|finding| !is_ignored(finding));
         looked_at.filter_map(with_severity).collect()
@@ -194,6 +201,39 @@ impl Level {
             Self::Warning => Severity::Warning,
             Self::Error => Severity::Error,
         }
+    }
+}
+
+/// Validates `clusters` and `sources`, which [`graph`](crate::graph) reads.
+fn check_layout(clusters: &[String], sources: &BTreeMap<String, String>) -> Result<(), Error> {
+    let wrong = |field: &str, value: &String, expected| Error::Value {
+        field: field.to_owned(),
+        value: value.clone(),
+        expected,
+    };
+    let kinds = [
+        "GitRepository",
+        "OCIRepository",
+        "Bucket",
+        "ExternalArtifact",
+    ];
+    let is_source = |key: &str| {
+        let parts = key.split_once(' ');
+        parts.is_some_and(|(kind, name)| kinds.contains(&kind) && !name.contains([' ', '/']))
+    };
+    if let Some(key) = sources.keys().find(|key| !is_source(key)) {
+        let expected = "the kind and name of a source, such as `OCIRepository flux-system`";
+        return Err(wrong("sources", key, expected));
+    }
+    let clusters = clusters.iter().map(|folder| ("clusters", folder));
+    let mut folders = clusters.chain(sources.values().map(|folder| ("sources", folder)));
+    match folders.find(|(_, folder)| crate::kustomize::join(".", folder).is_none()) {
+        Some((field, folder)) => Err(wrong(
+            field,
+            folder,
+            "a relative path inside the repository",
+        )),
+        None => Ok(()),
     }
 }
 

@@ -3,7 +3,9 @@
 //! Symbolic links to files inside the repository are read. Links to folders are not followed: their targets are
 //! read at their own paths, and a link cannot make the walk endless.
 
-use std::collections::HashMap;
+mod needed;
+
+use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -11,6 +13,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::kustomize::{self, KUSTOMIZATION_FILES};
 use crate::load::{MAX_FILE_BYTES, OtherFiles, RawFile, Repository, Unread};
+use crate::parallel;
+
+pub use needed::build;
 
 /// Folders without manifests.
 const SKIPPED_FOLDERS: [&str; 2] = [".git", "node_modules"];
@@ -55,11 +60,16 @@ impl Reader {
     fn load_texts(
         &self,
         root: &Path,
-        is_wanted: impl Fn(&str, &str) -> bool,
+        is_wanted: impl Fn(&str, &str) -> bool + Sync,
     ) -> Result<Repository, Error> {
         let root = fs::canonicalize(root).map_err(|source| failed(root, source))?;
-        let raw_file = |path: String| {
-            let mut content = self.read(&root, Path::new(&path));
+        // The walk follows no links, so the path of any other file is canonical.
+        let raw_file = |path: String, is_canonical: bool| {
+            let mut content = if is_canonical {
+                self.read_canonical(root.join(&path))
+            } else {
+                self.read(&root, Path::new(&path))
+            };
             if let Ok(bytes) = &mut content {
                 let name = path.rsplit('/').next().unwrap_or_default();
                 if str::from_utf8(bytes).is_ok_and(|text| !is_wanted(name, text)) {
@@ -73,8 +83,11 @@ impl Reader {
             links,
             archives,
         } = walk(&root)?;
-        let mut repository =
-            Repository::from_files(yaml.iter().map(|path| raw_file(portable(path))));
+        let linked: HashSet<_> = links.iter().collect();
+        let files = parallel::map_for(yaml.len(), &yaml, |path| {
+            raw_file(portable(path), !linked.contains(path))
+        });
+        let mut repository = Repository::from_files(files);
         repository.archives = archives;
         for link in links {
             let target = target_of(&root, &link).ok();
@@ -83,7 +96,7 @@ impl Reader {
         }
         for path in kustomize::unread_files(&repository) {
             if root.join(&path).is_file() {
-                repository.add(raw_file(path));
+                repository.add(raw_file(path, false));
             }
         }
         repository.other_files = Some(Arc::new(Folder {
@@ -95,13 +108,16 @@ impl Reader {
 
     /// Reads the file at `path`, which must be inside of `root`.
     fn read(&self, root: &Path, path: &Path) -> Result<Vec<u8>, Unread> {
-        let target = target_of(root, path)?;
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(bytes) = known.get(&target) {
+        self.read_canonical(target_of(root, path)?)
+    }
+
+    fn read_canonical(&self, target: PathBuf) -> Result<Vec<u8>, Unread> {
+        let known = || self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(bytes) = known().get(&target) {
             return Ok(bytes.to_vec());
         }
         let bytes = read(&target)?;
-        known.insert(target, bytes.as_slice().into());
+        known().insert(target, bytes.as_slice().into());
         Ok(bytes)
     }
 }
@@ -163,7 +179,7 @@ impl OtherFiles for Folder {
             for entry in list(&self.root, &folder).unwrap_or_default() {
                 let path = folder.join(&entry.name);
                 if entry.kind.is_dir() {
-                    folders.push(path);
+                    folders.extend((!SKIPPED_FOLDERS.contains(&&*entry.name)).then_some(path));
                 } else {
                     files.push(portable(&path));
                 }
@@ -234,7 +250,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Unread> {
             size: metadata.len(),
         });
     }
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(usize::try_from(metadata.len()).unwrap_or_default() + 1);
     // The file may grow between the two calls.
     let file = fs::File::open(path).map_err(failed)?;
     file.take(MAX_FILE_BYTES)

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::catalogue::Rule;
+use crate::certainty::{Certainty, Doubt};
 use crate::source::Location;
 
 pub use crate::catalogue::Severity;
@@ -14,6 +15,8 @@ pub struct Finding {
     pub rule: &'static Rule,
     /// The severity of this finding.
     pub severity: Severity,
+    /// Whether the files prove it. This limits the severity.
+    pub certainty: Certainty,
     /// The place to edit.
     pub location: Location,
     /// The object, with its namespace after the build.
@@ -43,6 +46,7 @@ impl Finding {
         Self {
             rule,
             severity: rule.severity,
+            certainty: Certainty::Proven,
             location,
             object: None,
             message: message.into(),
@@ -58,10 +62,19 @@ impl Finding {
         self
     }
 
-    /// Replaces the rule's severity.
+    /// Marks the finding as depending on something that the files do not show, which limits its severity.
+    #[must_use]
+    pub fn unproven(mut self, doubt: Doubt) -> Self {
+        self.certainty = Certainty::Unproven(doubt);
+        self.severity = self.severity.min(self.certainty.ceiling());
+        self.consequence = format!("{}, unless {}", self.consequence, doubt.exception());
+        self
+    }
+
+    /// Replaces the rule's severity, within the limit that the certainty sets.
     #[must_use]
     pub fn severity(mut self, severity: Severity) -> Self {
-        self.severity = severity;
+        self.severity = severity.min(self.certainty.ceiling());
         self
     }
 

@@ -16,6 +16,7 @@
 mod api_groups;
 pub mod baseline;
 pub mod catalogue;
+pub mod certainty;
 pub mod check;
 pub mod config;
 pub mod diff;
@@ -29,6 +30,7 @@ pub mod graph;
 pub mod kustomize;
 pub mod load;
 mod markdown;
+mod parallel;
 mod pattern;
 pub mod presets;
 pub mod render;

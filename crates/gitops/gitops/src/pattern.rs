@@ -2,7 +2,7 @@
 //! the same here.
 
 use std::collections::HashMap;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use regex::{Regex, RegexBuilder};
 
@@ -12,9 +12,11 @@ const MAX_BYTES: usize = 1024 * 1024;
 /// Size limit of the cache. The same few expressions occur again and again, and compiling one takes long.
 const MAX_KEPT: usize = 256;
 
-/// Compiles an expression; none if it is invalid or too large.
-pub(crate) fn compile(text: &str) -> Option<Regex> {
-    static KNOWN: LazyLock<Mutex<HashMap<String, Option<Regex>>>> = LazyLock::new(Mutex::default);
+/// Compiles an expression; none if it is invalid or too large. Its users share it, because a copy starts with
+/// empty search caches.
+pub(crate) fn compile(text: &str) -> Option<Arc<Regex>> {
+    static KNOWN: LazyLock<Mutex<HashMap<String, Option<Arc<Regex>>>>> =
+        LazyLock::new(Mutex::default);
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(pattern) = known.get(text) {
         return pattern.clone();
@@ -22,7 +24,11 @@ pub(crate) fn compile(text: &str) -> Option<Regex> {
     if known.len() >= MAX_KEPT {
         known.clear();
     }
-    let pattern = RegexBuilder::new(text).size_limit(MAX_BYTES).build().ok();
+    let pattern = RegexBuilder::new(text)
+        .size_limit(MAX_BYTES)
+        .build()
+        .ok()
+        .map(Arc::new);
     known.insert(text.to_owned(), pattern.clone());
     pattern
 }

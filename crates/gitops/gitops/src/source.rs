@@ -66,11 +66,9 @@ impl Location {
 impl SourceFile {
     fn lines(&self) -> &[u32] {
         self.lines.get_or_init(|| {
-            let newlines = self.text.bytes().zip(1..);
-            let newlines = newlines.filter(|(byte, _)| *byte == b'\n');
-            std::iter::once(0)
-                .chain(newlines.map(|(_, next)| next))
-                .collect()
+            let newlines = self.text.match_indices('\n');
+            let starts = newlines.filter_map(|(at, _)| u32::try_from(at + 1).ok());
+            std::iter::once(0).chain(starts).collect()
         })
     }
 }

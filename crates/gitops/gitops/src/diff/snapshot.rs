@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use crate::catalogue::FLX028;
 use crate::finding::{Finding, ObjectName, Severity};
 use crate::graph::{Clusters, Graph};
 use crate::kustomize::{Builds, Id, Object, kustomization_file};
 use crate::load::Repository;
 use crate::render::{Release, Rendering};
 use crate::rules::unapplied::InUse;
+use crate::yaml::Node;
 
 /// The objects that a tree applies.
 #[derive(Debug, Default)]
@@ -90,11 +92,24 @@ impl Snapshot {
             if graph.maker_of(key).is_none() {
                 self.add(repository, &scope, None, [&kustomization.object]);
             }
-            if kustomization.has_failed {
+            let path = kustomization.spec("path").and_then(Node::text);
+            let is_followed =
+                kustomization.is_here && !path.is_some_and(|path| path.contains("${"));
+            if !kustomization.is_here {
+                self.gaps.insert(format!(
+                    "{name} applies files that are not known to be in this repository"
+                ));
+            }
+            if kustomization.has_failed || !is_followed {
                 self.unknown.push((scope.clone(), name));
             }
         }
-        self.note(repository, &graph.findings);
+        // The objects of a guessed root are compared, and the others have their note.
+        let findings = graph.findings.iter();
+        self.note(
+            repository,
+            findings.filter(|finding| finding.rule.id != FLX028.id),
+        );
     }
 
     /// Adds the overlays and loose files that Flux does not apply.
@@ -199,7 +214,7 @@ impl Snapshot {
         }
         let lost_parent = |entry: &&Entry| {
             self.parent_of(entry)
-                .filter(|_| !other.errors.is_empty() && other.parent_of(entry).is_none())
+                .filter(|_| other.parent_of(entry).is_none())
         };
         let mut chain = std::iter::successors(Some(entry), lost_parent).take(MAX_DEPTH);
         chain.any(|entry| {

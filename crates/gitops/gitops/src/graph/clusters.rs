@@ -1,5 +1,5 @@
-//! The clusters of a repository, usually one. Two folders with Kustomizations of the same name and namespace are
-//! two clusters.
+//! The clusters of a repository, usually one. Two entry folders that lead to the same Kustomization or object are two
+//! clusters.
 //!
 //! A cluster owns all files around its entry folder, up to those of another cluster. Files around several clusters
 //! belong to each of them, unless only some apply them.
@@ -7,15 +7,16 @@
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
 
-use crate::finding::Finding;
+use crate::finding::{Finding, ObjectName};
 use crate::kustomize::Object;
 use crate::load::Repository;
+use crate::parallel;
 use crate::source::FileId;
 
 use super::Graph;
 use super::discover::{Part, Survey};
 use super::dormant::CommentedOut;
-use super::paths::folders_above;
+use super::paths::{folders_above, folders_from};
 
 /// The clusters of a repository, and what they share. There is at least one, which may be empty.
 #[derive(Debug, Default)]
@@ -28,6 +29,8 @@ pub struct Clusters {
     pub taken_in: BTreeSet<FileId>,
     /// Files that a Flux Kustomization applies.
     pub applied: BTreeSet<FileId>,
+    /// Files that are only reached from guessed roots, although the repository has known ones.
+    pub(crate) guessed: BTreeSet<FileId>,
     /// Folders with a kustomization that no other one includes.
     pub(crate) tops: Vec<String>,
     pub(crate) commented_out: CommentedOut,
@@ -45,15 +48,21 @@ impl Clusters {
     /// The clusters of a repository.
     pub fn of(repository: &Repository) -> Self {
         let survey = Survey::new(repository);
-        let mut homes = Vec::new();
+        let named = survey.layout.clusters.iter();
+        let mut homes = outermost(named.map(|(folder, _)| &**folder).collect());
+        if homes.len() == 1 {
+            homes.clear();
+        }
         // Clusters with the same names hide each other's Kustomizations until they are told apart.
         loop {
             let territories = Territories::around(&homes);
             let count = homes.len().max(1);
             let (parts, shared) = survey.split(count, |path| territories.owner(path, count));
-            let graphs = parts.iter().map(|part| survey.discover(part, &shared));
-            let graphs: Vec<_> = graphs.collect();
+            let files = repository.sources.len();
+            let graphs = parallel::map_for(files, &parts, |part| survey.discover(part, &shared));
+            homes.extend(survey.further_homes(&graphs, &shared));
             let found = homes_of(&graphs, &homes);
+            homes.truncate(count);
             if found.len() > count {
                 homes = found;
                 continue;
@@ -79,6 +88,11 @@ impl Clusters {
     fn add_rest(&mut self, survey: &Survey<'_>, parts: &[Part<'_>], shared: &Part<'_>) {
         let applied = self.graphs.iter().flat_map(|graph| &graph.applied);
         self.applied = applied.copied().collect();
+        if self.graphs.iter().any(|graph| graph.has_known_root) {
+            let is_known = |file: &&FileId| self.graphs.iter().any(|it| it.known.contains(file));
+            let guessed = self.graphs.iter().flat_map(|graph| &graph.guessed);
+            self.guessed = guessed.filter(|file| !is_known(file)).copied().collect();
+        }
         self.taken_in = survey.taken_in.union(&self.applied).copied().collect();
         let rest = |part| survey.rest(part, &self.applied, &self.taken_in);
         let shared = rest(shared);
@@ -93,8 +107,14 @@ impl Clusters {
     }
 
     /// Adds the objects of a rendered chart to the cluster with this number.
-    pub(crate) fn add_rendered(&mut self, cluster: usize, objects: &[Object]) {
+    pub(crate) fn add_rendered(
+        &mut self,
+        cluster: usize,
+        release: &ObjectName,
+        objects: &[Object],
+    ) {
         let graph = &mut self.graphs[cluster];
+        graph.rendered.insert(release.clone());
         graph.rest.extend_from_slice(objects);
         graph.kinds.take();
     }
@@ -115,6 +135,10 @@ fn homes_of(graphs: &[Graph], known: &[String]) -> Vec<String> {
     }
     let bootstrapped = graphs.iter().flat_map(|graph| &graph.bootstrapped);
     homes.extend(bootstrapped.map(String::as_str));
+    outermost(homes)
+}
+
+fn outermost(homes: BTreeSet<&str>) -> Vec<String> {
     let is_inner = |home: &str| folders_above(home).any(|outer| homes.contains(outer));
     let outermost = homes.iter().filter(|home| !is_inner(home));
     outermost.map(|home| (*home).to_owned()).collect()
@@ -149,11 +173,6 @@ impl Territories {
         let mut folders = folders_above(path).chain(is_at_root.then_some("."));
         folders.find_map(|folder| self.0.get(folder).copied())
     }
-}
-
-/// A folder and its ancestors, without the root.
-fn folders_from(folder: &str) -> impl Iterator<Item = &str> {
-    std::iter::once(folder).chain(folders_above(folder))
 }
 
 #[cfg(test)]
@@ -342,6 +361,23 @@ mod tests {
                 assert_eq!(files.len(), 6);
             }
         }
+    }
+
+    #[test]
+    fn a_large_repository_has_the_same_findings_in_each_run() {
+        // Each kustomization includes the next one, in many short cycles.
+        let files = (0..300).map(|number| RawFile {
+            path: format!("{number}/kustomization.yaml"),
+            content: Ok(format!("resources: [../{}]\n", (number + 100) % 300).into_bytes()),
+        });
+        let repository = Repository::from_files(files);
+        let findings = || {
+            let findings = Clusters::of(&repository).findings.into_iter();
+            Vec::from_iter(findings.map(|finding| finding.location))
+        };
+        let first = findings();
+        assert_eq!(first.len(), 300);
+        assert!((0..5).all(|_| findings() == first));
     }
 
     #[test]

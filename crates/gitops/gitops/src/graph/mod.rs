@@ -1,16 +1,21 @@
 //! The graph of Flux Kustomizations and the objects that they apply.
 //!
 //! The namespace of a Kustomization is the one after the build by its parent; dependencies and sources are resolved
-//! with it. [`discover`] finds and follows the roots, [`clusters`] separates clusters, [`origins`] tells this
-//! repository from other sources, [`order`] has the order of reconciliation.
+//! with it. `roots` finds the roots, `discover` and `follow` build what they apply, `clusters` separates clusters,
+//! `origins` tells this repository from other sources, `gaps` has the unknown parts, and `order` the order of
+//! reconciliation.
 
 mod artifacts;
 mod clusters;
 mod discover;
 mod dormant;
+mod follow;
+mod gaps;
+mod layout;
 mod order;
 mod origins;
 mod paths;
+mod roots;
 mod sync;
 
 pub use clusters::Clusters;
@@ -24,7 +29,8 @@ pub use crate::api_groups::{HELM_GROUP, KUSTOMIZE_GROUP, SOURCE_GROUP};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::OnceLock;
 
-use crate::finding::{Finding, Severity};
+use crate::certainty::Certainty;
+use crate::finding::{Finding, ObjectName};
 use crate::kustomize::{Id, Object, Undefined, Variables};
 use crate::source::FileId;
 use crate::yaml::Node;
@@ -48,8 +54,20 @@ pub struct Graph {
     /// The entry folder of the cluster, if the repository has several.
     pub home: Option<String>,
     /// Files that its Kustomizations include.
-    applied: BTreeSet<FileId>,
-    /// Folders with Kustomizations of the same name and namespace: they belong to different clusters.
+    pub(crate) applied: BTreeSet<FileId>,
+    /// Files that are reached from known roots.
+    known: BTreeSet<FileId>,
+    /// Files that are reached from guessed roots.
+    guessed: BTreeSet<FileId>,
+    /// True if a known root leads to files of this repository.
+    has_known_root: bool,
+    /// The unknown parts of its builds.
+    gaps: BTreeSet<gaps::Gap>,
+    /// The parts that come from other repositories; computed on first use.
+    foreign: OnceLock<BTreeSet<gaps::Gap>>,
+    /// The HelmReleases whose objects are in `rest`.
+    pub(crate) rendered: BTreeSet<ObjectName>,
+    /// Entry folders that lead to the same Kustomization or object: they belong to different clusters.
     rivals: BTreeSet<String>,
     /// Folders that `flux bootstrap` created.
     bootstrapped: BTreeSet<String>,
@@ -112,6 +130,8 @@ pub struct Kustomization {
     pub undefined: Vec<Undefined>,
     /// The substituted variables.
     pub variables: Variables,
+    /// Whether the cluster is known to apply it.
+    pub certainty: Certainty,
     /// True if its path is in this repository, and not in another one.
     pub is_here: bool,
     /// True if `objects` are complete: nothing was missing, remote or unsupported.
@@ -141,9 +161,14 @@ pub struct SourceName {
 }
 
 impl Graph {
-    /// All applied objects, each with its Kustomization.
+    /// All applied objects, each with its Kustomization. Those of guessed roots come last, so that a conflict
+    /// with a known object is reported at them.
     pub fn objects(&self) -> impl Iterator<Item = (&Kustomization, &Object)> {
-        let all = self.kustomizations.values();
+        let those = |is_known| {
+            let all = self.kustomizations.values();
+            all.filter(move |it| (it.certainty == Certainty::Proven) == is_known)
+        };
+        let all = those(true).chain(those(false));
         all.flat_map(|kustomization| {
             kustomization
                 .objects
@@ -206,11 +231,23 @@ impl Graph {
         all.all(|kustomization| kustomization.is_here && kustomization.is_complete)
     }
 
-    /// True if some Kustomization comes from another repository, whose objects are unknown. A Kustomization whose
-    /// source does not exist comes from nowhere.
-    pub fn has_foreign(&self) -> bool {
-        let mut all = self.kustomizations.values();
-        all.any(|known| !known.is_here && self.has_source(&discover::source(&known.object)))
+    /// True if a finding is about a file or an object that only guessed roots lead to.
+    pub(crate) fn is_guessed(&self, finding: &Finding) -> bool {
+        let file = finding.location.file;
+        if !self.guessed.contains(&file) {
+            return false;
+        }
+        let mut known = self
+            .objects()
+            .filter(|(by, _)| by.certainty == Certainty::Proven);
+        let is_of_known = move |name: &ObjectName| {
+            known.any(|(by, object)| {
+                [object, &by.object]
+                    .iter()
+                    .any(|it| it.name() == name.name && it.display_name() == *name)
+            })
+        };
+        !self.known.contains(&file) || !finding.object.as_ref().is_none_or(is_of_known)
     }
 
     /// True if a source exists.
@@ -230,15 +267,6 @@ impl Graph {
         self.find(SOURCE_GROUP, kind, namespace, name).is_some()
             || self.root_sources.contains(source)
             || kind == artifacts::KIND && is_artifact()
-    }
-
-    /// Severity of a missing object. Lower if a ResourceSet may create it.
-    pub fn severity_of_missing(&self) -> Severity {
-        let mut sets = self.of_kind("fluxcd.controlplane.io", "ResourceSet");
-        match sets.next() {
-            Some(_) => Severity::Warning,
-            None => Severity::Error,
-        }
     }
 
     /// The Kustomizations that depend on this one.

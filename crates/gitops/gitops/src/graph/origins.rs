@@ -1,21 +1,23 @@
 //! Sources that are this repository, and the Kustomization paths that Flux reads from its root.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::kustomize::{self, Object};
 use crate::load::Repository;
-use crate::yaml::{Node, Value};
+use crate::source::FileId;
+use crate::yaml::Node;
 
-use super::artifacts::{self, Copied};
+use super::artifacts::{self, Artifact};
 use super::discover::source;
-use super::paths::{folder_of, is_in, leads_to_files};
+use super::layout::Layout;
+use super::paths::{folder_of, folders_above, has_files, is_in, leads_to_files, with_path};
 use super::{KUSTOMIZE_GROUP, SOURCE_GROUP, SourceName, sync};
 
 /// Kind and name of a source. The namespace is left out, for it may be wrong by mistake.
 type Name = (String, String);
 
-/// The name that Flux's installers give to the source of the repository.
-const USUAL: &str = "flux-system";
+/// The name that Flux's installers give to the source of the repository, and to its root Kustomization.
+pub(super) const USUAL: &str = "flux-system";
 
 /// The sources of a repository.
 #[derive(Debug, Default)]
@@ -24,87 +26,173 @@ pub(super) struct Origins {
     own: HashSet<Name>,
     /// Sources that are defined in it.
     written: HashSet<Name>,
+    /// Sources whose root is a folder of the repository, as after `flux push artifact --path`.
+    bases: HashMap<Name, String>,
     /// ArtifactGenerators whose artifact names contain path segments.
     generators: Vec<Object>,
-    /// Folders that are copied into sources of their own.
-    copied: Vec<Copied>,
+    /// The artifacts of all ArtifactGenerators, by name. Clusters may have different ones of the same name.
+    artifacts: HashMap<String, Vec<Artifact>>,
+    /// True if any Kustomization has a `sourceRef`.
+    pub(super) has_references: bool,
+}
+
+/// The place of the files that a Kustomization applies.
+pub(super) enum Located {
+    /// In this repository. The Kustomization has its path from the root.
+    Here(Object),
+    /// In an artifact that is assembled from several places, so that relative paths may differ from those here.
+    Rearranged(Object),
+    /// Perhaps in this repository. The text says why that is not certain.
+    Unclear(&'static str),
+    /// In another repository.
+    Elsewhere,
+}
+
+impl Located {
+    pub(super) const ASSEMBLED: &str =
+        "its artifact is assembled in a way that matches no directory of this repository";
+    const OTHER_SOURCE: &str =
+        "its path exists here, but its source is not known to be this repository";
 }
 
 impl Origins {
-    /// Determines the sources that are this repository: the source of a Kustomization that applies its own file,
-    /// the `sync` of a `FluxInstance`, and the usual name; if there is none, each source whose Kustomizations have
-    /// existing paths.
-    pub(super) fn of(repository: &Repository) -> Self {
+    /// Determines the sources that are this repository: those of the layout, the source of a Kustomization that
+    /// applies its own file, the `sync` of a `FluxInstance`, and the usual name; if there is none, each source whose
+    /// Kustomizations have existing paths.
+    pub(super) fn of(repository: &Repository, layout: &Layout, patches: &HashSet<FileId>) -> Self {
         let mut origins = Self::default();
-        let mut likely = HashSet::new();
-        let mut places = Vec::new();
+        let (mut places, mut users, mut generators) = (Vec::new(), Vec::new(), Vec::new());
         for document in &repository.documents {
-            let synced = sync::kustomization(&document.root);
-            origins
-                .own
-                .extend(synced.map(|object| name_of(&source(&object))));
+            if let Some(object) = sync::kustomization(&document.root) {
+                let name = name_of(&source(&object));
+                let sync = sync::instance(&document.root).and_then(|spec| spec.get("sync"));
+                places.extend(sync.and_then(place).map(|place| (name.clone(), place)));
+                origins.own.insert(name);
+                users.push(object);
+            }
             let Some(object) = Object::new(document.root.clone()) else {
                 continue;
             };
             if object.group() == SOURCE_GROUP {
                 let name = (object.kind().to_owned(), object.name().to_owned());
-                places.extend(place(&object).map(|place| (name.clone(), place)));
+                let spec = object
+                    .spec(&[])
+                    .filter(|_| object.kind() == "GitRepository");
+                places.extend(spec.and_then(place).map(|place| (name.clone(), place)));
                 origins.written.insert(name);
             } else if object.is(artifacts::GENERATOR.0, artifacts::GENERATOR.1) {
                 let names = artifacts::names(&object);
                 let names = names.map(|name| (artifacts::KIND.into(), name.into()));
                 origins.written.extend(names);
-                origins.copied.extend(Copied::by(&object, repository));
-                if artifacts::path_pattern(&object).is_some() {
-                    origins.generators.push(object);
-                }
-            } else if object.is(KUSTOMIZE_GROUP, "Kustomization") {
-                let path = &repository.sources.get(document.file).path;
-                let applies_itself = folder_of(&object).is_some_and(|home| is_in(path, home));
-                let name = name_of(&source(&object));
-                if applies_itself || name.1 == USUAL {
-                    origins.own.insert(name);
-                } else if leads_to_files(repository, &object) {
-                    likely.insert(name);
-                }
+                generators.push(object);
+            } else if object.is(KUSTOMIZE_GROUP, "Kustomization")
+                && !patches.contains(&document.file)
+            {
+                origins.has_references |= object.spec(&["sourceRef"]).is_some();
+                users.push(object);
             }
         }
-        if origins.own.is_empty() {
-            origins.own = likely;
+        users.retain(|object| {
+            let is_fragment = origins.has_references && object.spec(&["sourceRef"]).is_none();
+            !is_fragment && source(object).kind != artifacts::KIND
+        });
+        origins.bases = bases(repository, &users);
+        for (name, folder, _) in &layout.sources {
+            origins.own.insert(name.clone());
+            origins.bases.insert(name.clone(), folder.clone());
         }
+        origins.add_own(repository, &users);
         // One repository may have several sources.
         let own = places.iter().filter(|(name, _)| origins.own.contains(name));
         let own: HashSet<_> = own.map(|(_, place)| place.clone()).collect();
         let same = places.into_iter().filter(|(_, place)| own.contains(place));
         origins.own.extend(same.map(|(name, _)| name));
+        for generator in generators {
+            origins.add_generator(repository, generator);
+        }
         origins
     }
 
-    /// The Kustomization with its path in this repository; none if it comes from another one.
-    pub(super) fn find_here(
-        &self,
-        repository: &Repository,
-        kustomization: &Object,
-    ) -> Option<Object> {
-        if self.is_here(repository, kustomization) {
-            return Some(kustomization.clone());
+    fn add_own(&mut self, repository: &Repository, kustomizations: &[Object]) {
+        let mut likely = HashSet::new();
+        for object in kustomizations {
+            let name = name_of(&source(object));
+            let moved = self.in_base(object);
+            let path = repository.path(object.node.at.file);
+            let applies_itself = folder_of(&moved).is_some_and(|home| is_in(path, home));
+            if applies_itself || name.1 == USUAL || object.name() == USUAL {
+                self.own.insert(name);
+            } else if leads_to_files(repository, &moved) {
+                likely.insert(name);
+            }
         }
+        if self.own.is_empty() {
+            self.own = likely;
+        }
+    }
+
+    fn add_generator(&mut self, repository: &Repository, generator: Object) {
+        // The source that Flux is installed with is often in no file.
+        let base = |source: &SourceName| {
+            let name = name_of(source);
+            let is_own = self.own.contains(&name) || name.1 == USUAL || !self.is_written(&name);
+            is_own.then(|| self.bases.get(&name).map_or(".", |base| base).to_owned())
+        };
+        for artifact in Artifact::all_of(&generator, repository, &base) {
+            let known = self.artifacts.entry(artifact.name.clone());
+            known.or_default().push(artifact);
+        }
+        if artifacts::path_pattern(&generator).is_some() {
+            self.generators.push(generator);
+        }
+    }
+
+    /// The Kustomization with its path from the root of the repository, if its source is a folder.
+    fn in_base(&self, kustomization: &Object) -> Object {
+        let base = self.bases.get(&name_of(&source(kustomization)));
+        let path =
+            base.and_then(|base| kustomize::join(base, folder_of(kustomization).unwrap_or(".")));
+        path.map_or_else(
+            || kustomization.clone(),
+            |path| with_path(kustomization, &path),
+        )
+    }
+
+    /// The path by which a Kustomization names a folder of the repository.
+    pub(super) fn path_in_source<'a>(&self, kustomization: &Object, folder: &'a str) -> &'a str {
+        let base = self.bases.get(&name_of(&source(kustomization)));
+        let rest = base.and_then(|base| folder.strip_prefix(&format!("{base}/")));
+        rest.unwrap_or(folder)
+    }
+
+    /// Finds the files of a Kustomization.
+    pub(super) fn locate(&self, repository: &Repository, kustomization: &Object) -> Located {
         let source = source(kustomization);
-        let path = kustomization.spec(&["path"])?;
-        let copied = self.copied.iter().filter(|copied| {
-            let is_asked_for = source.kind == artifacts::KIND && source.name == copied.artifact;
-            is_asked_for && self.own.contains(&name_of(&copied.source))
-        });
-        let mut origins = copied.filter_map(|copied| {
-            let origin = copied.origin_of(path.text()?)?;
-            let mut moved = kustomization.clone();
-            let value = Value::Text(origin.into());
-            moved
-                .node
-                .set(&["spec", "path"], Node { at: path.at, value });
-            Some(moved)
-        });
-        origins.find(|moved| leads_to_files(repository, moved))
+        let is_declared = self.own.contains(&name_of(&source));
+        if let Some(artifacts) = self.artifacts.get(&source.name)
+            && source.kind == artifacts::KIND
+            && !is_declared
+        {
+            return artifacts::locate(artifacts, repository, kustomization);
+        }
+        let moved = self.in_base(kustomization);
+        if self.is_here(repository, &moved) {
+            Located::Here(moved)
+        } else if leads_to_files(repository, kustomization) {
+            Located::Unclear(Located::OTHER_SOURCE)
+        } else {
+            Located::Elsewhere
+        }
+    }
+
+    /// The folder of this repository that a Kustomization applies; `.` is the root.
+    pub(super) fn folder(&self, repository: &Repository, kustomization: &Object) -> Option<String> {
+        match self.locate(repository, kustomization) {
+            Located::Here(object) | Located::Rearranged(object) => {
+                Some(folder_of(&object).unwrap_or(".").to_owned())
+            }
+            Located::Unclear(_) | Located::Elsewhere => None,
+        }
     }
 
     /// True if the path of a Kustomization is in this repository. The name of an undefined source may be misspelt:
@@ -141,20 +229,56 @@ pub fn flux_paths(repository: &Repository) -> BTreeSet<String> {
     paths.collect()
 }
 
-/// Identity of a GitRepository's content: host and path of its URL, whatever the protocol, and its `ref`.
-fn place(source: &Object) -> Option<(String, String)> {
-    let url = source.spec(&["url"])?.text()?;
+/// The sources none of whose paths exist from the root of the repository, each with the folder around their
+/// Kustomizations from which most paths do.
+fn bases(repository: &Repository, kustomizations: &[Object]) -> HashMap<Name, String> {
+    let mut at_root = HashSet::new();
+    let mut votes: HashMap<Name, BTreeMap<&str, BTreeSet<&str>>> = HashMap::new();
+    for object in kustomizations {
+        let name = name_of(&source(object));
+        if leads_to_files(repository, object) {
+            at_root.insert(name);
+        } else if let Some(path) = folder_of(object) {
+            let around = folders_above(repository.path(object.node.at.file));
+            let leads_somewhere = |base: &&str| {
+                kustomize::join(base, path).is_some_and(|path| has_files(repository, &path))
+            };
+            let votes = votes.entry(name).or_default();
+            for base in around.filter(leads_somewhere) {
+                votes.entry(base).or_default().insert(path);
+            }
+        }
+    }
+    let moved = votes
+        .into_iter()
+        .filter(|(name, _)| !at_root.contains(name));
+    let bases = moved.filter_map(|(name, votes)| {
+        let (base, paths) = votes
+            .into_iter()
+            .rev()
+            .max_by_key(|(_, paths)| paths.len())?;
+        // A Git source has the whole repository, so a single path is more likely a mistake.
+        (name.0 != "GitRepository" || paths.len() > 1).then(|| (name, base.to_owned()))
+    });
+    bases.collect()
+}
+
+/// Identity of the content of a Git source or a `sync`: host and path of its URL, whatever the protocol, and its `ref`.
+fn place(spec: &Node) -> Option<(String, String)> {
+    let url = spec.text_of("url")?;
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let rest = rest.split_once('@').map_or(rest, |(_, rest)| rest);
     let path = rest.trim_end_matches('/').trim_end_matches(".git");
-    let reference = source.spec(&["ref"]).map(Node::to_json);
-    let is_git = source.kind() == "GitRepository";
-    is_git.then(|| {
-        (
-            path.to_lowercase(),
-            reference.unwrap_or_default().to_string(),
-        )
-    })
+    let reference = spec.get("ref").map(|reference| match reference.fields() {
+        [] => reference.text().unwrap_or_default().to_owned(),
+        [only] if ["branch", "name"].contains(&&*only.key) => {
+            only.node.scalar_text().unwrap_or_default().to_owned()
+        }
+        _ => reference.to_json().to_string(),
+    });
+    let reference = reference.unwrap_or_default();
+    let branch = reference.trim_start_matches("refs/heads/");
+    Some((path.to_lowercase(), branch.to_owned()))
 }
 
 fn name_of(source: &SourceName) -> Name {
@@ -183,6 +307,10 @@ mod tests {
         }))
     }
 
+    fn origins_of(repository: &Repository) -> Origins {
+        Origins::of(repository, &Layout::default(), &HashSet::new())
+    }
+
     #[test]
     fn a_repository_is_known_by_its_url() {
         let source = |name: &str, url: &str, branch: &str| {
@@ -204,7 +332,7 @@ mod tests {
                 ("own.yaml", &own),
                 ("other.yaml", &other),
             ];
-            let origins = Origins::of(&repository(&files));
+            let origins = origins_of(&repository(&files));
             let name = ("GitRepository".to_owned(), "other".to_owned());
             assert_eq!(origins.own.contains(&name), expected, "{url} {branch}");
         }
@@ -236,7 +364,7 @@ mod tests {
             let repository = repository(&[&files[..], others].concat());
             let it = repository.sources.find("it.yaml").unwrap();
             let it = Object::new(repository.documents_of(it)[0].root.clone()).unwrap();
-            let is_here = Origins::of(&repository).is_here(&repository, &it);
+            let is_here = origins_of(&repository).is_here(&repository, &it);
             assert_eq!(is_here, expected, "{path} {source} {others:?}");
         }
     }

@@ -1,8 +1,8 @@
 //! Accumulation of `resources` and `components`, in kustomize's order.
 
-use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
-use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::catalogue::{BLD001, FLX021, LOD002};
 use crate::finding::Finding;
@@ -29,7 +29,9 @@ pub struct Builds<'a> {
     pub(super) repository: &'a Repository,
     pub(super) spent: Spent,
     pub(super) ignored: Ignored,
-    known: RefCell<HashMap<FileId, Rc<Accumulated>>>,
+    known: Mutex<HashMap<FileId, Arc<Accumulated>>>,
+    /// True if a kustomization includes itself.
+    has_cycle: AtomicBool,
 }
 
 /// The result of a kustomization before name hashes and references are resolved.
@@ -50,8 +52,18 @@ impl<'a> Builds<'a> {
             repository,
             spent: Spent::default(),
             ignored: Ignored::default(),
-            known: RefCell::default(),
+            known: Mutex::default(),
+            has_cycle: AtomicBool::new(false),
         }
+    }
+
+    /// True if the findings so far depend on the order of the builds: the first to meet a cycle or a limit reports it.
+    pub(crate) fn depend_on_order(&self) -> bool {
+        self.has_cycle.load(Ordering::Relaxed) || self.spent.is_exceeded()
+    }
+
+    fn known(&self) -> MutexGuard<'_, HashMap<FileId, Arc<Accumulated>>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Builds the kustomization in `folder`; none if the folder has none.
@@ -116,13 +128,13 @@ impl<'a> Builder<'a> {
 
     /// The objects of the kustomization in `file`, built now or earlier.
     pub(super) fn take_in(&mut self, file: FileId, folder: &str) -> Vec<Object> {
-        let known = self.builds.known.borrow().get(&file).cloned();
+        let known = self.builds.known().get(&file).cloned();
         let done = known.unwrap_or_else(|| {
             let mut inner = Self::new(self.builds);
             inner.open.clone_from(&self.open);
             let mut objects = Vec::new();
             inner.accumulate(file, folder, &mut objects);
-            let done = Rc::new(Accumulated {
+            let done = Arc::new(Accumulated {
                 objects,
                 configurations: inner.configurations,
                 findings: inner.findings,
@@ -130,8 +142,7 @@ impl<'a> Builder<'a> {
                 taken_in: inner.taken_in,
                 is_incomplete: inner.is_incomplete,
             });
-            let mut known = self.builds.known.borrow_mut();
-            known.insert(file, Rc::clone(&done));
+            self.builds.known().insert(file, Arc::clone(&done));
             done
         });
         self.configurations.extend(&done.configurations);
@@ -215,6 +226,7 @@ impl<'a> Builder<'a> {
             return;
         };
         if self.open.iter().any(|open| open == folder) {
+            self.builds.has_cycle.store(true, Ordering::Relaxed);
             self.is_incomplete = true;
             let message = format!("the kustomization in {folder} takes in itself");
             self.report(Finding::new(&BLD001, root.at, message).fix("remove the cycle"));
@@ -266,6 +278,8 @@ impl<'a> Builder<'a> {
             };
             let mut more = Vec::new();
             match self.resolve(path, folder, entry.at) {
+                // Beyond the limit, objects would only be copied and dropped.
+                Some(Found::File(_)) if self.builds.spent.has_too_many_objects() => {}
                 Some(Found::Kustomization(file, folder)) => {
                     let document = self.documents_of(file).next();
                     if document.is_some_and(kustomization::is_component) {

@@ -60,7 +60,9 @@ fn flux(builds: &Builds<'_>, object: &Object, variables: &Variables) -> Build {
                     &BLD002,
                     at,
                     "the path has a variable whose value is not in this repository",
-                );
+                )
+                .consequence("its objects are not checked or compared")
+                .fix("define the variable in a file, or list the directories that the path can name under `clusters` in .nico.yaml");
             }
             Finding::new(
                 &FLX014,

@@ -1,5 +1,7 @@
 //! The transformers `images` and `replicas`.
 
+use std::sync::Arc;
+
 use regex::Regex;
 
 use crate::pattern;
@@ -81,7 +83,7 @@ fn visit(node: &mut Node, image: &Image<'_>) -> Result<(), String> {
 struct Image<'a> {
     at: Location,
     /// The name is a regular expression.
-    pattern: Regex,
+    pattern: Arc<Regex>,
     new_name: Option<&'a str>,
     new_tag: Option<&'a str>,
     tag_suffix: Option<&'a str>,

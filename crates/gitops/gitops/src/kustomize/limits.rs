@@ -1,7 +1,7 @@
 //! Limits of builds in time and memory. A kustomization of a few lines can ask for more than any machine has; it
 //! gets a finding.
 
-use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::load::Extent;
 use crate::yaml::Node;
@@ -41,16 +41,31 @@ pub(super) struct Spent {
     pub(super) generated_bytes: Count,
 }
 
+impl Spent {
+    /// True if the builds have more objects than their limit.
+    pub(super) fn has_too_many_objects(&self) -> bool {
+        !self.objects.add(0, OBJECTS_IN_ALL)
+    }
+
+    /// True if any total exceeds its limit.
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.has_too_many_objects()
+            || !self.kustomizations.add(0, KUSTOMIZATIONS_IN_ALL)
+            || !self.generated_bytes.add(0, GENERATED_BYTES)
+    }
+}
+
 /// A counter.
 #[derive(Debug, Default)]
-pub(super) struct Count(Cell<usize>);
+pub(super) struct Count(AtomicUsize);
 
 impl Count {
     /// Adds to the counter. False if it exceeds the limit.
     pub(super) fn add(&self, more: usize, limit: usize) -> bool {
-        let sum = self.0.get().saturating_add(more);
-        self.0.set(sum);
-        sum <= limit
+        self.0
+            .fetch_add(more, Ordering::Relaxed)
+            .saturating_add(more)
+            <= limit
     }
 }
 

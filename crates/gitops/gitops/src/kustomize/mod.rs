@@ -58,7 +58,7 @@ pub(crate) use generate::sources as generator_sources;
 pub(crate) use namespace::{is_built_in, is_namespaced};
 pub(crate) use object::text_at;
 pub use object::{Id, Object};
-pub(crate) use referenced_files::unread_files;
+pub(crate) use referenced_files::{named_in, patch_files, unread_files};
 pub(crate) use resource_set::expand as expand_resource_sets;
 pub(crate) use substitute::is_switched_off;
 pub use substitute::{Undefined, Variables};

@@ -232,6 +232,12 @@ impl Object {
             .unwrap_or_else(|| self.identity())
     }
 
+    /// True if this is its current identity, or an earlier one.
+    pub(super) fn has_or_had(&self, identity: &Identity) -> bool {
+        self.earlier.contains(identity)
+            || self.name() == identity.name && self.identity() == *identity
+    }
+
     /// All identities, oldest first.
     pub(super) fn identities(&self) -> impl Iterator<Item = Identity> {
         self.earlier.iter().cloned().chain([self.identity()])

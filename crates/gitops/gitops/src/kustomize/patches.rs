@@ -1,5 +1,7 @@
 //! `patches`, `patchesJson6902` and `patchesStrategicMerge`: targets, options and application.
 
+use std::sync::Arc;
+
 use regex::Regex;
 
 use crate::pattern;
@@ -23,11 +25,11 @@ pub(super) enum Patch {
 /// The target of a patch.
 #[derive(Debug, Default)]
 pub(super) struct Target {
-    group: Option<Regex>,
-    version: Option<Regex>,
-    kind: Option<Regex>,
-    name: Option<Regex>,
-    namespace: Option<Regex>,
+    group: Option<Arc<Regex>>,
+    version: Option<Arc<Regex>>,
+    kind: Option<Arc<Regex>>,
+    name: Option<Arc<Regex>>,
+    namespace: Option<Arc<Regex>>,
     labels: Selector,
     annotations: Selector,
 }
@@ -43,7 +45,8 @@ impl Patch {
                 operations.iter().try_for_each(json_patch::check)?;
                 Ok(Self::Json(operations))
             }
-            _ if !Object::is_one(&document) => {
+            _ if !has_kind_and_name(&document) => {
+                // Released baselines have this text. A patch with a target needs no `apiVersion`.
                 let message =
                     "a patch that is no list of operations has apiVersion, kind and metadata.name";
                 Err(message.to_owned())
@@ -74,6 +77,13 @@ impl Patch {
             Self::Json(_) => None,
         }
     }
+}
+
+fn has_kind_and_name(patch: &Node) -> bool {
+    let name = patch
+        .path(&["metadata", "name"])
+        .and_then(Node::scalar_text);
+    patch.text_of("kind").is_some() && name.is_some_and(|name| !name.is_empty())
 }
 
 /// Reads the document of a patch as kustomize does: a JSON patch is converted to JSON first.
@@ -118,7 +128,7 @@ impl Options {
 impl Target {
     /// Parses the `target` of an entry of `patches`. The error names the invalid pattern.
     pub(super) fn parse(node: &Node) -> Result<Self, String> {
-        let pattern = |key: &str| -> Result<Option<Regex>, String> {
+        let pattern = |key: &str| -> Result<Option<Arc<Regex>>, String> {
             let text = node.text_of(key).filter(|text| !text.is_empty());
             let Some(text) = text else {
                 return Ok(None);
@@ -144,6 +154,9 @@ impl Target {
 
     /// True if the target selects this object, by its first or its current identity.
     pub(super) fn is_for(&self, object: &Object) -> bool {
+        if !fits(&self.kind, object.kind()) {
+            return false;
+        }
         let (first, now) = (object.first_identity(), object.identity());
         (fits(&self.namespace, &first.namespace) || fits(&self.namespace, &now.namespace))
             && (fits(&self.name, &first.name) || fits(&self.name, &now.name))
@@ -190,7 +203,7 @@ impl Target {
     }
 }
 
-fn fits(pattern: &Option<Regex>, text: &str) -> bool {
+fn fits(pattern: &Option<Arc<Regex>>, text: &str) -> bool {
     pattern
         .as_ref()
         .is_none_or(|pattern| pattern.is_match(text))

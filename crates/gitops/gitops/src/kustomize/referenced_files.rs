@@ -1,7 +1,9 @@
 //! Files that kustomizations reference without a YAML extension: objects and patches may be JSON.
 
+use std::collections::HashSet;
+
 use crate::load::Repository;
-use crate::source::Location;
+use crate::source::{FileId, Location};
 use crate::yaml::Node;
 
 use super::accumulate::{entries, join};
@@ -22,8 +24,24 @@ pub(crate) fn unread_files(repository: &Repository) -> Vec<String> {
     paths
 }
 
+/// The files that kustomizations name as patches.
+pub(crate) fn patch_files(repository: &Repository) -> HashSet<FileId> {
+    let mut files = HashSet::new();
+    for folder in folders(repository) {
+        let Some(root) = kustomization_of(repository, &folder) else {
+            continue;
+        };
+        let paths = entries(&root, "patches").filter_map(|entry| entry.get("path"));
+        let paths = paths.chain(entries(&root, "patchesStrategicMerge"));
+        files.extend(
+            paths.filter_map(|path| repository.sources.find(&join(&folder, path.text()?)?)),
+        );
+    }
+    files
+}
+
 /// The paths of the files and folders that a kustomization reads as YAML, with their locations.
-pub(super) fn named_in(root: &Node) -> impl Iterator<Item = (&str, Location)> {
+pub(crate) fn named_in(root: &Node) -> impl Iterator<Item = (&str, Location)> {
     let entry = [
         "resources",
         "bases",

@@ -1,10 +1,8 @@
 //! `.sourceignore` and `spec.ignore`: files that Flux' source-controller excludes from artifacts, in the format of
 //! `.gitignore`.
 
-use std::cell::{OnceCell, RefCell};
 use std::collections::HashMap;
-use std::rc::Rc;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
 
 use globset::{GlobBuilder, GlobMatcher};
 
@@ -35,8 +33,8 @@ codeship-steps.yml
 /// The patterns of folders, read on first use, and those of sources.
 #[derive(Debug, Default)]
 pub(super) struct Ignored {
-    folders: RefCell<HashMap<String, Rc<Vec<Pattern>>>>,
-    sources: OnceCell<HashMap<SourceName, Rc<Vec<Pattern>>>>,
+    folders: Mutex<HashMap<String, Arc<Vec<Pattern>>>>,
+    sources: OnceLock<HashMap<SourceName, Arc<Vec<Pattern>>>>,
 }
 
 /// Kind and name of a source.
@@ -44,7 +42,7 @@ type SourceName = (String, String);
 
 /// Patterns for paths from the root, the most important last.
 #[derive(Debug)]
-pub(super) struct IgnorePatterns(Vec<Rc<Vec<Pattern>>>);
+pub(super) struct IgnorePatterns(Vec<Arc<Vec<Pattern>>>);
 
 #[derive(Debug)]
 struct Pattern {
@@ -78,21 +76,21 @@ impl Ignored {
         IgnorePatterns(patterns)
     }
 
-    fn read(&self, repository: &Repository, folder: String) -> Rc<Vec<Pattern>> {
-        let mut known = self.folders.borrow_mut();
+    fn read(&self, repository: &Repository, folder: String) -> Arc<Vec<Pattern>> {
+        let mut known = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(patterns) = known.get(&folder) {
-            return Rc::clone(patterns);
+            return Arc::clone(patterns);
         }
         let text = repository.bytes(&format!("{folder}{FILE}"));
         let text = text.unwrap_or_default();
-        let patterns = Rc::new(read(&String::from_utf8_lossy(&text), &folder));
-        known.insert(folder, Rc::clone(&patterns));
+        let patterns = Arc::new(read(&String::from_utf8_lossy(&text), &folder));
+        known.insert(folder, Arc::clone(&patterns));
         patterns
     }
 }
 
 /// The patterns in `spec.ignore` of the sources of a repository.
-fn sources(repository: &Repository) -> HashMap<SourceName, Rc<Vec<Pattern>>> {
+fn sources(repository: &Repository) -> HashMap<SourceName, Arc<Vec<Pattern>>> {
     let documents = repository.documents.iter();
     let ignoring = documents.filter_map(|document| {
         let root = &document.root;
@@ -100,7 +98,7 @@ fn sources(repository: &Repository) -> HashMap<SourceName, Rc<Vec<Pattern>>> {
         let is_source = root.text_of("apiVersion")?.starts_with(SOURCE_GROUP);
         let name = root.path(&["metadata", "name"])?.text()?;
         let name = (root.text_of("kind")?.to_owned(), name.to_owned());
-        is_source.then(|| (name, Rc::new(read(text, ""))))
+        is_source.then(|| (name, Arc::new(read(text, ""))))
     });
     ignoring.collect()
 }
@@ -215,10 +213,10 @@ mod tests {
             ("/*\n!/b", "b/c/a.yaml", false),
             ("*.yaml\n!a.yaml", "b/a.yaml", false),
         ] {
-            let left_out = IgnorePatterns(vec![Rc::new(read(text, ""))]);
+            let left_out = IgnorePatterns(vec![Arc::new(read(text, ""))]);
             assert_eq!(left_out.has(path), expected, "{text} {path}");
         }
-        let inner = IgnorePatterns(vec![Rc::new(read("/a.yaml", "b/"))]);
+        let inner = IgnorePatterns(vec![Arc::new(read("/a.yaml", "b/"))]);
         assert!(inner.has("b/a.yaml") && !inner.has("a.yaml"));
     }
 }

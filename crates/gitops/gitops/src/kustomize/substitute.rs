@@ -30,6 +30,8 @@ pub struct Variables {
     /// `substituteStrategy: Always`: substitutes even if there are no variables, so that defaults as in
     /// `${NAME:=default}` apply.
     is_always: bool,
+    /// True if the cluster may have more variables than these.
+    is_open: bool,
     /// Objects of `substituteFrom` that are not in this repository: kind, name and location.
     pub absent: Vec<(String, String, Location)>,
 }
@@ -75,6 +77,12 @@ impl Variables {
             variables.add(key, *key_at, Some(value));
         }
         variables
+    }
+
+    /// Sets whether the cluster may have more variables: then none counts as undefined.
+    #[must_use]
+    pub(crate) fn open(self, is_open: bool) -> Self {
+        Self { is_open, ..self }
     }
 
     /// Adds the variables of a ConfigMap or Secret.
@@ -127,7 +135,7 @@ impl Variables {
             Some(Some(value)) => Variable::Known(value),
             Some(None) => Variable::Hidden,
             // An object outside of the repository may define it.
-            None if !self.absent.is_empty() => Variable::Elsewhere,
+            None if self.is_open || !self.absent.is_empty() => Variable::Elsewhere,
             None => Variable::Missing,
         }
     }
@@ -205,6 +213,10 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn visit(&mut self, node: &mut Node, object: &ObjectName) {
+        // Mutable access would copy a part that other builds share.
+        if !has_variable(node) {
+            return;
+        }
         match &mut node.value {
             Value::Sequence(items) => items.iter_mut().for_each(|item| self.visit(item, object)),
             Value::Mapping(fields) => {

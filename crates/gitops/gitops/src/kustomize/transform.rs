@@ -360,7 +360,7 @@ impl Builder<'_> {
         let named = patch.identity();
         let is_for = |object: &Object| match (target, &named) {
             (Some(target), _) => target.is_for(object),
-            (None, Some(named)) => object.identities().any(|identity| identity == *named),
+            (None, Some(named)) => object.has_or_had(named),
             (None, None) => false,
         };
         let matched = objects.iter().filter(|object| is_for(object)).count();

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::finding::Finding;
+use crate::parallel;
 use crate::source::{FileId, Location, Sources};
 use crate::yaml::Node;
 
@@ -103,9 +104,7 @@ impl Repository {
     /// Parses the files. Pure.
     pub fn from_files(files: impl IntoIterator<Item = RawFile>) -> Self {
         let mut repository = Self::default();
-        for file in files {
-            repository.add(file);
-        }
+        repository.add_all(files);
         repository
     }
 
@@ -201,41 +200,63 @@ impl Repository {
     }
 
     pub(crate) fn add(&mut self, file: RawFile) {
+        self.add_all([file]);
+    }
+
+    /// Adds files, and parses them on all cores.
+    pub(crate) fn add_all(&mut self, files: impl IntoIterator<Item = RawFile>) {
+        let texts: Vec<_> = files
+            .into_iter()
+            .filter_map(|file| self.add_text(file))
+            .collect();
+        let parsed = parallel::map_for(texts.len(), &texts, |id| {
+            parse(*id, &self.sources.get(*id).text)
+        });
+        for (id, mut parsed) in texts.into_iter().zip(parsed) {
+            let is_utf_16 = self
+                .encoded
+                .get(&id)
+                .is_some_and(|bytes| decode::is_utf_16(bytes));
+            if let Some(second) = parsed.documents.get(1).filter(|_| is_utf_16) {
+                parsed.findings.push(decode::lost_document(second.at));
+            }
+            self.folded.0.extend(parsed.folded.0);
+            if !parsed.findings.is_empty() {
+                self.broken.insert(id);
+            }
+            let documents = parsed.documents.into_iter();
+            self.documents
+                .extend(documents.map(|root| Document { file: id, root }));
+            self.ignores.extend(parsed.ignores);
+            self.findings.extend(parsed.findings);
+        }
+    }
+
+    /// Adds the text of a file. None if it has none, which is a finding.
+    fn add_text(&mut self, file: RawFile) -> Option<FileId> {
         let bytes = match file.content {
             Ok(bytes) => bytes,
             Err(unread) => {
                 let id = self.sources.add(file.path, String::new());
                 self.findings.push(decode::unread(id, &unread));
                 self.broken.insert(id);
-                return;
+                return None;
             }
         };
-        let is_utf_16 = decode::is_utf_16(&bytes);
-        let encoded =
-            (is_utf_16 || bytes.starts_with("\u{feff}".as_bytes())).then(|| bytes.clone());
+        let is_encoded = decode::is_utf_16(&bytes) || bytes.starts_with("\u{feff}".as_bytes());
+        let encoded = is_encoded.then(|| bytes.clone());
         match decode::text(bytes) {
             Ok(text) => {
                 let id = self.sources.add(file.path, text);
                 self.encoded.extend(encoded.map(|bytes| (id, bytes)));
-                let mut parsed = parse(id, &self.sources.get(id).text);
-                if let Some(second) = parsed.documents.get(1).filter(|_| is_utf_16) {
-                    parsed.findings.push(decode::lost_document(second.at));
-                }
-                self.folded.0.extend(parsed.folded.0);
-                if !parsed.findings.is_empty() {
-                    self.broken.insert(id);
-                }
-                let documents = parsed.documents.into_iter();
-                self.documents
-                    .extend(documents.map(|root| Document { file: id, root }));
-                self.ignores.extend(parsed.ignores);
-                self.findings.extend(parsed.findings);
+                Some(id)
             }
             Err(error) => {
                 let id = self.sources.add(file.path, error.readable_part.clone());
                 let at = Location::new(id, error.readable_part.len(), error.readable_part.len());
                 self.findings.push(decode::not_text(at, &error));
                 self.broken.insert(id);
+                None
             }
         }
     }

@@ -2,7 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::finding::Finding;
+use crate::certainty::Certainty;
+use crate::finding::{Finding, Severity};
 use crate::rules::unapplied;
 
 use super::patch::{self, Parents};
@@ -28,15 +29,38 @@ enum By {
     Message,
     Fix,
     Object,
+    /// Their location, as that of a patch for many objects.
+    Place,
+    /// The fact that they all depend on.
+    Doubt,
 }
 
 /// The groupings for a finding; the first with a second member counts.
 fn groupings(finding: &Finding) -> &'static [By] {
-    use By::{Fix, Message, Object, Rule};
+    use By::{Doubt, Fix, Message, Object, Place, Rule};
     if finding.consequence == unapplied::CONSEQUENCE {
         return &[Rule("mistakes are in files that nothing applies")];
     }
+    if finding.certainty != Certainty::Proven && finding.severity == Severity::Info {
+        return &[Doubt];
+    }
     match finding.rule.id {
+        "FLX008" => &[Rule(
+            "Kustomizations have `healthCheckExprs` that are never evaluated",
+        )],
+        "FLX015" => &[Rule(
+            "Kustomizations are not included by the kustomizations above them",
+        )],
+        "FLX016" if finding.severity == Severity::Info => {
+            &[Rule("objects have two owners that agree on them")]
+        }
+        "FLX016" => &[Place, Message],
+        "FLX021" if finding.object.is_some() => &[Rule(
+            "files are not listed in the kustomization beside them",
+        )],
+        "FLX024" if unapplied::is_missing_field(finding) => &[Rule("required fields are missing")],
+        "FLX028" => &[Fix],
+        "SUB004" => &[Place, Message],
         "FLX003" => &[Message, Object],
         "FLX005" => &[Rule("dependencies have neither `wait` nor `healthChecks`")],
         "FLX006" | "SRC002" => &[Fix],
@@ -67,9 +91,7 @@ fn groupings(finding: &Finding) -> &'static [By] {
         "WKL003" => &[Rule("images have tags that move")],
         "WKL007" => &[Rule("containers have ports and no `readinessProbe`")],
         "FLX001" | "FLX025" | "HR007" | "NET001" | "NET002" | "NET003" | "SEC003" | "SEC005"
-        | "SRC003" | "SUB001" | "SUB002" | "SUB004" | "TAL004" | "WKL004" | "WKL005" | "WKL006" => {
-            &[Message]
-        }
+        | "SRC003" | "SUB001" | "SUB002" | "TAL004" | "WKL004" | "WKL005" | "WKL006" => &[Message],
         _ => &[],
     }
 }
@@ -80,6 +102,8 @@ fn key(finding: &Finding, by: By) -> String {
         By::Message => finding.message.clone(),
         By::Fix => finding.fix.clone(),
         By::Object => format!("{:?}", finding.object),
+        By::Place => format!("{:?}", finding.location),
+        By::Doubt => format!("{:?}", finding.certainty),
     };
     format!("{} {} {part}", finding.rule.id, finding.severity)
 }
@@ -125,8 +149,10 @@ impl<'a> Cause<'a> {
         let message = match by.filter(|_| number > 1) {
             None => first.message.clone(),
             Some(By::Rule(text)) => format!("{number} {text}"),
-            Some(By::Message) => format!("{}, in {number} places", first.message),
-            Some(By::Fix | By::Object) => {
+            Some(_) if places.iter().all(|place| place.message == first.message) => {
+                format!("{}, in {number} places", first.message)
+            }
+            Some(_) => {
                 format!("{}, and {} more like it", first.message, number - 1)
             }
         };

@@ -186,7 +186,10 @@ mod tests {
                 "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}, namespace: flux}}\nspec: {{{spec}}}\n"
             )
         };
-        let apps = flux("apps", "path: ./apps");
+        let apps = flux(
+            "apps",
+            "path: ./apps, sourceRef: {kind: GitRepository, name: flux-system}",
+        );
         let one = flux("one", "path: ./one, dependsOn: [{name: two}, {name: gone}]");
         let two = flux(
             "two",

@@ -40,7 +40,14 @@ impl<'a> Merged<'a> {
                 self.findings.push((finding, Vec::from_iter(cluster)));
                 continue;
             }
-            let affected = &mut self.findings[index].1;
+            // A cluster that proves a mistake outweighs those that may have it.
+            let (known, affected) = &mut self.findings[index];
+            if finding.severity != known.severity {
+                if finding.severity > known.severity {
+                    self.findings[index] = (finding, Vec::from_iter(cluster));
+                }
+                continue;
+            }
             if affected.last().copied() != cluster && !affected.is_empty() {
                 affected.extend(cluster);
             }

@@ -3,6 +3,7 @@
 //! [`TABLE`] lists them. A rule is a static with its texts and its documentation page, beside the pure function
 //! that checks it.
 
+mod absence;
 pub mod bootstrap;
 pub(crate) mod check_flux_config;
 pub mod flux;
@@ -14,6 +15,7 @@ pub mod network;
 pub mod nico;
 mod preinstalled;
 pub mod schema;
+mod scripts;
 pub mod secrets;
 pub mod sources;
 pub mod substitution;
@@ -24,15 +26,17 @@ pub mod workloads;
 
 use std::collections::BTreeSet;
 
-use crate::catalogue::{BLD001, BLD002, FLX014, FLX021, FLX022, FLX023, LOD001, LOD002};
+use crate::catalogue::{BLD001, BLD002, FLX014, FLX021, FLX022, FLX023, FLX028, LOD001, LOD002};
 use crate::finding::Finding;
 use crate::graph::{Clusters, Graph};
 use crate::load::Repository;
+use crate::parallel;
 use crate::settings::Settings;
 
 use merge::Merged;
 
 pub use crate::catalogue::Rule;
+pub use absence::Evidence;
 
 /// Input of most rules: one cluster.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +49,10 @@ pub struct Context<'a> {
     pub settings: &'a Settings,
     /// Names of the charts, releases and projects that are installed before Flux runs.
     pub installed: &'a BTreeSet<String>,
+    /// Signs of objects that no Kustomization creates.
+    pub evidence: &'a Evidence<'a>,
+    /// The objects that other clusters have found valid.
+    pub valid: &'a schema::Valid,
 }
 
 /// Input of rules about files, independent of clusters.
@@ -79,7 +87,7 @@ const TABLE: &[(&[&Rule], Check)] = {
     use workloads::{availability, images, probes, security, storage};
     &[
         (&[&FLX023, &LOD001, &LOD002], Earlier),
-        (&[&BLD001, &BLD002, &FLX022], Earlier),
+        (&[&BLD001, &BLD002, &FLX022, &FLX028], Earlier),
         (&[&FLX014], Cluster(files::unusual_paths)),
         (&[&files::FLX015], Files(files::unregistered)),
         (&[&FLX021, &sources::SRC001], Files(files::unused)),
@@ -215,29 +223,45 @@ pub fn check_for(
         merged.add(graph.findings.clone(), Some(number));
     }
     let installed = &preinstalled::names(repository);
+    let (evidence, valid) = (
+        &Evidence::new(repository, clusters),
+        &schema::Valid::default(),
+    );
     let checks = TABLE.iter();
-    for (_, check) in checks.filter(|(rules, _)| rules.iter().any(|rule| is_wanted(rule))) {
-        match check {
-            Check::Earlier => {}
-            Check::Files(check) => merged.add(
-                check(&Whole {
-                    repository,
-                    clusters,
-                }),
-                None,
-            ),
-            Check::Cluster(check) => {
-                for (graph, number) in clusters.iter().zip(0..) {
-                    let context = Context {
-                        repository,
-                        graph,
-                        settings,
-                        installed,
-                    };
-                    merged.add(check(&context), Some(number));
-                }
-            }
+    let checks = checks.filter(|(rules, _)| rules.iter().any(|rule| is_wanted(rule)));
+    let tasks = checks.flat_map(|(_, check)| {
+        let runs = match check {
+            Check::Earlier => 0,
+            Check::Files(_) => 1,
+            Check::Cluster(_) => clusters.len(),
+        };
+        (0..runs).map(move |number| (check, number))
+    });
+    let run = |(check, number): (&Check, usize)| match check {
+        Check::Earlier => (Vec::new(), None),
+        Check::Files(check) => {
+            let whole = Whole {
+                repository,
+                clusters,
+            };
+            (check(&whole), None)
         }
+        Check::Cluster(check) => {
+            let graph = &clusters[number];
+            let mut findings = check(&Context {
+                repository,
+                graph,
+                settings,
+                installed,
+                evidence,
+                valid,
+            });
+            findings.retain(|finding| !unapplied::follows_from_guess(graph, finding));
+            (findings, Some(number))
+        }
+    };
+    for (findings, cluster) in parallel::map_for(repository.sources.len(), tasks, run) {
+        merged.add(findings, cluster);
     }
     only(rules, merged.finish())
 }

@@ -12,7 +12,7 @@ use super::bootstrap::helmfiles;
 /// The ends of the names of scripts, task files and templates.
 const TEXTS: [&str; 6] = [".sh", ".just", "justfile", ".gotmpl", ".yaml", ".yml"];
 
-fn is_of_bootstrap(path: &str) -> bool {
+pub(super) fn is_of_bootstrap(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
     ["bootstrap", "helmfile", "talos"]
         .iter()

@@ -1,11 +1,18 @@
 //! `FLX024`: schema validation.
 
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde_json::Value;
+
 use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
 use crate::rules::versions::Versions;
 use crate::rules::{Context, Rule};
-use crate::schema::{Schemas, validate};
+use crate::schema::Schemas;
+use crate::schema::validate::{self, Problem};
 use crate::source::Location;
+use crate::yaml::Node;
 
 /// An invalid field.
 pub static FLX024: Rule = Rule {
@@ -16,6 +23,32 @@ pub static FLX024: Rule = Rule {
     fix: "correct the field",
     page: include_str!("pages/FLX024.md"),
 };
+
+/// The last valid version of each document, with its schema. Clusters share most of their objects, above all large
+/// definitions.
+#[derive(Debug, Default)]
+pub struct Valid(Mutex<Versioned>);
+
+type Versioned = HashMap<Location, (Node, Arc<Value>)>;
+
+impl Valid {
+    fn problems(&self, object: &Object, schema: Arc<Value>) -> Vec<Problem> {
+        let known = self.lock().get(&object.node.at).cloned();
+        if known.is_some_and(|(node, known)| Arc::ptr_eq(&known, &schema) && node == object.node) {
+            return Vec::new();
+        }
+        let problems = validate::object(object, &schema);
+        if problems.is_empty() {
+            self.lock()
+                .insert(object.node.at, (object.node.clone(), schema));
+        }
+        problems
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Versioned> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -43,7 +76,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             continue;
         };
         findings.extend(
-            validate::object(object, &schema)
+            context.valid.problems(object, schema)
                 .into_iter()
                 .map(|problem| {
                     let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
@@ -103,6 +136,8 @@ mod tests {
             graph: &clusters[0],
             settings: &Settings::default(),
             installed: &BTreeSet::new(),
+            evidence: &crate::rules::Evidence::new(&repository, &clusters),
+            valid: &Valid::default(),
         });
         let fixes = findings
             .iter()

@@ -3,8 +3,9 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
-use crate::graph::{Graph, Kustomization};
+use crate::graph::{Graph, KUSTOMIZE_GROUP, Kustomization};
 use crate::kustomize::{Object, Undefined, is_switched_off};
 use crate::load::Repository;
 use crate::rules::helm::values::is_made;
@@ -59,21 +60,43 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let names = variables_of(graph);
     let is_refused = LazyCell::new(|| refuses_missing_variables(graph, context.settings));
-    let mut findings = Vec::new();
+    let (mut findings, mut left) = (Vec::new(), Vec::new());
+    let (mut with, mut without) = (0, 0);
     for kustomization in graph.kustomizations.values() {
-        let undefined = kustomization.undefined.iter();
+        // An empty string in the documentation of a field does no harm.
+        let undefined = kustomization.undefined.iter().filter(|undefined| {
+            let is_description = undefined.object.kind == "CustomResourceDefinition"
+                && undefined
+                    .path
+                    .last()
+                    .is_some_and(|key| &**key == "description");
+            !is_description || *is_refused == Some(true)
+        });
         findings.extend(undefined.map(|undefined| {
             without_value(context.repository, kustomization, undefined, *is_refused)
         }));
         findings.extend(absent(context, kustomization));
-        if kustomization.spec("postBuild").is_none() {
+        if kustomization.spec("postBuild").is_some() {
+            with += 1;
+        } else if !names.is_empty() {
+            let before = left.len();
             for object in &kustomization.objects {
-                not_put_in(context, object, &object.node, &names, &mut findings);
+                not_put_in(context, object, &object.node, &names, &mut left);
             }
+            without += usize::from(left.len() > before);
         }
     }
+    // No cluster works with most of its variables left in place.
+    let is_added = without >= MANY && without > with;
+    findings.extend(left.into_iter().map(|finding| match is_added {
+        true => finding.unproven(Doubt::Admission),
+        false => finding,
+    }));
     findings
 }
+
+/// So many Kustomizations do not lack `postBuild` by mistake.
+const MANY: usize = 10;
 
 /// The names of all variables that Kustomizations of the repository define.
 fn variables_of(graph: &Graph) -> BTreeSet<String> {
@@ -127,8 +150,10 @@ fn without_value(
         Some(true) => finding
             .severity(Severity::Error)
             .consequence("the Kustomization is never ready: its build fails"),
-        Some(false) => finding.consequence("Flux substitutes an empty string"),
-        None => finding,
+        Some(false) => finding
+            .severity(Severity::Warning)
+            .consequence("Flux substitutes an empty string"),
+        None => finding.severity(Severity::Warning),
     }
 }
 
@@ -180,12 +205,7 @@ fn absent(context: &Context<'_>, kustomization: &Kustomization) -> Vec<Finding> 
                 format!("nothing makes {kind} {namespace}/{name}"),
             );
             let finding = finding.about(&kustomization.object);
-            let graph = context.graph;
-            Some(if graph.has_foreign() {
-                finding.severity(Severity::Warning)
-            } else {
-                finding.severity(graph.severity_of_missing())
-            })
+            Some(context.missing(finding, "", kind, namespace, name))
         });
     absent.collect()
 }
@@ -200,7 +220,20 @@ fn not_put_in(
     if is_switched_off(object) {
         return;
     }
-    for field in node.fields() {
+    // Flux applies these to the objects of a Kustomization before its own `postBuild`; they are checked there.
+    let is_spec = || {
+        object.is(KUSTOMIZE_GROUP, "Kustomization")
+            && object
+                .spec(&[])
+                .is_some_and(|spec| std::ptr::eq(spec, node))
+    };
+    let is_passed_on =
+        |key: &str| ["patches", "images", "targetNamespace"].contains(&key) && is_spec();
+    for field in node
+        .fields()
+        .iter()
+        .filter(|field| !is_passed_on(&field.key))
+    {
         not_put_in(context, object, &field.node, names, findings);
     }
     for item in node.items() {

@@ -1,9 +1,10 @@
-//! Findings in files that nothing applies.
+//! Findings in files that nothing applies, or that only a guessed root leads to.
 
 use std::collections::HashSet;
 
+use crate::certainty::{Certainty, Doubt};
 use crate::finding::{Finding, Severity};
-use crate::graph::{Clusters, KUSTOMIZE_GROUP, folders_above, is_archived};
+use crate::graph::{Clusters, Graph, KUSTOMIZE_GROUP, folders_above, is_archived};
 use crate::kustomize::{self, split_path};
 use crate::load::Repository;
 use crate::source::FileId;
@@ -14,12 +15,30 @@ pub(crate) const CONSEQUENCE: &str =
     "nothing applies the file, so nothing fails until something does";
 
 /// Rules that hold for every file: secrets in Git, and files that were forgotten.
-const ALWAYS: [&str; 5] = ["SEC001", "SEC002", "SEC003", "FLX015", "SRC001"];
+const ALWAYS: [&str; 6] = ["SEC001", "SEC002", "SEC003", "FLX015", "FLX028", "SRC001"];
+
+/// Rules that depend on other objects of the cluster, or on the patches and variables of a parent.
+const CONTEXTUAL: [&str; 24] = [
+    "FLX001", "FLX002", "FLX003", "FLX006", "FLX008", "FLX016", "FLX018", "FLX026", "HR006",
+    "HR007", "NET001", "NET002", "NET003", "NET004", "NET005", "SEC004", "SEC005", "SUB001",
+    "SUB002", "SUB003", "SUB004", "WKL004", "WKL005", "WKL006",
+];
 
 /// Rules that a file breaks by itself, in whatever cluster.
 const BY_ITSELF: [&str; 7] = [
     "BLD001", "FLX021", "FLX023", "FLX024", "FLX025", "LOD001", "LOD002",
 ];
+
+/// True for a finding that may only follow from a wrong guess about a root. FLX028 reports the guess instead.
+pub(super) fn follows_from_guess(graph: &Graph, finding: &Finding) -> bool {
+    (CONTEXTUAL.contains(&finding.rule.id) || is_missing_field(finding))
+        && graph.is_guessed(finding)
+}
+
+/// True if a finding is about a required field that an object lacks.
+pub(crate) fn is_missing_field(finding: &Finding) -> bool {
+    finding.rule.id == "FLX024" && finding.message.ends_with("` is missing")
+}
 
 /// The files that Flux or another known program reads.
 pub(crate) struct InUse<'a> {
@@ -37,7 +56,9 @@ impl<'a> InUse<'a> {
         for graph in clusters.iter() {
             for kustomization in graph.kustomizations.values() {
                 has_flux |= kustomization.is_here;
-                paths.insert(kustomization.home.clone());
+                if kustomization.certainty == Certainty::Proven {
+                    paths.insert(kustomization.home.clone());
+                }
                 paths.insert(
                     repository
                         .path(kustomization.object.node.at.file)
@@ -108,6 +129,10 @@ impl<'a> InUse<'a> {
     pub(crate) fn weigh(&self, finding: Finding) -> Option<Finding> {
         let rule = finding.rule.id;
         let is_forgotten = rule == "FLX021" && finding.object.is_some();
+        if !ALWAYS.contains(&rule) && self.clusters.guessed.contains(&finding.location.file) {
+            let counts = BY_ITSELF.contains(&rule) && !is_forgotten;
+            return counts.then(|| finding.unproven(Doubt::GuessedRoot));
+        }
         if ALWAYS.contains(&rule) || is_forgotten || self.has(finding.location.file) {
             return Some(finding);
         }

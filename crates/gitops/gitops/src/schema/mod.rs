@@ -13,7 +13,7 @@ mod operators;
 pub mod validate;
 mod values;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use serde_json::{Map, Value, json};
@@ -37,10 +37,13 @@ const NICO: [&str; 3] = [
     include_str!("../../../../../crds/nixosconfiguration.yaml"),
 ];
 
+/// The schema in a CustomResourceDefinition, and its JSON, which is made on first use.
+type Defined = (Node, OnceLock<Arc<Value>>);
+
 /// The schemas for one cluster.
 pub struct Schemas<'a> {
     /// Those of the CustomResourceDefinitions in it.
-    own: ByKind,
+    own: HashMap<String, Defined>,
     /// Those that the user provides.
     given: &'a ByKind,
 }
@@ -49,10 +52,10 @@ impl<'a> Schemas<'a> {
     /// The schemas for a cluster, with those of its CustomResourceDefinitions.
     pub fn new(graph: &Graph, settings: &'a Settings) -> Self {
         let definitions = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
-        let mut own = ByKind::new();
+        let mut own = HashMap::new();
         // Applied definitions come first.
         for (key, schema) in definitions.flat_map(|definition| versions(&definition.node)) {
-            own.entry(key).or_insert(schema);
+            own.entry(key).or_insert((schema, OnceLock::new()));
         }
         Self {
             own,
@@ -63,8 +66,16 @@ impl<'a> Schemas<'a> {
     /// The schema of an object, if there is one.
     pub fn of(&self, object: &Object) -> Option<Arc<Value>> {
         let key = key(object.group(), object.version(), object.kind());
-        let known = self.own.get(&key).or_else(|| self.given.get(&key));
+        if let Some((node, json)) = self.own.get(&key) {
+            return Some(json.get_or_init(|| Arc::new(node.to_json())).clone());
+        }
+        let known = self.given.get(&key);
         known.map_or_else(|| built_in(&key), Clone::clone)
+    }
+
+    fn has(&self, object: &Object) -> bool {
+        let key = key(object.group(), object.version(), object.kind());
+        self.own.contains_key(&key) || self.of(object).is_some()
     }
 
     /// The most similar kind in the group and version of an object with an unknown kind.
@@ -100,7 +111,7 @@ pub fn kinds_without(clusters: &[Graph], settings: &Settings) -> BTreeMap<String
     for graph in clusters {
         let schemas = Schemas::new(graph, settings);
         for object in graph.checked_objects() {
-            if seen.insert(object.node.at) && schemas.of(object).is_none() {
+            if seen.insert(object.node.at) && !schemas.has(object) {
                 let kind = format!("{} {}", object.api_version(), object.kind());
                 *without.entry(kind).or_default() += 1;
             }
@@ -119,16 +130,7 @@ pub(crate) fn kubernetes_kinds() -> impl Iterator<Item = &'static str> {
 /// The built-in schemas. Each is generated on first use.
 fn built_in(key: &str) -> Option<Arc<Value>> {
     static KNOWN: OnceLock<Mutex<ByKind>> = OnceLock::new();
-    let known = KNOWN.get_or_init(|| {
-        let definitions = NICO
-            .iter()
-            .flat_map(|text| load::parse(FileId::default(), text).documents);
-        Mutex::new(
-            definitions
-                .flat_map(|definition| versions(&definition))
-                .collect(),
-        )
-    });
+    let known = KNOWN.get_or_init(Mutex::default);
     let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(schema) = known.get(key) {
         return schema.clone();
@@ -137,10 +139,20 @@ fn built_in(key: &str) -> Option<Arc<Value>> {
         .get(key)
         .map(|spec| whole(spec, key))
         .or_else(|| kubernetes::schema(key))
-        .or_else(|| operators::schema(key));
+        .or_else(|| operators::schema(key))
+        .or_else(|| of_nico(key));
     let schema = schema.map(Arc::new);
     known.insert(key.to_owned(), schema.clone());
     schema
+}
+
+fn of_nico(key: &str) -> Option<Value> {
+    let (group, _) = key.split_once('/').filter(|(group, _)| !group.is_empty())?;
+    let line = format!("group: {group}\n");
+    let texts = NICO.iter().filter(|text| text.contains(&line));
+    let definitions = texts.flat_map(|text| load::parse(FileId::default(), text).documents);
+    let mut all = definitions.flat_map(|definition| versions(&definition));
+    all.find_map(|(known, schema)| (known == key).then(|| schema.to_json()))
 }
 
 fn key(group: &str, version: &str, kind: &str) -> String {
@@ -164,7 +176,7 @@ fn whole(spec: &Value, key: &str) -> Value {
 }
 
 /// The schemas of a CustomResourceDefinition.
-fn versions(definition: &Node) -> Vec<(String, Option<Arc<Value>>)> {
+fn versions(definition: &Node) -> Vec<(String, Node)> {
     let text = |path: &[&str]| {
         definition
             .path(path)
@@ -181,7 +193,7 @@ fn versions(definition: &Node) -> Vec<(String, Option<Arc<Value>>)> {
         .filter_map(|version| {
             let schema = version.path(&["schema", "openAPIV3Schema"])?;
             let key = key(group, version.text_of("name")?, kind);
-            Some((key, Some(Arc::new(schema.to_json()))))
+            Some((key, schema.clone()))
         })
         .collect()
 }

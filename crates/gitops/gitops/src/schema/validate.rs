@@ -293,7 +293,9 @@ fn wrong_value(node: &Node, schema: &Json) -> Option<String> {
         let known: Vec<String> = values.iter().map(ToString::to_string).collect();
         return (!values.contains(&value)).then(|| format!("must be one of {}", known.join(", ")));
     }
-    let number = node.to_json().as_f64();
+    let number = matches!(node.value, Value::Number(_))
+        .then(|| node.to_json().as_f64())
+        .flatten();
     let bound = |key: &str| schema.get(key).and_then(Json::as_f64);
     if let (Some(number), Some(least)) = (number, bound("minimum"))
         && number < least

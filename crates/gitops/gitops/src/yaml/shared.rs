@@ -8,8 +8,15 @@ use std::sync::Arc;
 /// An object is part of its document, of each kustomization that includes it, and of the objects that Flux applies;
 /// most of it is the same everywhere. Mutable access copies the list first, so use shared access wherever nothing
 /// changes.
-#[derive(Debug, PartialEq)]
+#[derive(Debug)]
 pub struct Shared<T>(Arc<Vec<T>>);
+
+/// Copies that share their list are equal without a comparison of the items.
+impl<T: PartialEq> PartialEq for Shared<T> {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0) || self.0 == other.0
+    }
+}
 
 impl<T> Clone for Shared<T> {
     fn clone(&self) -> Self {

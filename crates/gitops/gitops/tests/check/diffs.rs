@@ -54,6 +54,23 @@ fn only_objects_count() {
 }
 
 #[test]
+fn objects_that_are_no_longer_followed_are_not_removed() {
+    let root = |source: &str, copy: &str| {
+        format!(
+            "@ConfigMap a\n-- flux/ks.yaml\n@ks other other\n\
+            @source.extensions.fluxcd.io/v1beta1/ArtifactGenerator a spec: {{sources: [{{alias: a, kind: GitRepository, name: flux-system}}], artifacts: [{{name: all, copy: [{{from: '@a/{copy}', to: '@artifact/'}}]}}]}}\n\
+            @kustomize.toolkit.fluxcd.io/v1/Kustomization apps spec: {{path: apps, sourceRef: {source}}}\n-- other/.gitkeep"
+        )
+    };
+    for (copy, notes) in [("**", 0), ("apps/*.yaml", 1)] {
+        let before = root("{kind: GitRepository, name: flux-system}", copy);
+        let diff = diff(&before, &root("{kind: ExternalArtifact, name: all}", copy));
+        assert_eq!(actions(&diff), "Changed", "{copy}");
+        assert_eq!(diff.notes.len(), notes, "{:?}", diff.notes);
+    }
+}
+
+#[test]
 fn a_change_is_seen_wherever_it_is_applied() {
     for (files, expected) in [
         (

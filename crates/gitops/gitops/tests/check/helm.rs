@@ -186,8 +186,8 @@ fn rules_see_the_objects_of_a_vendored_chart() {
 @Pod edge spec: {hostNetwork: true, containers: [{name: a, image: 'a:1'}]}",
     );
     for (helm, expected) in [
-        (None, "warning NET003"),
-        (Some(&Helm::default()), "warning WKL006"),
+        (None, "info NET003"),
+        (Some(&Helm::default()), "info WKL006"),
     ] {
         let found = crate::cases::findings(
             folder.path(),

@@ -54,8 +54,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for objects in [&kustomizations, &releases] {
         for object in objects.values() {
-            let dangling = dangling(context, objects, object).into_iter();
-            findings.extend(dangling.map(|finding| finding.severity(graph.severity_of_missing())));
+            findings.extend(dangling(context, objects, object));
         }
     }
     let awaited = |key: &Key| {
@@ -88,12 +87,13 @@ fn dangling(context: &Context<'_>, objects: &Objects<'_>, object: &Object) -> Ve
         }
         let message = format!("it depends on {kind} {namespace}/{name}, which does not exist");
         let finding = Finding::new(&FLX003, name_of(entry), message).about(object);
-        findings.push(match elsewhere(objects, name) {
+        let finding = match elsewhere(objects, name) {
             Some(namespace) => finding.fix(format!(
                 "set `namespace: {namespace}`, where there is one of this name"
             )),
             None => finding,
-        });
+        };
+        findings.push(context.missing(finding, object.group(), kind, namespace, name));
     }
     findings
 }

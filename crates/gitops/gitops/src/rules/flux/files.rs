@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::catalogue::{FLX014, FLX021};
+use crate::certainty::Certainty;
 use crate::finding::{Finding, Severity};
 use crate::graph::{KUSTOMIZE_GROUP, SOURCE_GROUP, is_archived};
 use crate::kustomize::{self, Object};
@@ -17,7 +18,7 @@ use crate::yaml::Node;
 pub static FLX015: Rule = Rule {
     id: "FLX015",
     title: "a Kustomization below the path of another one is included by it",
-    severity: Severity::Error,
+    severity: Severity::Warning,
     consequence: "neither the Kustomization nor anything of it is ever applied",
     fix: "list the file under `resources` of the kustomization above it",
     page: include_str!("../pages/FLX015.md"),
@@ -58,7 +59,13 @@ fn is_dormant(whole: &Whole<'_>, file: FileId) -> bool {
 
 /// Checks [`FLX015`].
 pub fn unregistered(whole: &Whole<'_>) -> Vec<Finding> {
-    let all = whole.clusters.iter().flat_map(|graph| &graph.unregistered);
+    let all = whole.clusters.iter().flat_map(|graph| {
+        let is_known = |key| graph.kustomizations[key].certainty == Certainty::Proven;
+        graph
+            .unregistered
+            .iter()
+            .filter(move |it| is_known(&it.below))
+    });
     let all = all.filter(|unregistered| !is_dormant(whole, unregistered.object.node.at.file));
     all.map(|unregistered| {
         let (namespace, name) = &unregistered.below;
@@ -99,8 +106,9 @@ pub fn unused(whole: &Whole<'_>) -> Vec<Finding> {
         };
         // Files beside a kustomization that Flux does not build may be for other users.
         let beside = kustomize::kustomization_file(repository, folder);
-        if beside.is_some_and(|file| clusters.applied.contains(&file))
-            && !is_generator_source(whole, folder, path)
+        if beside.is_some_and(|file| {
+            clusters.applied.contains(&file) && !clusters.guessed.contains(&file)
+        }) && !is_generator_source(whole, folder, path)
         {
             last = Some(document.file);
             findings.push(unused_file(&object));

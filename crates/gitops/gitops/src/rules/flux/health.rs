@@ -1,10 +1,13 @@
 //! `healthChecks` and `healthCheckExprs` of Kustomizations.
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
 use crate::rules::{Context, Rule};
 use crate::yaml::Node;
+
+use super::scope;
 
 /// `healthChecks` that `wait` overrides.
 pub static FLX007: Rule = Rule {
@@ -20,7 +23,7 @@ pub static FLX007: Rule = Rule {
 pub static FLX008: Rule = Rule {
     id: "FLX008",
     title: "`healthCheckExprs` are used with `wait: true` or `healthChecks`",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the expressions are never evaluated, and the Kustomization is ready at once",
     fix: "set `wait: true`, or name the objects in `healthChecks`",
     page: include_str!("../pages/FLX008.md"),
@@ -53,7 +56,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.extend(ignored_checks(kustomization));
         findings.extend(ignored_expressions(context.graph, kustomization));
         if !kustomization.waits() {
-            findings.extend(unanswered(context.graph, kustomization));
+            findings.extend(unanswered(context, kustomization));
         }
         findings.extend(refreshed_secrets(context.graph, kustomization));
     }
@@ -84,15 +87,39 @@ fn ignored_expressions(graph: &Graph, kustomization: &Kustomization) -> Option<F
     })
 }
 
-fn unanswered(graph: &Graph, kustomization: &Kustomization) -> Vec<Finding> {
+fn unanswered(context: &Context<'_>, kustomization: &Kustomization) -> Vec<Finding> {
     let checks = kustomization.spec("healthChecks");
     let checks = checks.map_or(&[][..], Node::items).iter();
     checks
         .filter_map(|check| {
             let object = Object::new(with_name(check)?)?;
-            let message = unanswered_because(graph, kustomization, &object)?;
             let at = check.get("name").map_or(check.at, |name| name.at);
-            Some(Finding::new(&FLX026, at, message).about(&kustomization.object))
+            let report = |message| Finding::new(&FLX026, at, message).about(&kustomization.object);
+            let (kind, namespace, name) = (object.kind(), object.namespace(), object.name());
+            let scope = is_namespaced(context.graph, &object);
+            let mut applied = kustomization.objects.iter();
+            let applied = applied.find(|it| it.is(object.group(), kind) && it.name() == name);
+            if namespace.is_empty() && scope != Some(false) {
+                let finding = report(format!(
+                    "the health check of {kind} {name} names no namespace"
+                ));
+                // kustomize also gives a namespace to cluster-scoped kinds that it does not know.
+                let has_one = applied.is_some_and(|it| !it.namespace().is_empty());
+                return match scope {
+                    Some(_) => Some(finding),
+                    None => has_one.then(|| finding.unproven(Doubt::UnknownDefinition)),
+                };
+            }
+            let is_beside =
+                scope == Some(true) && applied.is_some_and(|it| !it.namespace().contains("${"));
+            if context.settings.is_outside(kind, namespace, name)
+                || !is_missing(context.graph, kustomization, &object, is_beside)
+            {
+                return None;
+            }
+            let message =
+                format!("nothing applies {kind} {namespace}/{name}, which is checked for health");
+            Some(context.missing(report(message), object.group(), kind, namespace, name))
         })
         .collect()
 }
@@ -107,22 +134,34 @@ fn with_name(check: &Node) -> Option<Node> {
     Some(object)
 }
 
-fn unanswered_because(
+/// Whether the kind of an object is namespaced; none if its definition is unknown.
+fn is_namespaced(graph: &Graph, object: &Object) -> Option<bool> {
+    if kustomize::is_built_in(object) {
+        return Some(kustomize::is_namespaced(object));
+    }
+    let mut definitions = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
+    let defined = definitions.find_map(|definition| {
+        let text = |path: &[&str]| definition.spec(path)?.text();
+        let is_it =
+            text(&["group"])? == object.group() && text(&["names", "kind"])? == object.kind();
+        text(&["scope"]).filter(|_| is_it)
+    });
+    let defined = defined.map(|scope| scope == "Namespaced");
+    defined.or_else(|| scope::of_custom_kind(object.group(), object.kind()))
+}
+
+/// True if the object of a health check does not exist. `is_beside` says that the Kustomization applies one of this
+/// kind and name, in whatever namespace.
+fn is_missing(
     graph: &Graph,
     kustomization: &Kustomization,
     object: &Object,
-) -> Option<String> {
+    is_beside: bool,
+) -> bool {
     let (kind, namespace, name) = (object.kind(), object.namespace(), object.name());
     let is_flux = [HELM_GROUP, KUSTOMIZE_GROUP, SOURCE_GROUP].contains(&object.group());
-    let is_namespaced =
-        is_flux || kustomize::is_built_in(object) && kustomize::is_namespaced(object);
-    if is_namespaced && namespace.is_empty() {
-        return Some(format!(
-            "the health check of {kind} {name} names no namespace"
-        ));
-    }
     if name.contains("${") || namespace.contains("${") {
-        return None;
+        return false;
     }
     // Objects of charts are unknown; those of Flux itself are known.
     let is_known = if is_flux {
@@ -142,8 +181,7 @@ fn unanswered_because(
             .contains_key(&(namespace.to_owned(), name.to_owned())),
         group => graph.find(group, kind, namespace, name).is_some(),
     };
-    (is_known && !exists)
-        .then(|| format!("nothing applies {kind} {namespace}/{name}, which is checked for health"))
+    (is_known || is_beside) && !exists
 }
 
 fn refreshed_secrets(graph: &Graph, kustomization: &Kustomization) -> Option<Finding> {

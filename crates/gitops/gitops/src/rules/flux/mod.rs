@@ -8,5 +8,6 @@ pub mod health;
 pub mod namespaces;
 pub mod ownership;
 pub mod providers;
+mod scope;
 pub mod sources;
 pub mod timing;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
@@ -91,8 +92,9 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
     let Context {
         graph, settings, ..
     } = context;
-    let namespaces = graph.objects().map(|(_, object)| object);
-    let namespaces = namespaces.filter(|object| object.is("", "Namespace"));
+    // The objects of rendered charts are located where the chart is named.
+    let namespaces = graph.of_kind("", "Namespace");
+    let namespaces = namespaces.filter(|object| graph.applied.contains(&object.node.at.file));
     let made: BTreeSet<&str> = namespaces
         .chain(preinstalled::objects(context, "Namespace"))
         .map(Object::name)
@@ -100,26 +102,37 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
         .chain(GIVEN)
         .collect();
     let mut missing = BTreeMap::new();
-    for (_, object) in graph.objects() {
+    for (kustomization, object) in graph.objects() {
+        let is_remote = kustomization.spec("kubeConfig").is_some();
         let used = object.node.path(&["metadata", "namespace"]);
         let target = object.spec(&["targetNamespace"]);
-        for node in [used, target].into_iter().flatten() {
+        let is_target_remote = is_remote || object.spec(&["kubeConfig"]).is_some();
+        for (node, is_remote) in [(used, is_remote), (target, is_target_remote)] {
+            let Some(node) = node else {
+                continue;
+            };
             let is_made =
                 |name: &str| made.contains(name) || settings.is_outside("Namespace", "", name);
             let namespace = node
                 .text()
                 .filter(|name| !name.is_empty() && !name.contains("${") && !is_made(name));
             if let Some(namespace) = namespace {
-                missing.entry(namespace).or_insert((node.at, object));
+                missing
+                    .entry(namespace)
+                    .or_insert((node.at, object, is_remote));
             }
         }
     }
-    let findings = missing.into_iter().map(|(namespace, (at, object))| {
-        let message = format!("no Namespace object makes the namespace {namespace:?}");
-        Finding::new(&FLX018, at, message)
-            .about(object)
-            .severity(graph.severity_of_missing())
-    });
+    let findings = missing
+        .into_iter()
+        .map(|(namespace, (at, object, is_remote))| {
+            let message = format!("no Namespace object makes the namespace {namespace:?}");
+            let finding = Finding::new(&FLX018, at, message).about(object);
+            if is_remote {
+                return finding.unproven(Doubt::RemoteCluster);
+            }
+            context.missing(finding, "", "Namespace", "", namespace)
+        });
     findings.collect()
 }
 

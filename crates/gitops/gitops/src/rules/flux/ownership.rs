@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use crate::certainty::Certainty;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, KUSTOMIZE_GROUP, Key, Kustomization, key_of};
 use crate::kustomize::{Id, Object};
@@ -18,6 +19,9 @@ pub static FLX016: Rule = Rule {
     page: include_str!("../pages/FLX016.md"),
 };
 
+/// The consequence if the two agree on the object.
+const PRUNED: &str = "removing one of the two removes the object until the other one reconciles";
+
 /// Fields by which Kustomizations may create different objects from the same files.
 const CHANGES: [&str; 5] = [
     "patches",
@@ -31,14 +35,17 @@ const CHANGES: [&str; 5] = [
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let (mut findings, same) = same_path(graph);
-    let mut owners: HashMap<(String, Id), &Kustomization> = HashMap::new();
+    let mut owners: HashMap<(String, Id), (&Kustomization, &Object)> = HashMap::new();
     for (kustomization, object) in graph.objects() {
         // Variables may lead to different names.
-        if object.name().contains("${") || object.namespace().contains("${") {
+        if object.name().contains("${")
+            || object.namespace().contains("${")
+            || kustomization.certainty != Certainty::Proven
+        {
             continue;
         }
         let place = (cluster(kustomization), object.id());
-        let Some(owner) = owners.insert(place, kustomization) else {
+        let Some((owner, other)) = owners.insert(place, (kustomization, object)) else {
             continue;
         };
         let pair = (owner.key(), kustomization.key());
@@ -47,17 +54,61 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                 && [&pair.0, &pair.1].contains(&&key_of(object));
             findings.push(match is_own {
                 true => applies_itself(object),
-                false => two_owners(owner, object),
+                false => two_owners([(owner, other), (kustomization, object)]),
             });
         }
     }
     findings
 }
 
-fn two_owners(owner: &Kustomization, object: &Object) -> Finding {
+/// A Kustomization, and its version of an object.
+type Version<'a> = (&'a Kustomization, &'a Object);
+
+fn two_owners(versions: [Version<'_>; 2]) -> Finding {
+    let [(owner, _), (_, object)] = versions;
     let (namespace, name) = owner.key();
     let message = format!("Kustomization {namespace}/{name} applies this object too");
-    Finding::new(&FLX016, object.name_at(), message).about(object)
+    let finding = Finding::new(&FLX016, object.name_at(), message).about(object);
+    let is_left_alone = versions.iter().any(|(_, object)| {
+        let policy = object.metadata("annotations", "kustomize.toolkit.fluxcd.io/ssa");
+        policy.is_some_and(|it| ["ifnotpresent", "ignore"].contains(&&*it.to_lowercase()))
+    });
+    let is_encrypted = versions.iter().any(|(_, it)| it.node.get("sops").is_some());
+    let [(one, one_metadata), (other, other_metadata)] = versions.map(content);
+    let is_same = |a: &Node, b: &Node| a == b || a.to_json() == b.to_json();
+    match (is_same(&one, &other), one_metadata == other_metadata) {
+        (true, true) => finding.severity(Severity::Info).consequence(PRUNED),
+        _ if is_left_alone => finding.severity(Severity::Info).consequence(PRUNED),
+        (false, _) if !is_encrypted => finding,
+        _ => finding.severity(Severity::Warning),
+    }
+}
+
+/// The content of an object, and its labels and annotations. Those that only name its owner, by `commonMetadata` or
+/// the usual labels, are left out: it does no harm if they change.
+fn content<'a>((owner, object): Version<'a>) -> (Node, BTreeSet<(&'a str, Option<&'a str>)>) {
+    let mut node = object.node.clone();
+    for key in ["apiVersion", "metadata", "sops"] {
+        node.remove(key);
+    }
+    let pairs = ["labels", "annotations"].into_iter().flat_map(|field| {
+        let common = owner.object.spec(&["commonMetadata", field]);
+        let all = object
+            .node
+            .path(&["metadata", field])
+            .into_iter()
+            .flat_map(Node::fields);
+        all.filter(move |pair| {
+            !pair.key.starts_with("app.kubernetes.io/")
+                && common.is_none_or(|it| it.get(&pair.key).is_none())
+        })
+    });
+    (
+        node,
+        pairs
+            .map(|pair| (&*pair.key, pair.node.scalar_text()))
+            .collect(),
+    )
 }
 
 /// A Kustomization that its parent applies, and whose path also contains its own file.
@@ -65,7 +116,8 @@ fn applies_itself(object: &Object) -> Finding {
     let message = "its path contains its own file, so both it and its parent apply it";
     Finding::new(&FLX016, object.spec_field_at("path"), message)
         .about(object)
-        .severity(Severity::Warning)
+        .severity(Severity::Info)
+        .consequence(PRUNED)
         .fix("point the path at a directory that does not contain this file")
 }
 
@@ -85,7 +137,11 @@ fn same_path(graph: &Graph) -> (Vec<Finding>, BTreeSet<(Key, Key)>) {
     let mut findings = Vec::new();
     let mut pairs = BTreeSet::new();
     let mut known: HashMap<[String; 3], &Kustomization> = HashMap::new();
-    for kustomization in graph.kustomizations.values().filter(|known| known.is_here) {
+    for kustomization in graph
+        .kustomizations
+        .values()
+        .filter(|known| known.is_here && known.certainty == Certainty::Proven)
+    {
         let text = |key| {
             kustomization
                 .spec(key)
@@ -117,6 +173,8 @@ fn same_path(graph: &Graph) -> (Vec<Finding>, BTreeSet<(Key, Key)>) {
             format!("Kustomization {namespace}/{name} applies this path into the same namespace");
         let object = &kustomization.object;
         let finding = Finding::new(&FLX016, object.spec_field_at("path"), message).about(object);
+        // Both work, but a copied path is a mistake more often than not.
+        let finding = finding.severity(Severity::Warning);
         findings.push(finding.fix("correct the path, or remove one of the two"));
     }
     (findings, pairs)
@@ -144,6 +202,6 @@ mod tests {
         let (clusters, settings) = (Clusters::of(&repository), Config::default().settings);
         let findings = rules::check_for(&rules::all(), &repository, &clusters, &settings);
         let found = Vec::from_iter(findings.iter().map(|it| (it.rule.id, it.severity)));
-        assert_eq!(found, [(FLX016.id, Severity::Warning)]);
+        assert_eq!(found, [(FLX016.id, Severity::Info)]);
     }
 }

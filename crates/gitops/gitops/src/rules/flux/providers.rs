@@ -20,6 +20,8 @@ pub static FLX006: Rule = Rule {
     page: include_str!("../pages/FLX006.md"),
 };
 
+const OPERATOR: &str = "fluxcd.controlplane.io";
+
 /// Charts and projects with CustomResourceDefinitions, and their API groups.
 const CHARTS: [(&str, &[&str]); 28] = [
     ("cert-manager", &["cert-manager.io", "acme.cert-manager.io"]),
@@ -95,10 +97,18 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                 continue;
             }
             let is_own = brought_by.iter().any(|provider| provider.key == *key);
-            findings.push(if is_own {
+            let finding = if is_own {
                 beside_chart(kustomization, object)
             } else {
                 unordered(graph, kustomization, object, &brought_by[0].key)
+            };
+            // Definitions are often installed apart from their charts.
+            let gap = graph
+                .gap_for("apiextensions.k8s.io")
+                .filter(|_| finding.severity > Severity::Info);
+            findings.push(match gap {
+                Some(doubt) => finding.unproven(doubt),
+                None => finding,
             });
         }
     }
@@ -134,13 +144,20 @@ fn unordered(
     let finding = Finding::new(&FLX006, user.spec_field_at("dependsOn"), message).about(user);
     // `dependsOn` would be a cycle if the user makes the provider, or the provider waits for the user.
     let own = kustomization.key();
-    finding.fix(if graph.ahead_of(provider).begun.contains(&own) {
-        format!("move the objects of this kind into a Kustomization of their own, which depends on {name}")
+    let fix = if graph.ahead_of(provider).begun.contains(&own) {
+        format!(
+            "move the objects of this kind into a Kustomization of their own, which depends on {name}"
+        )
     } else if graph.is_ready_after(provider, &own) {
-        format!("move what installs the CRD out of {name}, which waits for this Kustomization, into one of its own, and depend on that")
+        format!(
+            "move what installs the CRD out of {name}, which waits for this Kustomization, into one of its own, and depend on that"
+        )
     } else {
-        format!("add `name: {name}` with `namespace: {namespace}` to `dependsOn`")
-    })
+        // Flux tries again, and succeeds once the other one is done.
+        let fix = format!("add `name: {name}` with `namespace: {namespace}` to `dependsOn`");
+        return finding.severity(Severity::Info).fix(fix);
+    };
+    finding.fix(fix)
 }
 
 /// The Kustomizations that install the CustomResourceDefinitions of each API group. The settings come first. Flux's
@@ -174,7 +191,14 @@ fn providers(context: &Context<'_>) -> BTreeMap<String, Vec<Provider>> {
         }
     }
     let given = given(context);
-    providers.retain(|group, _| !group.ends_with(".fluxcd.io") && !given.contains(&**group));
+    // The Flux Operator runs before the Flux that it installs.
+    let has_instance = graph.of_kind(OPERATOR, "FluxInstance").next().is_some()
+        || graph
+            .helm_releases()
+            .any(|it| it.spec(&["values", "instance"]).is_some());
+    let is_of_flux =
+        |group: &str| group.ends_with(".fluxcd.io") || has_instance && group == OPERATOR;
+    providers.retain(|group, _| !is_of_flux(group) && !given.contains(&**group));
     providers
 }
 

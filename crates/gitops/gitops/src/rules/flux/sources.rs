@@ -1,5 +1,6 @@
 //! `sourceRef` and `chartRef`: missing sources, and missing namespaces of sources.
 
+use crate::certainty::Certainty;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, SOURCE_GROUP, SourceName, source_name};
 use crate::kustomize::Object;
@@ -65,14 +66,12 @@ fn look_up(context: &Context<'_>, object: &Object, path: &[&str]) -> Vec<Finding
         return Vec::new();
     }
     let elsewhere = elsewhere(graph, &source);
-    let mut findings = vec![missing(
-        graph,
-        object,
-        &field.node,
-        &source,
-        elsewhere.as_deref(),
-    )];
-    if field.node.text_of("namespace").is_none()
+    let finding = missing(object, &field.node, &source, elsewhere.as_deref());
+    let finding = context.missing(finding, SOURCE_GROUP, kind, namespace, name);
+    let is_proven = finding.certainty == Certainty::Proven;
+    let mut findings = vec![finding];
+    if is_proven
+        && field.node.text_of("namespace").is_none()
         && let Some(namespace) = elsewhere
     {
         findings.push(without_namespace(object, field, &namespace));
@@ -81,7 +80,6 @@ fn look_up(context: &Context<'_>, object: &Object, path: &[&str]) -> Vec<Finding
 }
 
 fn missing(
-    graph: &Graph,
     object: &Object,
     reference: &Node,
     source: &SourceName,
@@ -99,10 +97,6 @@ fn missing(
         finding = finding.fix(format!(
             "set `namespace: {elsewhere}`, where there is one of this name"
         ));
-    } else if graph.has_foreign() || graph.severity_of_missing() == Severity::Warning {
-        finding = finding.severity(Severity::Warning).consequence(
-            "the object is never ready, unless another repository or a ResourceSet creates the source",
-        );
     }
     finding
 }

@@ -23,7 +23,7 @@ pub static HR003: Rule = Rule {
 pub static HR004: Rule = Rule {
     id: "HR004",
     title: "the version of a chart is written in full",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "a new version of the chart is installed when it is published, without a commit here",
     fix: "pin one version, and let a bot update it",
     page: include_str!("../pages/HR004.md"),
@@ -237,7 +237,7 @@ fn floating(version: &str, at: Location) -> Option<Finding> {
         || version.split('.').any(|part| matches!(part, "x" | "X"))
         || version.trim_start_matches('v').split('.').count() < 3 && !version.contains(['-', '+']);
     let message = format!("the version {version:?} is a range");
-    is_range.then(|| Finding::new(&HR004, at, message).severity(Severity::Info))
+    is_range.then(|| Finding::new(&HR004, at, message))
 }
 
 /// Tags of one repository with and without the prefix `v`.

@@ -92,7 +92,8 @@ fn missing(context: &Context<'_>, release: &Object) -> Vec<Finding> {
         }
         let message = format!("nothing makes {kind} {}/{name}", release.namespace());
         let at = entry.get("name").map_or(entry.at, |name| name.at);
-        Some(Finding::new(&HR007, at, message).about(release))
+        let finding = Finding::new(&HR007, at, message).about(release);
+        Some(context.missing(finding, "", kind, release.namespace(), name))
     });
     missing.collect()
 }

@@ -99,17 +99,18 @@ fn listeners<'a>(
         return Ok(None);
     }
     let report = |at, message: String| Finding::new(&NET003, at, message).about(route);
-    let mut gateways = graph.of_kind(GROUP, "Gateway").peekable();
-    // Without any Gateway in the repository, a chart may create it.
-    let severity = match gateways.peek() {
-        Some(_) => Severity::Error,
-        None => Severity::Warning,
-    };
+    let mut gateways = graph.of_kind(GROUP, "Gateway");
     let gateway =
         gateways.find(|gateway| gateway.name() == called && gateway.namespace() == namespace);
     let gateway = gateway.ok_or_else(|| {
         let message = format!("there is no Gateway {namespace}/{called}");
-        report(name.at, message).severity(severity)
+        context.missing(
+            report(name.at, message),
+            GROUP,
+            "Gateway",
+            namespace,
+            called,
+        )
     })?;
     let listeners = gateway.spec(&["listeners"]).map_or(&[][..], Node::items);
     let mut listeners: Vec<&Node> = listeners.iter().collect();
@@ -222,9 +223,10 @@ fn certificates(context: &Context<'_>, gateway: &Object) -> Vec<Finding> {
                 .severity(Severity::Warning)
         };
         (!is_made(context, "Secret", namespace, called)).then(|| {
-            finding()
+            let finding = finding()
                 .consequence("the listener serves nothing until the Secret is there")
-                .fix("add a Certificate that creates it")
+                .fix("add a Certificate that creates it");
+            context.missing(finding, "", "Secret", namespace, called)
         })
     });
     missing.collect()

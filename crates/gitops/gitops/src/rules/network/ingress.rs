@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::Object;
 use crate::rules::helm::{chart, values};
 use crate::rules::{Context, Rule};
+use crate::schema::validate::nearest;
 use crate::yaml::Node;
 
 /// An Ingress without an existing class.
@@ -113,12 +115,20 @@ fn class_of(ingress: &Object) -> Option<&Node> {
 fn class(ingress: &Object, classes: &BTreeSet<String>, are_known: bool) -> Option<Finding> {
     let Some(node) = class_of(ingress) else {
         let message = "the Ingress has no `ingressClassName`";
-        return Some(Finding::new(&NET001, ingress.spec_at(), message).about(ingress));
+        let finding = Finding::new(&NET001, ingress.spec_at(), message).about(ingress);
+        return Some(finding.unproven(Doubt::ClusterDefault));
     };
     let name = node.text().filter(|name| !name.contains("${"))?;
     let message = format!("nothing in the repository makes the class {name:?}");
     let is_unknown = are_known && !classes.contains(name);
-    is_unknown.then(|| Finding::new(&NET001, node.at, message).about(ingress))
+    is_unknown.then(|| {
+        let finding = Finding::new(&NET001, node.at, message).about(ingress);
+        // Distributions and charts bring classes of their own.
+        match nearest(name, classes.iter().map(String::as_str)) {
+            Some(_) => finding,
+            None => finding.unproven(Doubt::MadeElsewhere),
+        }
+    })
 }
 
 /// An external Ingress that the settings do not list.

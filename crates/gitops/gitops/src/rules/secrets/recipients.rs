@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use regex::Regex;
 
@@ -54,7 +55,7 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
 
 /// A creation rule: its files, and the age recipients, if it has only such.
 struct CreationRule {
-    path: Option<Regex>,
+    path: Option<Arc<Regex>>,
     recipients: Option<BTreeSet<String>>,
 }
 

@@ -1,5 +1,7 @@
 //! SOPS scope: `encrypted_regex`, `unencrypted_suffix` and the like, which select the encrypted values of a file.
 
+use std::sync::Arc;
+
 use regex::Regex;
 
 use crate::pattern;
@@ -14,7 +16,7 @@ pub(super) struct Scope<'a> {
 
 enum Names<'a> {
     EndingIn(&'a str),
-    Matching(Regex),
+    Matching(Arc<Regex>),
 }
 
 impl<'a> Scope<'a> {

@@ -11,7 +11,7 @@ use super::pods::workloads;
 pub static WKL003: Rule = Rule {
     id: "WKL003",
     title: "an image has a fixed tag or a digest",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "another version runs after a restart, on some nodes, without a commit here",
     fix: "write the tag of a release, or a digest",
     page: include_str!("../pages/WKL003.md"),

@@ -1,5 +1,6 @@
 //! Pod Security Standards: the level `baseline`.
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::rules::{Context, Rule};
@@ -50,7 +51,12 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         if let Some((at, what)) = privileges(&workload) {
             let message =
                 format!("the Pods want {what}, and the namespace {namespace:?} does not allow it");
-            findings.push(Finding::new(&WKL006, at, message).about(workload.object));
+            let finding = Finding::new(&WKL006, at, message).about(workload.object);
+            let own = graph.find("", "Namespace", "", namespace);
+            findings.push(match own.and_then(|own| own.metadata("labels", LABEL)) {
+                Some(_) => finding,
+                None => finding.unproven(Doubt::ClusterDefault),
+            });
         }
     }
     findings

@@ -1,5 +1,6 @@
 //! PersistentVolumeClaims: `ReadWriteOnce` volumes with several Pods, and missing StorageClasses.
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP};
 use crate::kustomize::Object;
@@ -13,7 +14,7 @@ use super::pods::{Workload, workloads};
 pub static WKL001: Rule = Rule {
     id: "WKL001",
     title: "a volume for one node is used by one Pod at a time",
-    severity: Severity::Error,
+    severity: Severity::Warning,
     consequence: "the new Pod waits for the volume of the old one, and the old one waits for the new one",
     fix: "set `strategy.type: Recreate` and one replica, or use a volume for many nodes",
     page: include_str!("../pages/WKL001.md"),
@@ -113,9 +114,8 @@ fn deadlock(graph: &Graph, workload: &Workload<'_>) -> Option<Finding> {
     let message = format!(
         "a rolling update starts a second Pod with the volume {name:?}, which one node at a time can use"
     );
-    // It works as long as both Pods get the same node.
     let finding = Finding::new(&WKL001, object.spec_field_at("strategy"), message);
-    Some(finding.about(object).severity(Severity::Warning))
+    Some(finding.about(object).unproven(Doubt::Scheduling))
 }
 
 fn is_for_one_node(graph: &Graph, namespace: &str, name: &str) -> bool {

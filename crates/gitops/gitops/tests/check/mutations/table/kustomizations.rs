@@ -288,6 +288,12 @@ pub const MUTATIONS: &[Mutation] = &[
         "      name: ¶hear",
     ),
     here(
+        "FLX028",
+        r#"cluster/ks\.yaml"#,
+        r#"^  sourceRef:\n    kind: GitRepository\n    name: flux-system\n    namespace: flux-system\n\z"#,
+        "  ¶sourceRef: {kind: GitRepository, name: mirror}\n---\napiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\nmetadata: {name: mirror, namespace: flux-system}\n",
+    ),
+    here(
         "FLX027",
         r#"apps/\w+/ks\.yaml"#,
         "^  wait: false",

@@ -1,0 +1,73 @@
+//! Work on all cores, with results in the order of the input.
+
+use std::num::NonZero;
+use std::panic::resume_unwind;
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::thread;
+
+/// The stack size of a main thread, for which the nesting limits are chosen.
+const STACK_BYTES: usize = 8 << 20;
+
+/// Below so many files, starting threads takes longer than the work.
+const MIN_FILES: usize = 100;
+
+/// Maps the items on all cores.
+pub(crate) fn map<T: Send, R: Send>(
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    static CORES: LazyLock<usize> =
+        LazyLock::new(|| thread::available_parallelism().map_or(1, NonZero::get));
+    let items = Vec::from_iter(items);
+    let threads = items.len().min(*CORES);
+    let queue = Mutex::new(items.into_iter().enumerate());
+    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let worker = || {
+        let taken = std::iter::from_fn(next);
+        Vec::from_iter(taken.map(|(index, item)| (index, work(item))))
+    };
+    let mut results = thread::scope(|scope| {
+        // If the system refuses a thread, the others do its share.
+        let builders = (1..threads).map(|_| thread::Builder::new().stack_size(STACK_BYTES));
+        let others: Vec<_> = builders
+            .filter_map(|builder| builder.spawn_scoped(scope, worker).ok())
+            .collect();
+        let mut results = worker();
+        for other in others {
+            results.extend(other.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        }
+        results
+    });
+    results.sort_unstable_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+/// True if [`map_for`] uses all cores for so many files.
+pub(crate) fn is_used_for(files: usize) -> bool {
+    files >= MIN_FILES
+}
+
+/// The same as [`map`] for computations on a repository with so many files: a small one needs only this thread.
+pub(crate) fn map_for<T: Send, R: Send>(
+    files: usize,
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    if !is_used_for(files) {
+        return items.into_iter().map(work).collect();
+    }
+    map(items, work)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn results_keep_the_order_of_the_items() {
+        for count in [0, 1, 2, 10_000] {
+            let expected = Vec::from_iter((0..count).map(|number| number * 2));
+            assert_eq!(map(0..count, |number| number * 2), expected);
+        }
+    }
+}
