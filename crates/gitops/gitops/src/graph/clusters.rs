@@ -49,7 +49,7 @@ impl Clusters {
     pub fn of(repository: &Repository) -> Self {
         let survey = Survey::new(repository);
         let named = survey.layout.clusters.iter();
-        let mut homes = outermost(named.map(|(folder, _)| &**folder).collect());
+        let mut homes = outermost(&named.map(|(folder, _)| &**folder).collect());
         if homes.len() == 1 {
             homes.clear();
         }
@@ -135,10 +135,10 @@ fn homes_of(graphs: &[Graph], known: &[String]) -> Vec<String> {
     }
     let bootstrapped = graphs.iter().flat_map(|graph| &graph.bootstrapped);
     homes.extend(bootstrapped.map(String::as_str));
-    outermost(homes)
+    outermost(&homes)
 }
 
-fn outermost(homes: BTreeSet<&str>) -> Vec<String> {
+fn outermost(homes: &BTreeSet<&str>) -> Vec<String> {
     let is_inner = |home: &str| folders_above(home).any(|outer| homes.contains(outer));
     let outermost = homes.iter().filter(|home| !is_inner(home));
     outermost.map(|home| (*home).to_owned()).collect()

@@ -6,6 +6,7 @@ use crate::config::FILE;
 use crate::kustomize::join;
 use crate::load::Repository;
 use crate::source::Location;
+use crate::yaml::Node;
 
 /// The fields `clusters` and `sources`.
 #[derive(Debug, Default)]
@@ -25,7 +26,7 @@ impl Layout {
         let clusters = document.root.items_of("clusters").iter();
         let clusters = clusters.filter_map(|node| Some((join(".", node.scalar_text()?)?, node.at)));
         let sources = document.root.get("sources").into_iter();
-        let sources = sources.flat_map(|node| node.fields()).filter_map(|field| {
+        let sources = sources.flat_map(Node::fields).filter_map(|field| {
             let (kind, name) = field.key.split_once(' ')?;
             let folder = join(".", field.node.scalar_text()?)?;
             Some(((kind.to_owned(), name.to_owned()), folder, field.node.at))

@@ -10,11 +10,14 @@ use crate::yaml::Node;
 use super::artifacts::{self, Artifact};
 use super::discover::source;
 use super::layout::Layout;
-use super::paths::{folder_of, folders_above, has_files, is_in, leads_to_files, with_path};
+use super::paths::{folder_of, folders_above, has_files, leads_to_files, with_path};
 use super::{KUSTOMIZE_GROUP, SOURCE_GROUP, SourceName, sync};
 
 /// Kind and name of a source. The namespace is left out, for it may be wrong by mistake.
 type Name = (String, String);
+
+/// URL and `ref` of a Git source.
+type Place = (String, String);
 
 /// The name that Flux's installers give to the source of the repository, and to its root Kustomization.
 pub(super) const USUAL: &str = "flux-system";
@@ -26,6 +29,8 @@ pub(super) struct Origins {
     own: HashSet<Name>,
     /// Sources that are defined in it.
     written: HashSet<Name>,
+    /// Sources with the URL of another repository.
+    foreign: HashSet<Name>,
     /// Sources whose root is a folder of the repository, as after `flux push artifact --path`.
     bases: HashMap<Name, String>,
     /// ArtifactGenerators whose artifact names contain path segments.
@@ -101,7 +106,7 @@ impl Origins {
             origins.own.insert(name.clone());
             origins.bases.insert(name.clone(), folder.clone());
         }
-        origins.add_own(repository, &users);
+        origins.add_own(repository, &users, &places);
         // One repository may have several sources.
         let own = places.iter().filter(|(name, _)| origins.own.contains(name));
         let own: HashSet<_> = own.map(|(_, place)| place.clone()).collect();
@@ -113,14 +118,39 @@ impl Origins {
         origins
     }
 
-    fn add_own(&mut self, repository: &Repository, kustomizations: &[Object]) {
+    fn add_own(
+        &mut self,
+        repository: &Repository,
+        kustomizations: &[Object],
+        places: &[(Name, Place)],
+    ) {
+        let installed = kustomizations.iter().map(|it| (it, source(it)));
+        let installed = installed.filter(|(it, source)| it.name() == USUAL || source.name == USUAL);
+        self.own
+            .extend(installed.map(|(_, source)| name_of(&source)));
+        let (own, others): (Vec<_>, Vec<_>) =
+            places.iter().partition(|(name, _)| self.own.contains(name));
+        // Mirrors and SSH aliases have other hosts, so only the name of the repository counts.
+        let title = |(url, _): &Place| url.rsplit('/').next().unwrap_or_default().to_owned();
+        let titles: HashSet<_> = own.iter().map(|(_, place)| title(place)).collect();
+        let is_other = |place: &Place| {
+            !titles.is_empty() && !place.0.contains("${") && !titles.contains(&title(place))
+        };
+        self.foreign = others
+            .iter()
+            .filter(|(_, place)| is_other(place))
+            .map(|(name, _)| name.clone())
+            .collect();
+        let has_installed = !self.own.is_empty();
         let mut likely = HashSet::new();
         for object in kustomizations {
             let name = name_of(&source(object));
             let moved = self.in_base(object);
-            let path = repository.path(object.node.at.file);
-            let applies_itself = folder_of(&moved).is_some_and(|home| is_in(path, home));
-            if applies_itself || name.1 == USUAL || object.name() == USUAL {
+            // Another repository may have a folder of the same name, such as `kubernetes`. The root of a cluster is
+            // near the top of its path.
+            let depth = if has_installed { 2 } else { usize::MAX };
+            let mut above = folders_above(repository.path(object.node.at.file)).take(depth);
+            if folder_of(&moved).is_some_and(|home| above.any(|folder| folder == home)) {
                 self.own.insert(name);
             } else if leads_to_files(repository, &moved) {
                 likely.insert(name);
@@ -178,7 +208,9 @@ impl Origins {
         let moved = self.in_base(kustomization);
         if self.is_here(repository, &moved) {
             Located::Here(moved)
-        } else if leads_to_files(repository, kustomization) {
+        } else if leads_to_files(repository, kustomization)
+            && !self.foreign.contains(&name_of(&source))
+        {
             Located::Unclear(Located::OTHER_SOURCE)
         } else {
             Located::Elsewhere
@@ -264,7 +296,7 @@ fn bases(repository: &Repository, kustomizations: &[Object]) -> HashMap<Name, St
 }
 
 /// Identity of the content of a Git source or a `sync`: host and path of its URL, whatever the protocol, and its `ref`.
-fn place(spec: &Node) -> Option<(String, String)> {
+fn place(spec: &Node) -> Option<Place> {
     let url = spec.text_of("url")?;
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let rest = rest.split_once('@').map_or(rest, |(_, rest)| rest);

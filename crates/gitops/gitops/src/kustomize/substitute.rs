@@ -79,14 +79,23 @@ impl Variables {
         variables
     }
 
-    /// Sets whether the cluster may have more variables: then none counts as undefined.
+    /// Notes that the cluster may have more variables, if `is_open`: then none counts as undefined.
     #[must_use]
     pub(crate) fn open(self, is_open: bool) -> Self {
-        Self { is_open, ..self }
+        Self {
+            is_open: self.is_open || is_open,
+            ..self
+        }
     }
 
     /// Adds the variables of a ConfigMap or Secret.
     fn add_all(&mut self, object: &Node) {
+        // Flux only creates such an object: its values are placeholders that something else replaces.
+        let policy = object.path(&["metadata", "annotations", "kustomize.toolkit.fluxcd.io/ssa"]);
+        let is_placeholder = policy
+            .and_then(Node::text)
+            .is_some_and(|it| it.eq_ignore_ascii_case("IfNotPresent"));
+        self.is_open |= is_placeholder;
         let is_encrypted = object.get("sops").is_some();
         let is_secret = object.text_of("kind") == Some("Secret");
         let fields = |key| object.get(key).map_or(&[][..], Node::fields).iter();

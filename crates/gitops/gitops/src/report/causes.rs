@@ -54,16 +54,15 @@ fn groupings(finding: &Finding) -> &'static [By] {
         "FLX016" if finding.severity == Severity::Info => {
             &[Rule("objects have two owners that agree on them")]
         }
-        "FLX016" => &[Place, Message],
+        "FLX016" => &[Object, Place, Message],
         "FLX021" if finding.object.is_some() => &[Rule(
             "files are not listed in the kustomization beside them",
         )],
         "FLX024" if unapplied::is_missing_field(finding) => &[Rule("required fields are missing")],
-        "FLX028" => &[Fix],
         "SUB004" => &[Place, Message],
         "FLX003" => &[Message, Object],
         "FLX005" => &[Rule("dependencies have neither `wait` nor `healthChecks`")],
-        "FLX006" | "SRC002" => &[Fix],
+        "FLX006" | "FLX028" | "SRC001" | "SRC002" => &[Fix],
         "FLX007" => &[Rule(
             "Kustomizations have `healthChecks` beside `wait: true`",
         )],

@@ -168,7 +168,8 @@ pub(super) fn summary(report: &Report<'_>) -> String {
         let names = report.external.join(", ");
         writeln!(
             line,
-            "not checked, because the source is another repository: {names}"
+            "not checked, because the source is another repository: {names}\n\
+             if such a source has files of this repository, name their directory under `sources` in .nico.yaml"
         )
         .expect("a string takes all");
     }

@@ -19,12 +19,12 @@ const NEWEST: u32 = 9;
 pub(super) fn minor_version(graph: &Graph, settings: &Settings) -> Option<u32> {
     let installed = || {
         let instances = graph.of_kind("fluxcd.controlplane.io", "FluxInstance");
-        let mut written = instances.map(|instance| instance.spec(&["distribution", "version"]));
-        if let Some(version) = written.next().flatten() {
-            return minor(version.text()?);
+        let mut written = instances.map(|instance| instance.spec(&["distribution"]));
+        if let Some(distribution) = written.next().flatten() {
+            return minor_of(distribution);
         }
-        let by_chart = chart_values(graph, &["instance", "distribution", "version"]);
-        let by_chart = by_chart.and_then(|version| minor(version.scalar_text()?));
+        let by_chart = chart_values(graph, &["instance", "distribution"]);
+        let by_chart = by_chart.as_ref().and_then(minor_of);
         by_chart.or_else(|| {
             let mut definitions = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
             definitions.find_map(|definition| {
@@ -76,6 +76,15 @@ fn gate(name: &str, node: &Node) -> Option<bool> {
     };
     let by_text = node.text().and_then(value);
     by_text.or_else(|| node.children().find_map(|child| gate(name, child)))
+}
+
+/// The minor number that a `distribution` installs. With a pinned `artifact`, `2.x` is the latest release in that,
+/// which is unknown.
+fn minor_of(distribution: &Node) -> Option<u32> {
+    let version = distribution.get("version")?.scalar_text()?;
+    let artifact = distribution.text_of("artifact");
+    let is_pinned = artifact.is_some_and(|url| url.contains(":v") || url.contains('@'));
+    minor(version).filter(|_| !(is_pinned && ["2.x", "2.*"].contains(&version)))
 }
 
 /// The minor number of `v2.9.1`, `2.9.x` and the like. `2.x` in a FluxInstance is the latest.

@@ -263,6 +263,7 @@ fn prefixes(graph: &Graph) -> Vec<Finding> {
             );
             let finding = Finding::new(&HR004, node.at, message).about(source);
             let finding = finding
+                .severity(Severity::Warning)
                 .consequence("one of the two tags does not exist, and its source is never ready");
             findings.push(finding.fix("write the tag as the registry has it"));
         }

@@ -181,8 +181,9 @@ pub fn bombs() -> Vec<Case> {
         .anywhere(),
         numbered(
             "every component takes in every component",
-            40,
-            |number| format!("{COMPONENT}components: [{}]\n", all_others(number, 40)),
+            // Without the limit, one build would take in more than a billion.
+            14,
+            |number| format!("{COMPONENT}components: [{}]\n", all_others(number, 14)),
             ("LOD002", "a build takes in more than"),
         )
         .used_by("components: [k0]\n")
