@@ -2,8 +2,11 @@
 //!
 //! A tree is taken as it is and multiplied, and each result is checked by a process of its own: loaded,
 //! built, looked at by every rule, and reported. The time is from before the first file is opened until
-//! the report is a text; the memory is the most that the process ever had.
+//! the report is a text; the memory is the most that the process ever had. A generated fleet and any
+//! repositories of `--also` are checked as they are, and builds and checks are compared with kustomize.
 
+mod against_kustomize;
+mod fleet;
 mod measurement;
 mod peer;
 mod trees;
@@ -15,6 +18,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use nico_bench::table::{Against, Table};
+use nico_gitops::{disk, kustomize};
 
 use measurement::Measurement;
 use trees::{Copies, Tree, Written};
@@ -29,6 +33,9 @@ struct Arguments {
         default_value = "../shared/gitops/anton-2025-06"
     )]
     tree: PathBuf,
+    /// Another repository of up to about 2,000 files, which is checked as it is.
+    #[arg(long, value_name = "DIR")]
+    also: Vec<PathBuf>,
     /// How often each tree is checked; the median counts.
     #[arg(long, value_name = "N", default_value_t = 5)]
     runs: usize,
@@ -38,10 +45,15 @@ struct Arguments {
     /// Check this tree once, and print the measurement as JSON.
     #[arg(long, value_name = "DIR", hide = true)]
     measure: Option<PathBuf>,
+    /// Build this directory of the tree instead, and print its objects.
+    #[arg(long, value_name = "DIR", hide = true, requires = "measure")]
+    build: Option<String>,
 }
 
 /// What a check may take, in ms, with so many files.
 const TIME_LIMITS: [(usize, f64); 2] = [(350, 150.0), (35_000, 8000.0)];
+/// The time limit in ms for a fleet of about 2,000 files, on two cores.
+const FLEET_LIMIT: f64 = 2000.0;
 /// What a check may take of memory, for each byte of YAML.
 const MEMORY_LIMIT: f64 = 20.0;
 /// Below so many files, the program itself is more than what it has read.
@@ -50,6 +62,14 @@ const FILES_FOR_MEMORY: usize = 10_000;
 #[expect(clippy::print_stdout, reason = "a program for people")]
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
+    if let (Some(tree), Some(folder)) = (&arguments.measure, &arguments.build) {
+        let built = disk::build(tree, folder)?
+            .1
+            .context("there is no kustomization")?;
+        ensure!(built.findings.is_empty(), "the build has findings");
+        print!("{}", kustomize::yaml(&built.objects));
+        return Ok(());
+    }
     if let Some(tree) = &arguments.measure {
         println!("{}", serde_json::to_string(&Measurement::take(tree)?)?);
         return Ok(());
@@ -69,8 +89,44 @@ fn main() -> Result<()> {
     ] {
         measure(&tree, files, copies, arguments.runs, &mut table)?;
     }
+    let runs = if arguments.quick { 1 } else { arguments.runs };
+    let fleet = tempfile::tempdir()?;
+    fleet::write(fleet.path(), if arguments.quick { 2 } else { fleet::TEAMS })?;
+    measure_as_it_is("fleet", fleet.path(), runs, &mut table)?;
+    for tree in &arguments.also {
+        measure_as_it_is(&tree.display().to_string(), tree, runs, &mut table)?;
+    }
+    against_kustomize::build(fleet.path(), fleet::ONE_DIRECTORY, runs, &mut table)?;
+    against_kustomize::check(&arguments.tree, runs, &mut table)?;
     print!("{table}");
     Ok(())
+}
+
+fn measure_as_it_is(name: &str, tree: &Path, runs: usize, table: &mut Table) -> Result<()> {
+    let median = median_of(tree, runs)?;
+    let name = format!(
+        "{name}, {} files, {} clusters",
+        median.files, median.clusters
+    );
+    for (what, time, against) in [
+        ("check", median.time, Against::AtMost(FLEET_LIMIT)),
+        ("processor time", median.processor_time, Against::Nothing),
+    ] {
+        table.add(
+            format!("{name}: {what}"),
+            time.as_secs_f64() * 1e3,
+            "ms",
+            against,
+        );
+    }
+    Ok(())
+}
+
+fn median_of(tree: &Path, runs: usize) -> Result<Measurement> {
+    let runs = (0..runs.max(1)).map(|_| in_own_process(tree));
+    let mut runs = runs.collect::<Result<Vec<_>>>()?;
+    runs.sort_by_key(|run| run.time);
+    Ok(runs.swap_remove(runs.len() / 2))
 }
 
 fn measure(
@@ -82,10 +138,7 @@ fn measure(
 ) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let Written { files, bytes } = tree.multiply(files, copies, folder.path())?;
-    let runs = (0..runs.max(1)).map(|_| in_own_process(folder.path()));
-    let mut runs = runs.collect::<Result<Vec<_>>>()?;
-    runs.sort_by_key(|run| run.time);
-    let median = &runs[runs.len() / 2];
+    let median = median_of(folder.path(), runs)?;
     ensure!(median.files == files, "not all files were checked");
     let milliseconds = median.time.as_secs_f64() * 1e3;
     let clusters = match median.clusters {
