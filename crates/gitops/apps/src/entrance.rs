@@ -86,7 +86,13 @@ pub(crate) fn find(
     let wildcard = wildcard.filter(|it| !it.contains("${")).map(str::to_owned);
     let domain = domain_variable(survey, exposure, variables)
         .or(wildcard)
-        .or_else(|| domain_in_use(survey.graph, class.as_deref()?));
+        .or_else(|| {
+            domain_in_use(
+                survey.graph,
+                class.as_deref(),
+                gateway.map(|it| it.0.name()),
+            )
+        });
     let label = wish.host.as_deref().unwrap_or(&app.name);
     let host = match &domain {
         _ if label.contains('.') => label.to_owned(),
@@ -216,14 +222,46 @@ fn domain_variable(survey: &Survey<'_>, exposure: Exposure, variables: &[&str]) 
     Some(format!("${{{best}}}"))
 }
 
-fn domain_in_use(graph: &Graph, class: &str) -> Option<String> {
-    let ingresses = applied(graph, NETWORKING, "Ingress")
-        .filter(|it| it.spec(&["ingressClassName"]).and_then(Node::text) == Some(class));
-    let rules = ingresses
-        .filter_map(|it| it.spec(&["rules"]))
-        .flat_map(Node::items);
-    let domains = rules.filter_map(|rule| Some(rule.text_of("host")?.split_once('.')?.1));
-    most_frequent(domains.filter(|it| it.contains('.') && !it.contains("${"))).map(str::to_owned)
+/// The domain of most hosts behind a class or a Gateway: in Ingresses, HTTPRoutes and the values of releases.
+fn domain_in_use(graph: &Graph, class: Option<&str>, gateway: Option<&str>) -> Option<String> {
+    let objects = applied(graph, NETWORKING, "Ingress").chain(applied(graph, GATEWAY, "HTTPRoute"));
+    let mut open = Vec::from_iter(objects.filter_map(|it| it.spec(&[])).cloned());
+    open.extend(
+        graph
+            .helm_releases()
+            .flat_map(|release| values(graph, release).parts),
+    );
+    let is_behind = |node: &Node| {
+        let classes = ["ingressClassName", "className"].map(|key| node.text_of(key));
+        let mut parents = node.items_of("parentRefs").iter();
+        class.is_some() && classes.contains(&class)
+            || gateway.is_some() && parents.any(|parent| parent.text_of("name") == gateway)
+    };
+    let mut domains = Vec::new();
+    while let Some(node) = open.pop() {
+        if is_behind(&node) {
+            domains.extend(hosts(&node).filter_map(domain_of).map(str::to_owned));
+        } else {
+            open.extend(node.children().cloned());
+        }
+    }
+    most_frequent(domains.into_iter().rev())
+}
+
+/// The hosts of an Ingress or a route, or of the values for one.
+fn hosts(node: &Node) -> impl Iterator<Item = &str> {
+    let lists = ["hostnames", "hosts", "rules"].into_iter();
+    let listed = lists.flat_map(move |key| node.items_of(key));
+    let listed = listed.filter_map(|item| item.text().or_else(|| item.text_of("host")));
+    listed
+        .chain(node.text_of("hostname"))
+        .chain(node.text_of("host"))
+}
+
+/// The domain of a host, whose first label may be a template such as `{{ .Release.Name }}`.
+fn domain_of(host: &str) -> Option<&str> {
+    let (_, domain) = host.rsplit("}}").next()?.split_once('.')?;
+    (domain.contains('.') && domain.split('.').all(is_label)).then_some(domain)
 }
 
 /// The name to which the records of external Ingresses point, as it is written.

@@ -3,7 +3,7 @@
 //! A [`Request`] goes through these steps:
 //!
 //! - [`Survey`]: the repository's apps, which vote ([`majority`]) on the [`layout`] of the files, on the
-//!   [`manifests`], the [`source`], the [`secrets`] and the [`entrance`];
+//!   [`manifests`], the [`source`] with its [`access`], the [`secrets`] and the [`entrance`];
 //! - [`fetch()`]: the chart, whose defaults give the [`values`] their form;
 //! - [`Plan`]: the [`parts`] of the app, adapted to a [`trial`], as new files ([`draft`], [`document`]) and edits of
 //!   kustomizations ([`listing`]);
@@ -12,6 +12,7 @@
 //!
 //! Only [`fetch()`] and [`Folder`] read or write. The caller encrypts.
 
+mod access;
 mod built;
 mod disk;
 mod document;

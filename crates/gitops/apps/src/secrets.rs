@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::document::Document;
 use crate::error::Error;
 use crate::fields::{parse, retain, set, texts};
-use crate::majority::most_frequent;
+use crate::majority::{in_most, most_frequent};
 use crate::paths::{self, NAME};
 use crate::request::{Secret, SecretKind};
 use crate::survey::Survey;
@@ -143,11 +143,12 @@ fn like_others(survey: &Survey<'_>, kind: SecretKind, default: &str, file: &str)
             is_alone.then_some(file),
         ))
     });
-    let names = found
-        .iter()
-        .map(|it| it.1.as_str())
-        .filter(|it| it.contains(NAME));
-    let name = paths::fill(most_frequent(names).unwrap_or("{name}-secret"), app);
+    // Every example votes: the name that one app of several has is no convention.
+    let usual = in_most(found.iter().map(|it| vec![it.1.as_str()]).collect());
+    let usual = usual
+        .into_iter()
+        .find(|it| it.contains(NAME) && (found.len() > 1 || is_generic(it)));
+    let name = paths::fill(usual.unwrap_or("{name}-secret"), app);
     let file = most_frequent(found.iter().filter_map(|it| it.2.as_deref())).unwrap_or(file);
     let mut document = Document::common(&Vec::from_iter(found.iter().map(|it| &it.0)), default);
     let body = &mut document.body;
@@ -165,6 +166,12 @@ fn like_others(survey: &Survey<'_>, kind: SecretKind, default: &str, file: &str)
         needs: Vec::new(),
         notes: Vec::new(),
     }
+}
+
+/// True if the pattern of a name says nothing about the purpose of one app's Secret.
+fn is_generic(pattern: &str) -> bool {
+    let words = [NAME, "config", "credentials", "env", "secret", "secrets"];
+    pattern.split('-').all(|word| words.contains(&word))
 }
 
 /// The kinds and names of the stores that the app can use, once for each mention.

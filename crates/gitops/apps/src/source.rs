@@ -6,6 +6,7 @@ use nico_gitops::kustomize::{self, Object};
 use nico_gitops::yaml::Node;
 use serde_json::Value;
 
+use crate::access;
 use crate::document::Document;
 use crate::draft::Draft;
 use crate::error::Error;
@@ -34,6 +35,8 @@ pub(crate) struct ChartSource {
     pub(crate) new: Option<(Place, Document)>,
     /// The folder of the component that brings it into a namespace.
     component: Option<String>,
+    /// A sentence about the credentials of a new source.
+    access: Option<String>,
 }
 
 impl ChartSource {
@@ -60,6 +63,7 @@ impl ChartSource {
             version,
             new: None,
             component: component.map(str::to_owned),
+            access: None,
         })
     }
 
@@ -113,7 +117,7 @@ impl ChartSource {
         if let Some(namespace) = &namespace {
             set(body, &["metadata", "namespace"], namespace.as_str().into());
         }
-        // Credentials and signatures are those of another registry.
+        // Credentials and signatures are mostly those of another registry.
         retain(body, &["spec"], &|key, _| {
             ["interval", "timeout", "url"].contains(&key)
         });
@@ -132,6 +136,12 @@ impl ChartSource {
         } else if address.starts_with("oci://") {
             set(body, &["spec", "type"], "oci".into());
         }
+        let access = access::inherit(
+            survey,
+            body,
+            address,
+            namespace.as_ref().unwrap_or(&app.namespace),
+        );
         set(body, &["spec", "url"], address.into());
         Ok(Self {
             kind,
@@ -140,6 +150,7 @@ impl ChartSource {
             version: tag.replace('_', "+"),
             new: Some((place, document)),
             component: None,
+            access,
         })
     }
 
@@ -190,7 +201,7 @@ impl ChartSource {
         Ok(("chart", Value::from_iter([("spec", spec)])))
     }
 
-    /// A sentence about a source that was there.
+    /// A sentence about a source that was there, or about the credentials of a new one.
     pub(crate) fn note(&self) -> Option<String> {
         let (kind, name) = (self.kind, &self.name);
         let pin = if kind == OCI {
@@ -199,7 +210,10 @@ impl ChartSource {
             ""
         };
         let note = format!("The chart comes from the repository's existing {kind} {name}{pin}.");
-        self.new.is_none().then_some(note)
+        self.new
+            .is_none()
+            .then_some(note)
+            .or_else(|| self.access.clone())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The client: one way to ask every kind of source.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -7,12 +8,13 @@ use crate::chart::Chart;
 use crate::error::Error;
 use crate::http::Transport;
 use crate::index::{Entry, Index};
-use crate::login::Logins;
+use crate::login::{Credentials, Logins};
 use crate::memo::Memo;
 use crate::oci::Oci;
 use crate::options::Options;
 use crate::repository::Repository;
 use crate::source::Source;
+use crate::url::Url;
 use crate::version::Listed;
 use crate::{digest, folder};
 
@@ -41,6 +43,38 @@ impl Client {
             indexes: Memo::new(),
             entries: Memo::new(),
         }))
+    }
+
+    /// Adds the data of the Secret that a source refers to, for this source alone. The user's own logins come first.
+    ///
+    /// `name` stands for the Secret in messages. An error in place of the data continues that name to a sentence,
+    /// which is shown if the source denies access.
+    pub fn use_secret(
+        &self,
+        source: &Source,
+        name: &str,
+        data: Result<BTreeMap<String, String>, String>,
+    ) {
+        let (host, key) = match source {
+            // An invalid URL is reported by the first request.
+            Source::Oci { url, insecure } => match self.oci(url, *insecure) {
+                Ok(oci) => {
+                    let (host, repository) = oci.place();
+                    (host.to_owned(), format!("{host}/{repository}"))
+                }
+                Err(_) => return,
+            },
+            Source::Repository { url, .. } => {
+                let host = Url::parse(url).map(|url| url.host).unwrap_or_default();
+                (host, url.trim_end_matches('/').to_owned())
+            }
+            Source::Folder { .. } => return,
+        };
+        let data = data.map_err(|why| format!("{name} {why}"));
+        let credentials = data.and_then(|data| Credentials::of_secret(&data, &host, name));
+        self.0
+            .logins
+            .give(key, credentials.unwrap_or_else(Credentials::Unreadable));
     }
 
     /// The versions of a chart, the highest first. Tags that are no versions are left out, so the list
@@ -92,6 +126,11 @@ impl Client {
         Oci::new(&self.0.transport, &self.0.logins, url, insecure)
     }
 
+    fn repository(&self, url: &str) -> Result<Repository<'_>, Error> {
+        let given = self.0.logins.given(url.trim_end_matches('/'));
+        Repository::new(&self.0.transport, url, given)
+    }
+
     async fn pull(&self, url: &str, insecure: bool, reference: &str) -> Result<Chart, Error> {
         let (archive, digest) = self.oci(url, insecure)?.pull(reference).await?;
         let mut chart = unpack(archive, format!("{url} {reference}")).await?;
@@ -117,7 +156,7 @@ impl Client {
             let (url, tag) = tagged.unwrap_or((url, &entry.listed.tag));
             return self.pull(url, false, tag).await;
         }
-        let repository = Repository::new(&self.0.transport, url)?;
+        let repository = self.repository(url)?;
         let (archive, url) = repository.archive(entry).await?;
         unpack(archive, url.to_string()).await
     }
@@ -126,7 +165,7 @@ impl Client {
     async fn entries(&self, source: &Source, url: &str) -> Result<Vec<Entry>, Error> {
         let key = url.trim_end_matches('/');
         let read = async {
-            let repository = Repository::new(&self.0.transport, url)?;
+            let repository = self.repository(url)?;
             let fetch = async { repository.index().await.map(Arc::new) };
             let cell = self.0.indexes.cell(key);
             let index = cell.get_or_init(|| fetch).await.clone()?;

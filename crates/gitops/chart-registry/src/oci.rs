@@ -92,6 +92,11 @@ impl<'a> Oci<'a> {
         })
     }
 
+    /// The host of the registry, and the name of the repository in it.
+    pub(crate) fn place(&self) -> (&str, &str) {
+        (&self.base.host, &self.name)
+    }
+
     pub(crate) async fn versions(&self) -> Result<Vec<Listed>, Error> {
         let mut url = self.url("tags/list");
         url.query = "?n=1000".to_owned();

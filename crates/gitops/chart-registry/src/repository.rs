@@ -24,7 +24,11 @@ pub(crate) struct Repository<'a> {
 }
 
 impl<'a> Repository<'a> {
-    pub(crate) fn new(transport: &'a Transport, url: &str) -> Result<Self, Error> {
+    pub(crate) fn new(
+        transport: &'a Transport,
+        url: &str,
+        given: Option<Credentials>,
+    ) -> Result<Self, Error> {
         let mut index = Url::parse(url).ok_or_else(|| {
             let url = without_secrets(url);
             Error::invalid(&format!(
@@ -35,7 +39,7 @@ impl<'a> Repository<'a> {
         Ok(Self {
             transport,
             index,
-            credentials: Credentials::of_repository(&transport.options, url),
+            credentials: Credentials::of_repository(&transport.options, url).or(given),
         })
     }
 

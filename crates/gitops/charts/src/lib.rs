@@ -9,8 +9,8 @@
 //! - [`versions`], [`compare`], [`judge`]: the proposal and its consequences;
 //! - [`edit`], [`report`], [`text`]: the new bytes of files, and the answer.
 //!
-//! All of these are pure. Only [`fetch`] asks registries, only [`render`] starts `helm`, and only [`mod@write`] changes
-//! the repository.
+//! All of these are pure. Only [`logins`] reads keys, only [`fetch`] asks registries, only [`render`] starts `helm`,
+//! and only [`mod@write`] changes the repository.
 
 mod cluster;
 mod coalesce;
@@ -21,6 +21,7 @@ mod fetch;
 mod finding;
 mod judge;
 mod knowledge;
+mod logins;
 mod package;
 mod pins;
 mod render;

@@ -18,6 +18,8 @@ use crate::spot::{self, Written};
 #[derive(Debug)]
 pub(crate) struct Pin<'a> {
     pub(crate) source: Source,
+    /// The namespace and name of the Secret with the credentials of the source.
+    pub(crate) secret: Option<(String, String)>,
     pub(crate) wanted: Wanted,
     /// The version, tag or range; none if there is only a digest, or nothing at all.
     pub(crate) version: Option<Written>,
@@ -223,6 +225,7 @@ impl<'a> Reader<'_, 'a> {
         };
         Ok(Pin {
             source,
+            secret: secret(repository, origin),
             wanted,
             version: text.map(|text| self.written(owner, at, text)),
             digest: None,
@@ -273,6 +276,7 @@ impl<'a> Reader<'_, 'a> {
                 url: url.trim_end_matches('/').to_owned(),
                 insecure: spec.is_set("insecure"),
             },
+            secret: secret(owner, spec),
             wanted,
             version: version.map(|(text, at)| self.written(owner, at, text)),
             digest: digest.map(|(text, at)| self.written(owner, at, text)),
@@ -311,6 +315,11 @@ impl<'a> Reader<'_, 'a> {
         let variables = applied.map(|(kustomization, _)| &kustomization.variables);
         Written::find(&self.repository.sources, variables, at, text)
     }
+}
+
+fn secret(source: &Object, spec: &Node) -> Option<(String, String)> {
+    let name = spec.path(&["secretRef", "name"])?.text()?;
+    Some((source.namespace().to_owned(), name.to_owned()))
 }
 
 fn range(text: &str, filter: Option<&str>) -> Result<Wanted, String> {

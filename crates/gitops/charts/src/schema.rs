@@ -13,6 +13,8 @@ use crate::package::Package;
 use crate::tree::{self, Path};
 use crate::values::has_unknown;
 
+const EXCLUDED: &str = "it has a form that is not allowed";
+
 /// The verdict of the schemas of a chart and of the subcharts that are switched on.
 #[derive(Debug, Default)]
 pub struct Validation {
@@ -65,6 +67,13 @@ impl Validation {
         for error in validator.iter_errors(values) {
             self.violations.extend(explain(&error, path, is_whole));
         }
+        // A value of the wrong type also matches the forms that `not` excludes.
+        let is_vague =
+            |one: &Violation| matches!(&one.problem, Problem::Other(text) if text == EXCLUDED);
+        let precise = self.violations.iter().filter(|one| !is_vague(one));
+        let precise = BTreeSet::from_iter(precise.map(|one| one.path.clone()));
+        self.violations
+            .retain(|one| !is_vague(one) || !precise.contains(&one.path));
     }
 }
 
@@ -164,6 +173,26 @@ fn explain(error: &ValidationError<'_>, base: &[String], is_whole: bool) -> Vec<
             path,
             problem: Problem::Forbidden,
         }],
+        Kind::Not { schema } => {
+            let present = required(schema).into_iter();
+            let present = present.filter(|key| error.instance().get(*key).is_some());
+            let keys = Vec::from_iter(present.map(|key| format!("`{key}`")));
+            here(match &keys[..] {
+                [] => EXCLUDED.to_owned(),
+                [only] => format!("it cannot have {only}"),
+                _ => format!("it cannot have {} together", keys.join(" and ")),
+            })
+        }
         _ => here(error.masked_with("it").to_string()),
     }
+}
+
+/// The keys that a schema or one of its alternatives requires.
+fn required(schema: &Value) -> BTreeSet<&str> {
+    let own = tree::items(&schema["required"])
+        .iter()
+        .filter_map(Value::as_str);
+    let forms = ["allOf", "anyOf", "oneOf"].into_iter();
+    let forms = forms.flat_map(|key| tree::items(&schema[key]));
+    own.chain(forms.flat_map(required)).collect()
 }

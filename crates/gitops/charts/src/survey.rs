@@ -11,12 +11,14 @@ use futures::future::join_all;
 use nico_chart_registry::Client;
 use nico_gitops::Repository;
 use nico_gitops::graph::Clusters;
+use nico_sops::Keys;
 
 use crate::compare::Kubernetes;
 use crate::edit::Move;
 use crate::fetch::Fetched;
 use crate::finding::some_of;
 use crate::judge::Judge;
+use crate::logins;
 use crate::pins::{self, Pin};
 use crate::render::render;
 use crate::report::{Judged, Report};
@@ -39,6 +41,8 @@ pub struct Survey<'a> {
     pub write: bool,
     /// True if those with errors are edited too.
     pub force: bool,
+    /// True if the Secrets of sources are decrypted with the user's SOPS keys.
+    pub decrypt: bool,
 }
 
 /// Errors of a run. A source that fails is none: it is in the report.
@@ -81,6 +85,12 @@ impl Survey<'_> {
             false => Error::Hidden(error.into(), some_of(&Vec::from_iter(unread.clone()))),
         })?;
         let pins: Vec<&Pin<'_>> = chosen.iter().map(|index| &all[*index]).collect();
+        if self.offline.is_none() {
+            let keys = self.decrypt.then(|| Keys::for_repository(root));
+            for pin in &pins {
+                logins::offer(client, repository, pin, keys.as_ref());
+            }
+        }
         let fetched = join_all(
             pins.iter()
                 .map(|pin| Fetched::of(client, pin, &self.target, self.offline)),

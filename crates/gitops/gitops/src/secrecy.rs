@@ -72,7 +72,7 @@ pub(crate) fn is_reference(text: &str) -> bool {
 }
 
 /// True for references and placeholders.
-pub(crate) fn is_stand_in(text: &str) -> bool {
+pub fn is_stand_in(text: &str) -> bool {
     is_reference(text) || PLACEHOLDER.is_match(text)
 }
 

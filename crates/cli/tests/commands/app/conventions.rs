@@ -299,3 +299,58 @@ fn the_reference_repository_gets_apps_in_its_own_style() {
         );
     }
 }
+
+#[test]
+fn a_new_source_gets_the_secret_of_its_registry_where_that_exists() {
+    let home = Home::new(PATCHES);
+    let source = |namespace: &str| {
+        home.read(&format!(
+            "kubernetes/apps/{namespace}/web/app/ocirepository.yaml"
+        ))
+    };
+    has(&home.new_app(&format!("shop/web {OCI}")), &["`secretRef:"]);
+    lacks(&source("shop"), &["login"]);
+    home.new_app(&format!("network/web {OCI} --host other"));
+    has(&source("network"), &["secretRef:", "name: login"]);
+
+    let home = Home::new(PATCHES);
+    home.new_app("network/web --chart oci://charts.example/team/web --offline ../charts");
+    lacks(
+        &home.read("kubernetes/apps/network/web/app/ocirepository.yaml"),
+        &["login"],
+    );
+}
+
+#[test]
+fn routes_tell_the_domain_and_one_app_does_not_name_the_secret() {
+    let home = Home::new(PLAIN);
+    let release = home.read("apps/base/wiki/release.yaml");
+    let more = "
+  values:
+    route: {app: {hostnames: ['{{ .Release.Name }}.home.example'], parentRefs: [{name: internal}]}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: internal, namespace: wiki}
+spec: {gatewayClassName: edge, listeners: [{name: http, port: 80, protocol: HTTP}]}
+---
+apiVersion: external-secrets.io/v1
+kind: ExternalSecret
+metadata: {name: wiki-warehouse-login, namespace: wiki}
+spec: {secretStoreRef: {kind: ClusterSecretStore, name: vault}}
+---
+apiVersion: external-secrets.io/v1
+kind: ClusterSecretStore
+metadata: {name: vault}
+spec: {provider: {vault: {server: 'https://vault.example'}}}
+";
+    home.write(
+        "apps/base/wiki/release.yaml",
+        release.trim_end().to_owned() + more,
+    );
+    let output = home.new_app(&format!(
+        "wiki/web {HTTP} --cluster live --secret TOKEN --dry-run"
+    ));
+    has(&output, &["web.home.example", "name: web-secret"]);
+    lacks(&output, &["web-warehouse"]);
+}

@@ -1,5 +1,6 @@
 //! Credentials where `helm registry login`, `docker login` and `helm repo add` leave them.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -58,6 +59,37 @@ impl Credentials {
                 format!("{problem}; fix that, or log in with `{command}`")
             }
         })
+    }
+
+    /// The credentials in the data of a Secret, as Flux reads them. `place` names the Secret.
+    pub(crate) fn of_secret(
+        data: &BTreeMap<String, String>,
+        host: &str,
+        place: &str,
+    ) -> Result<Self, String> {
+        if let Some((user, password)) = data.get("username").zip(data.get("password")) {
+            return Ok(Self::Found(basic(user, password), place.to_owned()));
+        }
+        let config = data.get(".dockerconfigjson");
+        let config = config.ok_or_else(|| {
+            format!("{place} has neither `username` and `password` nor `.dockerconfigjson`")
+        })?;
+        let config = json(config.as_bytes()).map_err(|_| format!("{place} has a syntax error"))?;
+        // A repository must not choose a program to run, so credential helpers are ignored.
+        match in_auths(&config, host, place.to_owned())? {
+            Self::None => Err(format!("{place} has no entry for {host}")),
+            found => Ok(found),
+        }
+    }
+
+    /// These credentials if there are any, or else the others.
+    pub(crate) fn or(self, other: Option<Self>) -> Self {
+        match (self, other) {
+            (Self::None, Some(other)) | (Self::Unreadable(_), Some(other @ Self::Found(..))) => {
+                other
+            }
+            (own, _) => own,
+        }
     }
 
     /// The credentials for an OCI registry: Helm's, or else Docker's.
@@ -161,16 +193,22 @@ fn host_of(key: &str) -> String {
 /// Looks into a `config.json`. As for Docker, a helper for the host comes first, then that for all.
 async fn in_config(options: &Options, path: &Path, host: &str) -> Result<Credentials, String> {
     let config = read(path, json)?;
-    let of_host = |field: &str| {
-        let mut entries = config[field].as_object().into_iter().flatten();
-        let found = entries.find(|(key, _)| host_of(key) == host);
-        found.map_or(&Value::Null, |(_, value)| value)
-    };
-    let helper = text(of_host("credHelpers")).or_else(|| text(&config["credsStore"]));
+    let helper =
+        text(of_host(&config["credHelpers"], host)).or_else(|| text(&config["credsStore"]));
     if let Some(helper) = helper {
         return ask_helper(options, &format!("docker-credential-{helper}"), host).await;
     }
-    let (entry, place) = (of_host("auths"), path.display().to_string());
+    in_auths(&config, host, path.display().to_string())
+}
+
+fn of_host<'a>(entries: &'a Value, host: &str) -> &'a Value {
+    let mut entries = entries.as_object().into_iter().flatten();
+    let found = entries.find(|(key, _)| host_of(key) == host);
+    found.map_or(&Value::Null, |(_, value)| value)
+}
+
+fn in_auths(config: &Value, host: &str, place: String) -> Result<Credentials, String> {
+    let entry = of_host(&config["auths"], host);
     let secret = if let Some(token) = text(&entry["identitytoken"]) {
         Secret::Identity(token)
     } else if let Some(encoded) = text(&entry["auth"]) {

@@ -31,6 +31,8 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 pub(crate) struct Logins {
     /// By host.
     credentials: Memo<Credentials>,
+    /// Those of the Secrets of sources, by `HOST/REPOSITORY` or by the URL of a Helm repository.
+    given: Mutex<BTreeMap<String, Credentials>>,
     /// The last `Authorization` for an origin and a repository.
     granted: Mutex<BTreeMap<(String, String), HeaderValue>>,
 }
@@ -39,8 +41,21 @@ impl Logins {
     pub(crate) fn new() -> Self {
         Self {
             credentials: Memo::new(),
+            given: Mutex::default(),
             granted: Mutex::default(),
         }
+    }
+
+    /// Keeps the credentials of a source. The first usable ones count.
+    pub(crate) fn give(&self, key: String, credentials: Credentials) {
+        let mut given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = given.remove(&key).unwrap_or(Credentials::None);
+        given.insert(key, known.or(Some(credentials)));
+    }
+
+    pub(crate) fn given(&self, key: &str) -> Option<Credentials> {
+        let given = self.given.lock().unwrap_or_else(PoisonError::into_inner);
+        given.get(key).cloned()
     }
 
     /// Gets a URL of a repository. Follows redirects, and logs in where it is asked to. A refusal is
@@ -70,7 +85,7 @@ impl Logins {
                 answer = transport.send(ask(Some(&fresh))).await?;
             }
             if answer.is_refusal() {
-                return Err(self.refusal(transport, &answer).await);
+                return Err(self.refusal(transport, &answer, repository).await);
             }
             match answer.redirect()? {
                 Some(next) => url = next,
@@ -84,15 +99,21 @@ impl Logins {
         self.granted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn credentials(&self, transport: &Transport, host: &str) -> Credentials {
+    async fn credentials(
+        &self,
+        transport: &Transport,
+        host: &str,
+        repository: &str,
+    ) -> Credentials {
         let cell = self.credentials.cell(host);
         let search = || Credentials::of_registry(&transport.options, host);
-        cell.get_or_init(search).await.clone()
+        let own = cell.get_or_init(search).await.clone();
+        own.or(self.given(&format!("{host}/{repository}")))
     }
 
-    async fn refusal(&self, transport: &Transport, answer: &Answer) -> Error {
+    async fn refusal(&self, transport: &Transport, answer: &Answer, repository: &str) -> Error {
         let url = &answer.url;
-        let credentials = self.credentials(transport, &url.host).await;
+        let credentials = self.credentials(transport, &url.host, repository).await;
         let realm = offered(answer, "bearer").and_then(|it| url.join(it.parameters.get("realm")?));
         let plain = if url.is_tls { "" } else { " --plain-http" };
         answer.refused(match (&credentials, realm) {
@@ -112,7 +133,9 @@ impl Logins {
         refusal: &Answer,
         repository: &str,
     ) -> Result<HeaderValue, Error> {
-        let credentials = self.credentials(transport, &refusal.url.host).await;
+        let credentials = self
+            .credentials(transport, &refusal.url.host, repository)
+            .await;
         let mut granted = None;
         if let Some(challenge) = offered(refusal, "bearer") {
             let realm = challenge.parameters.get("realm");
@@ -132,7 +155,7 @@ impl Logins {
         }
         match granted {
             Some(value) => Ok(value),
-            None => Err(self.refusal(transport, refusal).await),
+            None => Err(self.refusal(transport, refusal, repository).await),
         }
     }
 }

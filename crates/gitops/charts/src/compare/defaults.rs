@@ -15,7 +15,8 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
     differences(&old, &new, &[], &mut changes);
     let (mut findings, mut others) = (Vec::new(), Vec::new());
     for (path, old, new) in changes {
-        if images::is_about_image(&path) {
+        let is_digest = |value: &Value| value.as_str().is_some_and(|it| it.starts_with("sha256:"));
+        if images::is_about_image(&path) || is_digest(old) && is_digest(new) {
             continue;
         }
         let ours = &comparison.ours.tree;
@@ -38,14 +39,14 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
                 format!("{change}, which is the value you set"),
             ),
             (Some(_), _) => (Severity::Info, format!("{change}; your value overrides it")),
-            (None, Some(above)) => (
+            (None, Some(above)) if is_related(above, &path) => (
                 Severity::Warning,
                 format!(
                     "{change}, inside {}, which you customize",
                     tree::name(above)
                 ),
             ),
-            (None, None) => {
+            (None, _) => {
                 others.push(format!("{name} ({} → {})", shown(old), shown(new)));
                 continue;
             }
@@ -64,6 +65,17 @@ pub(super) fn compare(comparison: &Comparison<'_>) -> Vec<Finding> {
     findings
 }
 
+/// True if a default may interact with our values in the mapping `above` it. A root key such as `controller` holds a
+/// whole component, so only its direct keys count.
+fn is_related(above: &[String], path: &[String]) -> bool {
+    above.len() > 1 || path.len() == 2 || above.iter().any(|key| is_one_setting(key))
+}
+
+/// True for the mappings whose keys apply together.
+fn is_one_setting(key: &str) -> bool {
+    key == "resources" || key.ends_with("ecurityContext")
+}
+
 /// The values that differ. A key that comes or goes is an option and not a default, unless its mapping is empty on
 /// the other side, as in `resources: {}`.
 fn differences<'a>(
@@ -80,9 +92,7 @@ fn differences<'a>(
         return changes.push((path.to_vec(), old, new));
     }
     let is_free = !path.is_empty() && (is_blank(old) || is_blank(new))
-        || path
-            .iter()
-            .any(|key| key == "resources" || key.ends_with("ecurityContext"));
+        || path.iter().any(|key| is_one_setting(key));
     let added = tree::fields(new).filter(|(key, _)| old.get(key).is_none());
     for (key, _) in tree::fields(old).chain(added) {
         if is_free || old.get(key).is_some() && new.get(key).is_some() {

@@ -44,6 +44,9 @@ pub(super) fn is_about_image(path: &[String]) -> bool {
         [.., key] if is_image(key) || key == "tag" || key.to_lowercase().ends_with("digest") => {
             true
         }
+        [.., parent, key] if is_image(parent) && (key.starts_with("digest") || key == "sha") => {
+            true
+        }
         [.., parent, key] => {
             is_image(parent) && ["name", "registry", "repository"].contains(&&**key)
         }

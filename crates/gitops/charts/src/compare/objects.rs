@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Comparison;
 use crate::finding::{Finding, Topic, some_of};
-use crate::tree::is_blank;
+use crate::tree::{self, is_blank};
 use crate::values::has_unknown;
 
 /// The objects of a chart after the post renderers, or the reason for having none.
@@ -149,13 +149,32 @@ fn refusals(before: &Object, after: &Object) -> Vec<Finding> {
         before.is(group, kind) && essence(before, field) != essence(after, field)
     });
     let findings = changed.map(|(.., field)| {
+        let detail = match *field {
+            "spec.selector" => changed_labels(before, after),
+            _ => String::new(),
+        };
         let message = format!(
-            "`{field}` of {} changes, which Kubernetes rejects{rest}",
+            "`{field}` of {} changes{detail}, which Kubernetes rejects{rest}",
             name(before)
         );
         Finding::new(severity, Topic::Render, message)
     });
     findings.collect()
+}
+
+/// The labels of a selector that differ, in parentheses.
+fn changed_labels(before: &Object, after: &Object) -> String {
+    let [old, new] = [before, after].map(|it| essence(it, "spec.selector.matchLabels"));
+    let lost = tree::fields(&old).filter_map(|(key, value)| match new.get(key) {
+        None => Some(format!("`{key}` is removed")),
+        Some(other) => (other != value).then(|| format!("`{key}` gets another value")),
+    });
+    let added = tree::fields(&new).filter(|(key, _)| old.get(key).is_none());
+    let all = Vec::from_iter(lost.chain(added.map(|(key, _)| format!("`{key}` is added"))));
+    match all.is_empty() {
+        true => String::new(),
+        false => format!(" ({})", some_of(&all)),
+    }
 }
 
 /// A field without what the API server fills in by itself.

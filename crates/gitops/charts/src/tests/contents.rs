@@ -182,7 +182,7 @@ fn rendered_objects_show_what_values_cannot() {
     };
     let web = &objects(
         "Deployment",
-        "{selector: {a: b}, containers: [{image: 'r:5000/a:1'}]}",
+        "{selector: {matchLabels: {a: b}}, containers: [{image: 'r:5000/a:1'}]}",
     );
     let fails = "a: 1\n== failure\n1.0.0-hunter2 is short";
     check(&[
@@ -196,7 +196,13 @@ fn rendered_objects_show_what_values_cannot() {
             "",
             web,
             &web.replace("a: b", "a: c"),
-            &["error 0 `spec.selector` of Deployment a changes"],
+            &["error 0 `spec.selector` of Deployment a changes (`a` gets another value)"],
+        ),
+        (
+            "",
+            web,
+            &web.replace("a: b", "c: b"),
+            &["error 0 `spec.selector` of Deployment a changes (`a` is removed, `c` is added)"],
         ),
         (
             "",

@@ -207,7 +207,21 @@ fn only_new_refusals_of_a_schema_are_errors() {
             text.replace("== ", "== charts/db/")
         )
     };
+    let exclusive = &of_a(r#"{"type": "object", "not": {"anyOf": [{"required": ["b", "c"]}]}}"#)
+        .replacen("a: 1", "a: {}", 1);
     check(&[
+        (
+            "values: {a: 2}",
+            "a: {}",
+            exclusive,
+            &["error 6 the schema rejects `a`: it is not of type \"object\""],
+        ),
+        (
+            "values: {a: {b: 1, c: 1}}",
+            "a: {}",
+            exclusive,
+            &["error 6 the schema rejects `a`: it cannot have `b` and `c` together"],
+        ),
         (
             "values: {a: '${PLAIN}'}",
             "a: 1",
@@ -285,6 +299,24 @@ fn only_new_refusals_of_a_schema_are_errors() {
 #[test]
 fn defaults_count_where_they_meet_our_values() {
     check(&[
+        (
+            "values: {a: {b: 2}}",
+            "a: {b: 1, chroot: 'sha256:1', image: {digestChroot: x}}",
+            "a: {b: 1, chroot: 'sha256:2', image: {digestChroot: z}}",
+            &[],
+        ),
+        (
+            "values: {a: {b: 2}}",
+            "a: {b: 1, c: {d: 1}}",
+            "a: {b: 1, c: {d: 2}}",
+            &["info 0 1 default that you do not override changed: `a.c.d`"],
+        ),
+        (
+            "values: {resources: {requests: {cpu: 2}}}",
+            "resources: {requests: {}, limits: {cpu: 2}}",
+            "resources: {requests: {}, limits: {cpu: 1}}",
+            &["warning 6 the default of `resources.limits.cpu`"],
+        ),
         (
             "values: {a: {b: 2}}",
             "a: {b: 1, c: 1}",
