@@ -15,6 +15,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use similar::TextDiff;
 
+use crate::kustomize::Object;
+
 use redaction::Redaction;
 use snapshot::Entry;
 pub use snapshot::Snapshot;
@@ -169,8 +171,16 @@ fn change(old: Option<&Entry>, new: Option<&Entry>, secrets: &[String]) -> Optio
     let name = |entry: &Entry| entry.object.display_name().to_string();
     let renamed_from = old.map(name).filter(|old| *old != name(entry));
     let mut redaction = Redaction::new(secrets);
-    let [before, after] = [old, new].map(|side| {
-        side.map(|entry| redaction.yaml(&entry.object))
+    let whole = [old, new].map(|side| side.map(|entry| entry.object.clone()));
+    let brief = whole.clone().map(|side| side.map(without_sops_stamps));
+    let json = |side: &Option<Object>| side.as_ref().map(|object| object.node.to_json());
+    let shown = if json(&brief[0]) == json(&brief[1]) {
+        whole
+    } else {
+        brief
+    };
+    let [before, after] = shown.map(|side| {
+        side.map(|object| redaction.yaml(&object))
             .unwrap_or_default()
     });
     Some(Change {
@@ -187,6 +197,14 @@ fn change(old: Option<&Entry>, new: Option<&Entry>, secrets: &[String]) -> Optio
         file: entry.file.clone(),
         diff: unified(&before, &after),
     })
+}
+
+/// An object without the fields that SOPS rewrites at every edit.
+fn without_sops_stamps(mut object: Object) -> Object {
+    for key in ["lastmodified", "mac"] {
+        object.node.remove_at(&["sops", key]);
+    }
+    object
 }
 
 fn unified(before: &str, after: &str) -> String {

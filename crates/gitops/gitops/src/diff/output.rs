@@ -1,5 +1,7 @@
 //! A diff as text and as Markdown.
 
+use std::collections::HashMap;
+
 use crate::markdown;
 use crate::words::{count, printable};
 
@@ -36,10 +38,13 @@ impl Change {
 impl Diff {
     /// The diff as text: the objects, the images, and a summary.
     pub fn text(&self) -> String {
-        let changes = self
-            .changes
-            .iter()
-            .map(|change| format!("{}\n{}\n", change.title(str::to_owned), change.diff));
+        let changes = self.groups().into_iter().map(|group| {
+            let titles: String = group
+                .iter()
+                .map(|it| it.title(str::to_owned) + "\n")
+                .collect();
+            format!("{titles}{}\n", group[0].diff)
+        });
         let mut text: String = changes.collect();
         text.extend(self.image_lines().map(|lines| format!("images\n{lines}\n")));
         printable(&format!("{text}{}\n{}", self.summary(), self.remarks()))
@@ -52,17 +57,47 @@ impl Diff {
         let images = self
             .image_lines()
             .map(|lines| format!("#### images\n\n{}", markdown::block("diff", &lines)));
-        let changes = self.changes.iter().map(|change| {
+        let changes = self.groups().into_iter().map(|group| {
+            let change = group[0];
             let mut body = markdown::block("diff", &change.diff);
             if matches!(change.action, Action::Added | Action::Removed) {
                 body = format!("<details><summary>object</summary>\n\n{body}</details>\n\n");
             }
-            format!("#### {}\n\n{body}", change.title(markdown::code))
+            let others = group[1..]
+                .iter()
+                .map(|it| format!("- also {}\n", it.title(markdown::code)));
+            let others = others
+                .reduce(|lines, line| lines + &line)
+                .map(|lines| lines + "\n");
+            format!(
+                "#### {}\n\n{}{body}",
+                change.title(markdown::code),
+                others.unwrap_or_default()
+            )
         });
         markdown::comment(
             &format!("nico diff: {}", self.summary()),
             remarks.into_iter().chain(images).chain(changes),
         )
+    }
+
+    /// The changes, with those together that change the same lines of the objects of one file.
+    fn groups(&self) -> Vec<Vec<&Change>> {
+        let mut groups: Vec<Vec<&Change>> = Vec::new();
+        let mut known = HashMap::new();
+        for change in &self.changes {
+            let lines = Vec::from_iter(change.diff.lines().filter(|line| !line.starts_with(' ')));
+            let next = groups.len();
+            let index = match change.action {
+                Action::Changed => *known.entry((&change.file, lines)).or_insert(next),
+                _ => next,
+            };
+            match groups.get_mut(index) {
+                Some(group) => group.push(change),
+                None => groups.push(vec![change]),
+            }
+        }
+        groups
     }
 
     fn image_lines(&self) -> Option<String> {

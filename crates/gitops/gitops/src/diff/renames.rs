@@ -13,6 +13,14 @@ const THRESHOLD: usize = 75;
 /// With more combinations of removed and added objects, no renames are looked for.
 const MAX_COMBINATIONS: usize = 4_000_000;
 
+/// Kinds whose removal deletes other objects or data. "Renamed" would hide that loss.
+const HOLDING_DATA: [(&str, &str); 4] = [
+    ("", "Namespace"),
+    ("", "PersistentVolume"),
+    ("", "PersistentVolumeClaim"),
+    ("apiextensions.k8s.io", "CustomResourceDefinition"),
+];
+
 /// An object before and after; one side may be missing.
 type Pair<'a> = (Option<&'a Entry>, Option<&'a Entry>);
 
@@ -78,6 +86,9 @@ impl<'a> Content<'a> {
     fn similarity(&self, other: &Self) -> usize {
         let (old, new) = (&self.entry.object, &other.entry.object);
         if self.entry.scope != other.entry.scope || !old.is(new.group(), new.kind()) {
+            return 0;
+        }
+        if HOLDING_DATA.iter().any(|(group, kind)| old.is(group, kind)) {
             return 0;
         }
         let is_same_file = self.entry.file == other.entry.file;

@@ -191,3 +191,28 @@ fn another_url_is_told() {
         "{text}"
     );
 }
+
+#[test]
+fn an_object_that_holds_data_is_never_renamed() {
+    for kind in ["Namespace", "PersistentVolumeClaim"] {
+        let [before, after] = ["a", "b"].map(|name| format!("@{kind} {name} spec: {{a: b}}"));
+        assert_eq!(actions(&diff(&before, &after)), "Removed, Added", "{kind}");
+    }
+}
+
+#[test]
+fn the_same_change_of_a_shared_file_is_shown_once() {
+    let diff = bumped(
+        "@Secret a stringData: {a: 'ENC[#]'}, sops: {lastmodified: '#', mac: 'ENC[mac#]'}\n\
+        -- apps/ks.yaml\n@ks a app, targetNamespace: a\n@ks b app, targetNamespace: b",
+    );
+    assert_eq!(actions(&diff), "Changed, Changed");
+    for text in [diff.text(), diff.markdown()] {
+        assert!(
+            text.contains("Secret a/a") && text.contains("Secret b/a"),
+            "{text}"
+        );
+        assert_eq!(text.matches("@@ -").count(), 1, "{text}");
+        assert!(!text.contains("lastmodified"), "{text}");
+    }
+}
