@@ -2,13 +2,21 @@
 //!
 //! The source is kube-custom-resources-rs, which makes a crate of the published CustomResourceDefinitions of each API
 //! group. The version of a crate has the date of its definitions.
+//!
+//! The other groups come from the CustomResourceDefinitions of a release, which are read as JSON from standard input.
+//! The arguments are the source to credit and its date:
+//!
+//! ```sh
+//! yq -o json config/crd/bases/*.yaml | cargo run -- 'backube/volsync v0.16.0' 2026-06-01
+//! ```
 
 mod bindings;
+mod definitions;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::{env, fs, io};
 
 use anyhow::Context;
 use serde_json::{Value, json};
@@ -36,6 +44,33 @@ const OPERATORS: [&str; 8] = [
 const WITH_DEFAULT: [&str; 1] = ["instances"];
 
 fn main() -> anyhow::Result<()> {
+    match &env::args().skip(1).collect::<Vec<_>>()[..] {
+        [] => from_bindings(),
+        [source, date] => from_definitions(source, date),
+        _ => anyhow::bail!("usage: schemas [SOURCE DATE <DEFINITIONS]"),
+    }
+}
+
+fn from_definitions(source: &str, date: &str) -> anyhow::Result<()> {
+    for (name, mut kinds) in definitions::read(io::stdin().lock())? {
+        // The other kinds of these groups are in `flux.json`.
+        kinds.retain(|kind, _| {
+            !FLUX.contains(&name.as_str()) || kind.ends_with("/ExternalArtifact")
+        });
+        if !kinds.is_empty() {
+            let (source, date) = (source.to_owned(), date.to_owned());
+            let group = Group {
+                source,
+                date,
+                kinds,
+            };
+            fs::write(format!("{TARGET}/operators/{name}.json"), group.compact())?;
+        }
+    }
+    Ok(())
+}
+
+fn from_bindings() -> anyhow::Result<()> {
     let output = Command::new("cargo")
         .args(["metadata", "--format-version=1"])
         .output()?;
@@ -45,9 +80,13 @@ fn main() -> anyhow::Result<()> {
         let kinds = Group::read(&metadata, group)?.kinds.into_iter();
         flux.extend(kinds.map(|(kind, spec)| (format!("{group}/{kind}"), spec)));
     }
+    let lines: Vec<_> = flux
+        .iter()
+        .map(|(key, spec)| format!("{key:?}:{spec}"))
+        .collect();
     fs::write(
         format!("{TARGET}/flux.json"),
-        format!("{:#}\n", json!(flux)),
+        format!("{{\n{}\n}}\n", lines.join(",\n")),
     )?;
     for group in OPERATORS {
         fs::write(
@@ -58,9 +97,9 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The bindings of an API group.
+/// The schemas of an API group.
 struct Group {
-    /// Name and version of their crate.
+    /// Name and version of their crate or project.
     source: String,
     date: String,
     kinds: BTreeMap<String, Value>,

@@ -50,6 +50,10 @@ impl Check<'_> {
         let mut clusters = Clusters::of(repository);
         let releases = render::releases(root, repository, &clusters, self.helm)?;
         let mut findings = Vec::new();
+        if let Some(helm) = self.helm {
+            let misspelt = render::misspelt_values(root, repository, &clusters, helm);
+            findings.extend(rules::only(&rules, misspelt));
+        }
         for release in &releases {
             if let Ok(rendered) = &release.rendered {
                 clusters.add_rendered(release.cluster, &release.name, &rendered.objects);

@@ -123,7 +123,7 @@ impl Remote {
 }
 
 impl Origin {
-    fn of(repository: &Repository, graph: &Graph, release: &Object) -> Option<Self> {
+    pub(super) fn of(repository: &Repository, graph: &Graph, release: &Object) -> Option<Self> {
         let here = |path: String| {
             let files = repository
                 .files_below(&path)

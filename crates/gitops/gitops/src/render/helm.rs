@@ -1,12 +1,12 @@
 //! `helm template` and `helm pull`, with a timeout and a cache of charts.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Output;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use nico_process::{Command, Runner};
@@ -48,9 +48,9 @@ pub struct Helm {
     /// The patch number of the Kubernetes version.
     pub kubernetes_patch: u32,
     /// Output by input. Equal input gives equal output, also for charts with random passwords.
-    printed: RefCell<HashMap<String, String>>,
+    printed: Mutex<HashMap<String, String>>,
     /// The archive or the refusal for each chart that was pulled.
-    pulled: RefCell<BTreeMap<String, Result<PathBuf, String>>>,
+    pulled: Mutex<BTreeMap<String, Result<PathBuf, String>>>,
 }
 
 impl Helm {
@@ -68,13 +68,10 @@ impl Helm {
             "{:?}",
             (&chart.origin, &chart.name, &chart.namespace, &chart.values)
         );
-        if let Some(printed) = self.printed.borrow().get(&input) {
+        if let Some(printed) = locked(&self.printed).get(&input) {
             return Ok(printed.clone());
         }
-        let path = match &chart.origin {
-            Origin::Here { path, .. } => root.join(path),
-            Origin::Remote(remote) => self.archive(remote)?,
-        };
+        let path = self.path(root, &chart.origin)?;
         let folder = tempfile::Builder::new()
             .permissions(Permissions::from_mode(0o700))
             .tempdir()?;
@@ -98,13 +95,23 @@ impl Helm {
             command.arg("--values").arg(path);
         }
         let printed = run(command.args(["--", &chart.name]).arg(path))?;
-        self.printed.borrow_mut().insert(input, printed.clone());
-        Ok(printed)
+        Ok(locked(&self.printed)
+            .entry(input)
+            .or_insert(printed)
+            .clone())
+    }
+
+    /// The folder or the archive of a chart, which is pulled if necessary and allowed.
+    pub(super) fn path(&self, root: &Path, origin: &Origin) -> Result<PathBuf, Error> {
+        match origin {
+            Origin::Here { path, .. } => Ok(root.join(path)),
+            Origin::Remote(remote) => self.archive(remote),
+        }
     }
 
     /// The charts that could not be pulled, each with the words of Helm.
     pub fn failed_pulls(&self) -> Vec<String> {
-        let pulled = self.pulled.borrow();
+        let pulled = locked(&self.pulled);
         let failed = pulled.iter().filter_map(|(chart, outcome)| {
             Some(format!("cannot pull {chart}: {}", outcome.as_ref().err()?))
         });
@@ -122,7 +129,7 @@ impl Helm {
             return Err(Error::Unavailable(NotRendered::ChartElsewhere));
         }
         let chart = format!("{}/{} {}", remote.url, remote.name, remote.version);
-        let mut pulled = self.pulled.borrow_mut();
+        let mut pulled = locked(&self.pulled);
         if !pulled.contains_key(&chart) {
             let outcome = match pull(remote, &cache) {
                 Err(Error::Refused(why)) => Err(why),
@@ -134,6 +141,10 @@ impl Helm {
             .clone()
             .map_err(|_| Error::Unavailable(NotRendered::NotPulled))
     }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Fetches a chart into a folder, whole or not at all.

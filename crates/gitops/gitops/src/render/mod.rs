@@ -4,6 +4,7 @@
 
 mod chart;
 pub mod helm;
+mod misspelt;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,12 +14,14 @@ use crate::finding::{Finding, ObjectName, Severity};
 use crate::graph::Graph;
 use crate::kustomize::{Builds, Object, is_namespaced, split_path};
 use crate::load::{self, Repository};
+use crate::parallel;
 use crate::schema;
 use crate::source::Location;
 use crate::words::count;
 
 pub use chart::{Chart, NotRendered, Origin, Remote};
 use helm::Helm;
+pub(crate) use misspelt::misspelt_values;
 
 /// Kinds that charts ask for, and that a cluster has if its values switch them on.
 const USUAL_KINDS: [&str; 5] = [
@@ -95,28 +98,33 @@ pub fn releases(
     clusters: &[Graph],
     helm: Option<&Helm>,
 ) -> Result<Vec<Release>, helm::Error> {
-    let mut releases = Vec::new();
-    for (cluster, graph) in clusters.iter().enumerate() {
-        let kinds = helm.map(|_| api_versions(graph)).unwrap_or_default();
-        for object in graph.helm_releases() {
-            let rendered = match helm.map(|helm| (helm, Chart::of(repository, graph, object))) {
+    let kinds = |graph| helm.map(|_| api_versions(graph)).unwrap_or_default();
+    let kinds = Vec::from_iter(clusters.iter().map(kinds));
+    let all = clusters.iter().enumerate();
+    let all =
+        all.flat_map(|(cluster, graph)| graph.helm_releases().map(move |object| (cluster, object)));
+    let release = |(cluster, object): (usize, &Object)| {
+        let rendered =
+            match helm.map(|helm| (helm, Chart::of(repository, &clusters[cluster], object))) {
                 None => Err(NotRendered::NotAskedFor),
                 Some((_, Err(why))) => Err(why),
-                Some((helm, Ok(chart))) => match helm.template(root, &chart, &kinds) {
+                Some((helm, Ok(chart))) => match helm.template(root, &chart, &kinds[cluster]) {
                     Ok(printed) => rendered(repository, &chart, Ok(printed)),
                     Err(helm::Error::Refused(why)) => rendered(repository, &chart, Err(why)),
                     Err(helm::Error::Unavailable(why)) => Err(why),
                     Err(error) => return Err(error),
                 },
             };
-            releases.push(Release {
-                cluster,
-                name: object.display_name(),
-                rendered,
-            });
-        }
+        Ok(Release {
+            cluster,
+            name: object.display_name(),
+            rendered,
+        })
+    };
+    match helm {
+        Some(_) => parallel::map(all, release).into_iter().collect(),
+        None => all.map(release).collect(),
     }
-    Ok(releases)
 }
 
 /// `.Capabilities.APIVersions` of a cluster, as far as its objects tell.

@@ -6,6 +6,7 @@
 mod absence;
 pub mod bootstrap;
 pub(crate) mod check_flux_config;
+pub mod embedded;
 pub mod flux;
 pub(crate) mod habits;
 pub mod helm;
@@ -84,7 +85,7 @@ const TABLE: &[(&[&Rule], Check)] = {
     use helm::{chart, hooks, release, remediation, resources, values};
     use network::{dns, gateway, ingress, policy};
     use secrets::{encryption, external, plain, recipients};
-    use workloads::{availability, images, probes, security, storage};
+    use workloads::{availability, images, probes, references, security, storage};
     &[
         (&[&FLX023, &LOD001, &LOD002], Earlier),
         (&[&BLD001, &BLD002, &FLX022, &FLX028], Earlier),
@@ -177,6 +178,8 @@ const TABLE: &[(&[&Rule], Check)] = {
         (&[&availability::WKL004], Cluster(availability::check)),
         (&[&security::WKL006], Cluster(security::check)),
         (&[&probes::WKL007], Cluster(probes::check)),
+        (&[&references::WKL009], Cluster(references::check)),
+        (&[&embedded::FLX029], Cluster(embedded::check)),
         (
             &[
                 &talos::TAL001,

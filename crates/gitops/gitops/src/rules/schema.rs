@@ -9,8 +9,8 @@ use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
 use crate::rules::versions::Versions;
 use crate::rules::{Context, Rule};
-use crate::schema::Schemas;
 use crate::schema::validate::{self, Problem};
+use crate::schema::{Schemas, spelling};
 use crate::source::Location;
 use crate::yaml::Node;
 
@@ -72,7 +72,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             continue;
         }
         let Some(schema) = schemas.of(object) else {
-            findings.extend(misspelt_kind(object));
+            let problem = spelling::check(object);
+            findings
+                .extend(problem.map(|it| Finding::new(&FLX024, it.at, it.message).about(object)));
             continue;
         };
         findings.extend(
@@ -80,6 +82,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                 .into_iter()
                 .map(|problem| {
                     let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
+                    if let Some(doubt) = problem.doubt {
+                        return finding.unproven(doubt);
+                    }
                     if let Some(date) = problem.unknown_on {
                         return finding
                             .severity(Severity::Warning)
@@ -99,17 +104,6 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 
 /// Flux substitutes variables in the output of kustomize, which has quotes only where YAML needs them.
 const QUOTED_VARIABLE: &str = "write `${quote}${NAME}${quote}`, with `quote: '\"'` in `substitute`: quotes around a variable are removed before substitution";
-
-fn misspelt_kind(object: &Object) -> Option<Finding> {
-    let similar = Schemas::similar_kind(object)?;
-    let message = format!(
-        "{} has no kind {}; it has {similar}",
-        object.api_version(),
-        object.kind()
-    );
-    let at = object.node.get("kind")?.at;
-    Some(Finding::new(&FLX024, at, message).about(object))
-}
 
 #[cfg(test)]
 mod tests {

@@ -7,7 +7,8 @@
 //! - the same in a folder `v1.33.0-standalone-strict`, `v1.33.0-standalone`, `master-standalone-strict`, …: that of
 //!   the selected Kubernetes version, or else the newest.
 //!
-//! Only the schemas of kinds in the repository are read.
+//! Only the schemas of kinds in the repository are read. The CustomResourceDefinitions in the folder's YAML files
+//! count too, unless there is a JSON schema for the kind.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -18,8 +19,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::graph::Graph;
+use crate::load;
+use crate::source::FileId;
 
-use super::{ByKind, key};
+use super::{ByKind, key, versions};
 
 /// Errors of a schema folder.
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +34,14 @@ pub enum Error {
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,
+    },
+    /// A file of definitions is not YAML.
+    #[error("cannot read the definitions in {path}: {problem}")]
+    Definitions {
+        /// Its path.
+        path: PathBuf,
+        /// The first syntax error.
+        problem: String,
     },
     /// A file is not JSON.
     #[error("{path} is not a JSON schema")]
@@ -51,7 +62,7 @@ pub fn read(root: &Path, clusters: &[Graph], kubernetes: Option<u32>) -> Result<
     let objects = clusters.iter().flat_map(Graph::checked_objects);
     let kinds = objects.map(|object| (object.group(), object.version(), object.kind()));
     let kinds: BTreeSet<_> = kinds.collect();
-    let mut schemas = ByKind::new();
+    let mut schemas = definitions(root)?;
     for (group, version, kind) in kinds {
         if ![group, version, kind].into_iter().all(is_name) {
             continue;
@@ -63,6 +74,44 @@ pub fn read(root: &Path, clusters: &[Graph], kubernetes: Option<u32>) -> Result<
         if let Some(schema) = found.transpose()? {
             let key = key(group, version, kind);
             schemas.insert(key, Some(Arc::new(schema)));
+        }
+    }
+    Ok(schemas)
+}
+
+/// The schemas of the CustomResourceDefinitions in the YAML files of a folder, also in a `List`.
+fn definitions(root: &Path) -> Result<ByKind, Error> {
+    let failed = |path: &Path, source| Error::Unreadable {
+        path: path.to_owned(),
+        source,
+    };
+    let entries = fs::read_dir(root).map_err(|source| failed(root, source))?;
+    let paths: io::Result<BTreeSet<_>> = entries.map(|entry| entry.map(|it| it.path())).collect();
+    let mut schemas = ByKind::new();
+    for path in paths.map_err(|source| failed(root, source))? {
+        if !path
+            .extension()
+            .is_some_and(|end| end == "yaml" || end == "yml")
+        {
+            continue;
+        }
+        let bytes = fs::read(&path).map_err(|source| failed(&path, source))?;
+        let text =
+            nico_yaml::decode(bytes).ok_or_else(|| failed(&path, ErrorKind::InvalidData.into()))?;
+        if !text.contains("CustomResourceDefinition") {
+            continue;
+        }
+        let parsed = load::parse(FileId::default(), &text);
+        if let Some(finding) = parsed.findings.first() {
+            let problem = finding.message.clone();
+            return Err(Error::Definitions { path, problem });
+        }
+        let listed = parsed
+            .documents
+            .iter()
+            .flat_map(|document| document.items_of("items"));
+        for (key, schema) in parsed.documents.iter().chain(listed).flat_map(versions) {
+            schemas.insert(key, Some(Arc::new(schema.to_json())));
         }
     }
     Ok(schemas)

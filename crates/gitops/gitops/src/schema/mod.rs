@@ -10,6 +10,7 @@ mod invariants;
 mod kubernetes;
 mod objects;
 mod operators;
+pub(crate) mod spelling;
 pub mod validate;
 mod values;
 
@@ -76,15 +77,6 @@ impl<'a> Schemas<'a> {
     fn has(&self, object: &Object) -> bool {
         let key = key(object.group(), object.version(), object.kind());
         self.own.contains_key(&key) || self.of(object).is_some()
-    }
-
-    /// The most similar kind in the group and version of an object with an unknown kind.
-    pub fn similar_kind(object: &Object) -> Option<&'static str> {
-        let group = key(object.group(), object.version(), "");
-        let kubernetes = kubernetes::KINDS.iter().map(|(key, _)| *key);
-        let all = kubernetes.chain(flux().keys().map(String::as_str));
-        let kinds = all.filter_map(|key| key.strip_prefix(&group));
-        validate::nearest(object.kind(), kinds)
     }
 
     /// True if Flux has this kind in this version.

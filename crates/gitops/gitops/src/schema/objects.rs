@@ -3,6 +3,7 @@
 
 use nico_objects::Cause;
 
+use crate::certainty::Doubt;
 use crate::kustomize::Object;
 use crate::secrecy::is_stand_in;
 use crate::source::Location;
@@ -12,6 +13,9 @@ use super::validate::Problem;
 
 /// Reported by `WKL002`.
 const FOUND_ELSEWHERE: &str = "spec.strategy.rollingUpdate";
+
+/// The annotation with which Flux Operator fills a Secret or ConfigMap from another one.
+const COPY_FROM: &str = "fluxcd.controlplane.io/copyFrom";
 
 /// Validates an object whose fields have the right types. Unknown values are not compared with others.
 pub(super) fn check(object: &Object) -> Vec<Problem> {
@@ -26,7 +30,8 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
             .flat_map(Node::children)
             .filter_map(Node::text)
             .any(|text| is_stand_in(text.trim()));
-    if has_reference || has_unknown(object.node.get("spec").unwrap_or(&object.node)) {
+    let is_copy = object.metadata("annotations", COPY_FROM).is_some();
+    if has_reference || is_copy || has_unknown(object.node.get("spec").unwrap_or(&object.node)) {
         return Vec::new();
     }
     let causes = nico_objects::problems(object.group(), object.kind(), object.node.to_json());
@@ -41,10 +46,23 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
     };
     causes
         .filter(|cause| !is_unclear(cause))
-        .map(|Cause { field, message, .. }| {
-            Problem::new(place(&object.node, &field), format!("`{field}`: {message}"))
+        .map(|cause| Problem {
+            doubt: depends_on_gate(object, &cause).then_some(Doubt::FeatureGate),
+            ..Problem::new(
+                place(&object.node, &cause.field),
+                format!("`{}`: {}", cause.field, cause.message),
+            )
         })
         .collect()
+}
+
+/// True for what the feature gates `HPAScaleToZero` and `StrictIPCIDRValidation` decide.
+fn depends_on_gate(object: &Object, cause: &Cause) -> bool {
+    let is_zero = || object.spec(&["minReplicas"]).and_then(Node::scalar_text) == Some("0");
+    cause.field == "spec.minReplicas" && is_zero()
+        || cause
+            .message
+            .ends_with("must not have bits set beyond the prefix length")
 }
 
 /// True if a value is unknown that validation looks at.

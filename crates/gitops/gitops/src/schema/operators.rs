@@ -5,36 +5,29 @@ use serde_json::{Value, json};
 /// The key of the date on which the definitions were taken from their project.
 pub(super) const DATE: &str = "x-nico-date";
 
-const GROUPS: [(&str, &str); 8] = [
-    (
-        "cert-manager.io",
-        include_str!("operators/cert-manager.io.json"),
-    ),
-    ("cilium.io", include_str!("operators/cilium.io.json")),
-    (
-        "external-secrets.io",
-        include_str!("operators/external-secrets.io.json"),
-    ),
-    (
-        "gateway.networking.k8s.io",
-        include_str!("operators/gateway.networking.k8s.io.json"),
-    ),
-    (
-        "grafana.integreatly.org",
-        include_str!("operators/grafana.integreatly.org.json"),
-    ),
-    (
-        "monitoring.coreos.com",
-        include_str!("operators/monitoring.coreos.com.json"),
-    ),
-    (
-        "postgresql.cnpg.io",
-        include_str!("operators/postgresql.cnpg.io.json"),
-    ),
-    (
-        "snapshot.storage.k8s.io",
-        include_str!("operators/snapshot.storage.k8s.io.json"),
-    ),
+/// Pairs each group with its file.
+macro_rules! groups {
+    ($($group:literal,)*) => {
+        &[$(($group, include_str!(concat!("operators/", $group, ".json"))),)*]
+    };
+}
+
+static GROUPS: &[(&str, &str)] = groups![
+    "cert-manager.io",
+    "cilium.io",
+    "external-secrets.io",
+    "externaldns.k8s.io",
+    "gateway.envoyproxy.io",
+    "gateway.networking.k8s.io",
+    "grafana.integreatly.org",
+    "image.toolkit.fluxcd.io",
+    "monitoring.coreos.com",
+    "notification.toolkit.fluxcd.io",
+    "postgresql.cnpg.io",
+    "snapshot.storage.k8s.io",
+    "source.extensions.fluxcd.io",
+    "source.toolkit.fluxcd.io",
+    "volsync.backube",
 ];
 
 /// The schema for `group/version/Kind`.
@@ -45,6 +38,9 @@ pub(super) fn schema(key: &str) -> Option<Value> {
     }
     let (_, text) = GROUPS.iter().find(|(known, _)| *known == group)?;
     let mut schema: Value = serde_json::from_str(text).expect("the file is generated");
+    if group == "notification.toolkit.fluxcd.io" {
+        allow_flux_operator(&mut schema);
+    }
     // Cilium's policies may have a list `specs` instead.
     let spec = schema["kinds"].get(kind)?;
     schema["properties"] = match group {
@@ -52,6 +48,18 @@ pub(super) fn schema(key: &str) -> Option<Value> {
         _ => json!({"spec": spec}),
     };
     Some(schema)
+}
+
+/// Flux Operator patches the definitions of Alerts and Receivers so that they can refer to its own kinds.
+fn allow_flux_operator(schema: &mut Value) {
+    let added = ["FluxInstance", "ResourceSet", "ResourceSetInputProvider"];
+    for part in schema["t"].as_array_mut().into_iter().flatten() {
+        if let Some(Value::Array(kinds)) = part.get_mut("enum")
+            && kinds.iter().any(|kind| kind == "GitRepository")
+        {
+            kinds.extend(added.map(Value::from));
+        }
+    }
 }
 
 /// A kind without `spec`, of which no bindings are made.
@@ -64,4 +72,16 @@ fn snapshot_class() -> Value {
             "parameters": {"type": "object", "additionalProperties": {"type": "string"}},
         },
     })
+}
+
+/// Each group with each `version/Kind` of it. The files have these on their first lines, so none is parsed.
+pub(super) fn kinds() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let generated = GROUPS.iter().flat_map(|&(group, text)| {
+        let lines = text
+            .lines()
+            .skip(2)
+            .take_while(|line| line.starts_with('"'));
+        lines.filter_map(move |line| Some((group, line.split('"').nth(1)?)))
+    });
+    generated.chain([("snapshot.storage.k8s.io", "v1/VolumeSnapshotClass")])
 }

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 
 use serde_json::{Map, Value as Json};
 
+use crate::certainty::Doubt;
 use crate::kustomize::Object;
 use crate::pattern;
 use crate::source::Location;
@@ -26,6 +27,8 @@ pub struct Problem {
     pub wants_quotes: bool,
     /// The date of a built-in schema of an operator, if the field may be newer than that.
     pub unknown_on: Option<String>,
+    /// The reason why a cluster may accept the field all the same.
+    pub doubt: Option<Doubt>,
 }
 
 impl Problem {
@@ -35,6 +38,7 @@ impl Problem {
             message: message.into(),
             wants_quotes: false,
             unknown_on: None,
+            doubt: None,
         }
     }
 }

@@ -128,3 +128,20 @@ fn findings_without_flux_do_not_speak_of_it() {
         );
     }
 }
+
+#[test]
+fn a_folder_of_schemas_may_have_definitions() {
+    let root = tree::write("-- a.yaml\n@games.example/v1/Game a spec: {player: 2}");
+    let schemas = tree::write(
+        "-- crds.yaml\nkind: List\nitems:\n- kind: CustomResourceDefinition\n  \
+        spec: {group: games.example, names: {kind: Game}, versions: [{name: v1, schema: \
+        {openAPIV3Schema: {properties: {spec: {properties: {players: {}}}}}}}]}",
+    );
+    let check = Check {
+        schemas: Some(schemas.path()),
+        ..Check::default()
+    };
+    let found = findings(root.path(), &check);
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].1.contains("there is `players`"), "{found:?}");
+}

@@ -10,6 +10,7 @@ use nico_gitops::render::helm::Helm;
 use nico_gitops::render::{NotRendered, Rendering};
 use nico_gitops::report::Report;
 use nico_gitops::{disk, rules};
+use nico_sandbox::registry::TestChart;
 use nico_sandbox::tools;
 use tempfile::TempDir;
 
@@ -178,6 +179,8 @@ fn rules_see_the_objects_of_a_vendored_chart() {
 @source.toolkit.fluxcd.io/v1/HelmRepository charts spec: {url: 'https://charts.example'}
 @hr a chart: {spec: {chart: edge, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}, values: {resources: {requests: {cpu: 1m}}}
 @gateway.networking.k8s.io/v1/HTTPRoute a spec: {parentRefs: [{name: edge, sectionName: web}]}
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: flux-system, labels: {pod-security.kubernetes.io/enforce: baseline}}}
 -- vendor/edge/Chart.yaml
 {apiVersion: v2, name: edge, version: 1.0.0}
 -- vendor/edge/templates/a.yaml
@@ -187,7 +190,7 @@ fn rules_see_the_objects_of_a_vendored_chart() {
     );
     for (helm, expected) in [
         (None, "info NET003"),
-        (Some(&Helm::default()), "info WKL006"),
+        (Some(&Helm::default()), "warning WKL006"),
     ] {
         let found = crate::cases::findings(
             folder.path(),
@@ -201,5 +204,32 @@ fn rules_see_the_objects_of_a_vendored_chart() {
             [expected],
             "{found:?}"
         );
+    }
+}
+
+#[test]
+fn a_misspelt_value_is_found_in_a_folder_and_in_an_archive() {
+    let release = "-- flux/ks.yaml\n@ks app app\n-- app/a.yaml\n\
+        @source.toolkit.fluxcd.io/v1/HelmRepository a spec: {url: 'https://charts.example'}\n\
+        @hr a chart: {spec: {chart: net, version: 1.0.0, sourceRef: {kind: HelmRepository, name: a}}}, values: {cgroup: {automount: false}}";
+    let values = "cgroup: {autoMount: true}";
+    let with_folder = crate::tree::write(&format!(
+        "{release}\n-- net/Chart.yaml\n{{apiVersion: v2, name: net, version: 1.0.0}}\n-- net/values.yaml\n{values}"
+    ));
+    let (plain, archives) = (crate::tree::write(release), tempfile::tempdir().unwrap());
+    let chart = TestChart::new("net", "1.0.0").values(values);
+    fs::write(archives.path().join(chart.file_name()), chart.archive()).unwrap();
+    let mut helm = Helm::default();
+    helm.folders.push(archives.path().to_owned());
+    let check = Check {
+        rules: rules::find("HR008").map(|rule| vec![rule]),
+        helm: Some(&helm),
+        ..Check::default()
+    };
+    for root in [with_folder, plain] {
+        let found = crate::cases::findings(root.path(), &check);
+        assert_eq!(found.len(), 1, "{found:?}");
+        let expected = "no value `cgroup.automount`; it has `cgroup.autoMount`";
+        assert!(found[0].1.contains(expected), "{found:?}");
     }
 }

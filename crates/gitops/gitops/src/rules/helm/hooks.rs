@@ -48,8 +48,17 @@ fn written(release: &Object) -> Vec<Finding> {
     found.into_iter().map(finding).collect()
 }
 
-/// Collects every `useHelmHooks: true`.
+fn is_disabled(values: &Node) -> bool {
+    values
+        .get("enabled")
+        .is_some_and(|enabled| enabled.value == Value::Bool(false))
+}
+
+/// Collects every `useHelmHooks: true` of a job that is not disabled.
 fn collect<'a>(node: &'a Node, found: &mut Vec<&'a Node>) {
+    if is_disabled(node) {
+        return;
+    }
     for field in node.fields() {
         if &*field.key == "useHelmHooks" && field.node.value == Value::Bool(true) {
             found.push(&field.node);
@@ -65,9 +74,13 @@ fn collect<'a>(node: &'a Node, found: &mut Vec<&'a Node>) {
 fn by_default(graph: &Graph, release: &Object) -> Option<Finding> {
     let is_airflow = chart::name(graph, release).as_deref() == Some("airflow");
     let has_more = release.spec(&["valuesFrom"]).is_some();
-    let job = AIRFLOW_JOBS
-        .iter()
-        .find(|job| release.spec(&["values", job, "useHelmHooks"]).is_none())?;
+    let job = AIRFLOW_JOBS.into_iter().find(|&job| {
+        let values = release.spec(&["values", job]);
+        let user = release.spec(&["values", "webserver", "defaultUser"]);
+        let is_off = values.is_some_and(is_disabled)
+            || job == "createUserJob" && user.is_some_and(is_disabled);
+        !is_off && values.is_none_or(|values| values.get("useHelmHooks").is_none())
+    })?;
     let message =
         format!("the chart runs `{job}` as a hook, and the release waits for its workloads");
     let at = release.spec_field_at("values");

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use crate::api_groups::HELM_GROUP;
 use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
 use crate::rules::{Context, Rule};
@@ -23,14 +24,16 @@ pub(crate) const MAX_NAME: usize = 53;
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    let mut known: HashMap<(String, String), &Object> = HashMap::new();
-    for release in context.graph.helm_releases() {
+    let mut known: HashMap<[String; 3], &Object> = HashMap::new();
+    let applied = context.graph.objects();
+    for (by, release) in applied.filter(|(_, object)| object.is(HELM_GROUP, "HelmRelease")) {
         let name = name(release);
         if name.contains("${") {
             continue;
         }
         findings.extend(too_long(release, &name));
-        let key = (storage_namespace(release).to_owned(), name.clone());
+        let cluster = [&by.object, release].map(remote_cluster).join("\n");
+        let key = [cluster, storage_namespace(release).to_owned(), name.clone()];
         if let Some(other) = known
             .insert(key, release)
             .filter(|other| other.id() != release.id())
@@ -44,6 +47,17 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// The cluster to which a Kustomization or HelmRelease applies its objects; empty for its own one.
+fn remote_cluster(object: &Object) -> String {
+    let access = object
+        .spec(&["kubeConfig"])
+        .filter(|access| !access.fields().is_empty());
+    // The Secret of `kubeConfig` is in the namespace of the object.
+    access.map_or_else(String::new, |access| {
+        format!("{} {}", object.namespace(), access.to_json())
+    })
 }
 
 fn written(release: &Object) -> Option<&Node> {

@@ -4,6 +4,7 @@ use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::{self, Object};
 use crate::load::{self, Repository};
+use crate::rules::secrets::makers;
 use crate::rules::{Context, Rule, preinstalled};
 use crate::schema::validate;
 use crate::source::FileId;
@@ -69,7 +70,10 @@ fn values_of(graph: &Graph, release: &Object, entry: &Node) -> Option<Node> {
     let kind = entry.text_of("kind").filter(|kind| *kind == "ConfigMap")?;
     let object = graph.find("", kind, release.namespace(), entry.text_of("name")?)?;
     let key = entry.text_of("valuesKey").unwrap_or("values.yaml");
-    let text = object.node.path(&["data", key])?.text()?;
+    let text = match object.node.path(&["data", key]) {
+        None if entry.is_set("optional") => "{}",
+        value => value?.text()?,
+    };
     let parsed = load::parse(FileId::default(), text);
     parsed
         .documents
@@ -82,12 +86,13 @@ fn missing(context: &Context<'_>, release: &Object) -> Vec<Finding> {
     let entries = release.spec(&["valuesFrom"]).map_or(&[][..], Node::items);
     let missing = entries.iter().filter_map(|entry| {
         let (kind, name) = (entry.text_of("kind")?, entry.text_of("name")?);
+        if entry.get("optional").and_then(Node::scalar_text) == Some("true") {
+            return None;
+        }
         if let Some(object) = context.graph.find("", kind, release.namespace(), name) {
             return without_key(release, entry, object);
         }
-        let is_optional = entry.get("optional").and_then(Node::scalar_text) == Some("true");
-        let exists = is_made(context, kind, release.namespace(), name);
-        if is_optional || exists || name.contains("${") {
+        if name.contains("${") || is_made(context, kind, release.namespace(), name) {
             return None;
         }
         let message = format!("nothing makes {kind} {}/{name}", release.namespace());
@@ -98,7 +103,7 @@ fn missing(context: &Context<'_>, release: &Object) -> Vec<Finding> {
     missing.collect()
 }
 
-/// A `valuesFrom` entry with a missing key. `optional` only allows a missing object.
+/// A `valuesFrom` entry with a missing key.
 fn without_key(release: &Object, entry: &Node, object: &Object) -> Option<Finding> {
     let key = entry.text_of("valuesKey").unwrap_or("values.yaml");
     let data = ["data", "binaryData", "stringData"].into_iter();
@@ -122,28 +127,13 @@ fn without_key(release: &Object, entry: &Node, object: &Object) -> Option<Findin
 /// True if this ConfigMap or Secret is created, by the repository or outside of it.
 pub fn is_made(context: &Context<'_>, kind: &str, namespace: &str, name: &str) -> bool {
     let graph = context.graph;
-    let target = |object: &Object| {
-        let target = object.spec(&["target", "name"]).and_then(Node::text);
-        target.unwrap_or(object.name()).to_owned()
-    };
-    let made_by = |object: &Object| match (object.group(), object.kind()) {
-        ("external-secrets.io", "ExternalSecret") => target(object) == name,
-        ("bitnami.com", "SealedSecret") | ("onepassword.com", "OnePasswordItem") => {
-            object.name() == name
-        }
-        ("cert-manager.io", "Certificate") => {
-            object.spec(&["secretName"]).and_then(Node::text) == Some(name)
-        }
-        _ => false,
-    };
     graph.find("", kind, namespace, name).is_some()
         || context.settings.is_outside(kind, namespace, name)
         || preinstalled::objects(context, kind)
             .any(|object| object.name() == name && ["", namespace].contains(&object.namespace()))
-        || kind == "Secret"
-            && graph
-                .objects()
-                .any(|(_, object)| object.namespace() == namespace && made_by(object))
+        || graph
+            .objects()
+            .any(|(_, object)| makers::makes(object, kind, namespace, name))
 }
 
 /// Root values that a chart in this repository does not use.

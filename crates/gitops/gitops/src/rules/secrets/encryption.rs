@@ -12,6 +12,7 @@ use crate::rules::{Context, Rule, Whole};
 use crate::source::Location;
 use crate::yaml::{Field, Node, Value};
 
+use super::exposure::{exposed, listed};
 use super::scope::Scope;
 
 /// A file that claims to be encrypted, and has plain values.
@@ -43,7 +44,7 @@ pub fn check_files(whole: &Whole<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for document in &repository.documents {
         if is_named_encrypted(&repository.sources.get(document.file).path) {
-            findings.extend(not_encrypted(document));
+            findings.extend(not_encrypted(repository, document));
         }
     }
     for folder in kustomize::folders(repository) {
@@ -71,13 +72,14 @@ pub(super) fn about(finding: Finding, root: &Node) -> Finding {
     }
 }
 
-fn not_encrypted(document: &Document) -> Option<Finding> {
+fn not_encrypted(repository: &Repository, document: &Document) -> Option<Finding> {
     let root = &document.root;
     let Some(sops) = root.get("sops") else {
         let at = root.fields().first().map_or(root.at, |field| field.key_at);
         let message =
             "the name of the file says that SOPS has encrypted it, and there is no `sops` in it";
-        return Some(about(Finding::new(&SEC001, at, message), root));
+        let finding = about(Finding::new(&SEC001, at, message), root);
+        return Some(weighed(repository, root, finding));
     };
     let scope = Scope::of(sops)?;
     let mut fields = root.fields().iter().filter(|field| &*field.key != "sops");
@@ -88,6 +90,32 @@ fn not_encrypted(document: &Document) -> Option<Finding> {
     );
     let at = line_without_value(root, plain);
     Some(about(Finding::new(&SEC001, at, message), root))
+}
+
+/// Names the confidential keys of a Secret that was never encrypted. Without any, nothing is given away.
+fn weighed(repository: &Repository, root: &Node, finding: Finding) -> Finding {
+    let has_lost_its_keys = repository
+        .sources
+        .get(root.at.file)
+        .text
+        .contains(ENCRYPTED);
+    if root.text_of("kind") != Some("Secret") || has_lost_its_keys {
+        return finding;
+    }
+    let keys = exposed(repository, root)
+        .into_iter()
+        .flat_map(|(_, keys)| keys);
+    let keys = Vec::from_iter(keys);
+    if keys.is_empty() {
+        return finding
+            .severity(Severity::Info)
+            .consequence("no value looks confidential, but one that is added later will be in Git")
+            .fix("encrypt the file with `sops --encrypt --in-place`, or remove `.sops` from its name");
+    }
+    finding.fix(format!(
+        "encrypt the file with `sops --encrypt --in-place`, and rotate {}",
+        listed(&keys)
+    ))
 }
 
 /// The location of a field without its value, for reports show the line.

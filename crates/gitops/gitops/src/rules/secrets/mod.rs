@@ -1,7 +1,9 @@
 //! `SEC` rules: SOPS, plain Secrets and ExternalSecrets. No finding repeats a value.
 
 pub mod encryption;
+mod exposure;
 pub mod external;
+pub(crate) mod makers;
 pub mod plain;
 pub mod recipients;
 mod scope;

@@ -2,10 +2,11 @@
 
 use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
+use crate::load::Repository;
 use crate::rules::{Context, Rule};
-use crate::secrecy::{is_harmless, is_reference, secret_values, sounds_secret};
 
 use super::encryption::is_encrypted;
+use super::exposure::{exposed, listed};
 
 /// An unencrypted Secret.
 pub static SEC002: Rule = Rule {
@@ -23,31 +24,28 @@ const PLACEHOLDER: &str = "nico.homystack.com/placeholder";
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let secrets = context.graph.of_kind("", "Secret");
-    secrets.filter_map(plain).collect()
+    secrets
+        .filter_map(|secret| plain(context.repository, secret))
+        .collect()
 }
 
-fn plain(secret: &Object) -> Option<Finding> {
+fn plain(repository: &Repository, secret: &Object) -> Option<Finding> {
     let is_placeholder = secret.metadata("annotations", PLACEHOLDER) == Some("true");
     if is_placeholder || secret.is_generated() || is_encrypted(&secret.node) {
         return None;
     }
-    let fields = ["data", "stringData"].into_iter();
-    let fields: Vec<_> = fields.filter_map(|key| secret.node.field(key)).collect();
-    let has_reference = fields
-        .iter()
-        .flat_map(|field| secret_values(field))
-        .any(|(_, text)| is_reference(&text));
-    // Beside references, other values are settings, unless their keys say otherwise.
-    let is_plain = |(key, text): (&str, String)| {
-        !is_harmless(key, &text)
-            && (!has_reference || sounds_secret(key) || text.contains("PRIVATE KEY"))
-    };
-    let field = fields
-        .into_iter()
-        .find(|field| secret_values(field).any(is_plain))?;
+    let (field, keys) = exposed(repository, &secret.node).into_iter().next()?;
     let message = format!(
         "`{}` of the Secret has values that are not encrypted",
         field.key
     );
-    Some(Finding::new(&SEC002, field.key_at, message).about(secret))
+    let fix = format!(
+        "encrypt the Secret with SOPS or use an ExternalSecret, and rotate {}",
+        listed(&keys)
+    );
+    Some(
+        Finding::new(&SEC002, field.key_at, message)
+            .about(secret)
+            .fix(fix),
+    )
 }

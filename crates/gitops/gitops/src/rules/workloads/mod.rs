@@ -4,5 +4,6 @@ pub mod availability;
 pub mod images;
 pub mod pods;
 pub mod probes;
+pub mod references;
 pub mod security;
 pub mod storage;

@@ -40,6 +40,24 @@ pub const MUTATIONS: &[Mutation] = &[
         "tag: ¶latest",
     ),
     here(
+        "WKL009",
+        r#"apps/\w+/app/workload\.yaml"#,
+        "image: (.*):1.2.3",
+        "image: ¶$1:1.2.3@sha256:0a",
+    ),
+    here(
+        "WKL009",
+        r#"apps/\w+/app/release\.yaml"#,
+        "tag: 1.2.3",
+        "tag: ¶1.2.3sha256:0a",
+    ),
+    here(
+        "FLX029",
+        r#"apps/\w+/app/workload\.yaml"#,
+        r#"^  run\.sh: \|"#,
+        "  ¶config.yaml: 'a: b: c'\n  run.sh: |",
+    ),
+    here(
         "WKL004",
         r#"apps/\w+/app/workload\.yaml"#,
         "minAvailable: 1",

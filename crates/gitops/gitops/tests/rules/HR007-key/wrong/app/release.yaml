@@ -22,4 +22,3 @@ spec:
   valuesFrom:
     - kind: ConfigMap
       name: values
-      optional: true
