@@ -10,8 +10,8 @@ use tempfile::TempDir;
 const NICO: &str = env!("CARGO_BIN_EXE_nico");
 
 const RIGHT: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";
-const WARNING: &str = "apiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: a}\n\
-    spec: {defaultBackend: {resource: {apiGroup: example.com, kind: Bucket, name: a}}}\n";
+const WARNING: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {config.yaml: 'a: b: c'}\n";
 const ERROR: &str = "apiVersion: v1\nkind: ConfigMap\nkind: ConfigMap\nmetadata: {name: a}\n";
 const GAME: &str =
     "apiVersion: example.com/v1\nkind: Game\nmetadata: {name: a}\nspec: {board: flat}\n";
