@@ -316,6 +316,7 @@ async fn a_host_that_was_changed_by_hand_has_drifted_and_is_put_back() -> Result
 const GUARD: &str = concat!(
     include_str!("../../../crates/operator/machines/src/nix/record.sh"),
     include_str!("../../../crates/operator/machines/src/nix/units.sh"),
+    include_str!("../../../crates/operator/machines/src/nix/token.sh"),
     include_str!("../../../crates/operator/machines/src/nix/guard.sh"),
 );
 

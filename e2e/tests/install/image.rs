@@ -101,7 +101,7 @@ async fn the_operator_of_the_image_makes_a_cluster_and_every_query_answers() -> 
         output(pod.exec(lab).args([
             "sh",
             "-ec",
-            "command -v nixos-anywhere; git lfs version; sshpass -V; awk ''",
+            "command -v nixos-anywhere; git lfs version; gpg --version; sshpass -V; awk ''",
         ]))?;
         output(
             pod.exec(lab)
