@@ -26,7 +26,12 @@ const PASSWORD: &str = "a-good-password";
 /// What the binary reads and `--help` does not name: secrets, and what is no variable of NICO's.
 const UNNAMED: [&str; 3] = ["NETMAKER_PASSWORD", "NETMAKER_TOKEN", "RUST_LOG"];
 /// What has no value in the chart: `extraEnv` sets it.
-const WITHOUT_VALUE: [&str; 2] = ["NETMAKER_TOKEN_FILE", "NICO_IDENTITY"];
+const WITHOUT_VALUE: [&str; 4] = [
+    "HEALTH_CHECK_ADDRESS",
+    "METRICS_ADDRESS",
+    "NETMAKER_TOKEN_FILE",
+    "NICO_IDENTITY",
+];
 /// The rights that are not used here, and why the mesh needs them.
 const UNSEEN: [(&str, &str); 1] = [(
     "patch events.events.k8s.io",
