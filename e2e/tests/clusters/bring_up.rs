@@ -132,6 +132,7 @@ async fn machines_that_are_all_called_nixos_and_all_fail_at_first_become_one_clu
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_first_control_plane_with_a_new_disk_joins_its_old_cluster() -> Result<()> {
     if skipped() {
         return Ok(());

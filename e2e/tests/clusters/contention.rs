@@ -11,6 +11,7 @@ use nico_e2e::{Lab, condition, eventually, skipped};
 use nico_sandbox::FIVE_HOSTS;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn two_clusters_of_the_same_second_share_no_machine_and_the_loser_says_what_is_missing()
 -> Result<()> {
     if skipped() {

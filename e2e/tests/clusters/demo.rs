@@ -115,6 +115,7 @@ fn remains(id: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn the_simulated_demo_ends_with_success_and_leaves_nothing() -> Result<()> {
     if skipped() {
         return Ok(());

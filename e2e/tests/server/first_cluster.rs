@@ -143,6 +143,7 @@ fn the_remote_and_the_manifests_are_checked(laptop: &Laptop) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn a_failed_bring_up_goes_on_after_a_reconcile_and_an_old_backup_changes_no_machine()
 -> Result<()> {
     if skipped() {
