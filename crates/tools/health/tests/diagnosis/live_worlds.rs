@@ -52,6 +52,7 @@ async fn see(case: &Case) -> Result<()> {
     let cluster = Cluster::restored(&case.objects, all_reads()).await?;
     let mut world = collect(&cluster.user, &everything(None)).await.world;
     world.talos = case.expected.talos();
+    world.server = case.expected.server.clone();
     let report = case.judge(&world, &[]);
     let (found, expected) = (lines(&report), &case.expected.issues);
     ensure!(found == *expected, "found {found:#?} for {expected:#?}");
