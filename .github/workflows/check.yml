@@ -10,7 +10,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     container:
       image: rust:1.95-bookworm
       # The tests make hosts of namespaces. Their Pods need the controllers of the machine's root cgroup.
@@ -33,6 +33,7 @@ jobs:
         env:
           NICO_E2E_K3S: /opt/k3s/k3s
       - run: scripts/check-features
+      - run: scripts/test --long --cargo-profile ci
 
   # The other job has only a fake nixpkgs, and evaluation cannot tell whether the kernel has a driver.
   example-flake:
