@@ -42,10 +42,10 @@ pub(crate) struct Arguments {
     /// Read packaged or unpacked charts from this directory, without network access.
     #[arg(long, value_name = "DIR")]
     offline: Option<PathBuf>,
-    /// Decrypt the Secrets that sources name in `secretRef` with your SOPS keys, and log in with them. Use it only
-    /// on commits that you trust: the credentials go to the URL of the source.
+    /// Use the Secrets that sources name in `secretRef` and `certSecretRef`, decrypting them with your SOPS keys.
+    /// Use this only on commits that you trust, because the credentials are sent to the URL of the source.
     #[arg(long, conflicts_with = "offline")]
-    decrypt: bool,
+    use_secrets: bool,
     /// Repository root. Defaults to the repository that contains the current directory.
     #[arg(long, value_name = "DIR")]
     root: Option<PathBuf>,
@@ -87,7 +87,7 @@ fn compare(arguments: &Arguments) -> anyhow::Result<u8> {
         kubernetes: told.or_else(|| Kubernetes::of(&repository)),
         write: arguments.write,
         force: arguments.force,
-        decrypt: arguments.decrypt,
+        use_secrets: arguments.use_secrets,
     };
     let report = tokio::runtime::Runtime::new()?.block_on(async {
         let client = Client::new(Options {

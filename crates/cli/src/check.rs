@@ -162,7 +162,7 @@ fn check(arguments: &Arguments) -> anyhow::Result<u8> {
     let baseline = arguments.baseline.as_deref().map(read_baseline);
     let baseline = baseline.transpose()?;
 
-    let helm = arguments.charts.helm(&config.settings)?;
+    let helm = arguments.charts.helm(&root, &config.settings)?;
     let check = Check {
         config,
         rules,

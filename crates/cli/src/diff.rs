@@ -61,9 +61,8 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn diff(arguments: &Arguments) -> anyhow::Result<u8> {
     let tree = Tree::around(&arguments.path, None)?;
     let git = Git::around(&tree.root)?;
-    let helm = arguments
-        .charts
-        .helm(&config_of(&tree.repository, &tree.root)?.settings)?;
+    let settings = config_of(&tree.repository, &tree.root)?.settings;
+    let helm = arguments.charts.helm(&tree.root, &settings)?;
     let helm = helm.as_ref();
     let of_commit = |revision: &str| {
         let checkout = git.checkout(revision)?;

@@ -1,10 +1,11 @@
 //! Options for rendering the charts of HelmReleases.
 
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
+use nico_charts::Logins;
 use nico_gitops::Settings;
 use nico_gitops::render::helm::Helm;
 
@@ -22,11 +23,16 @@ pub(crate) struct Charts {
     /// Download missing charts from their registries to `~/.cache/nico/charts`. Implies `--helm`.
     #[arg(long)]
     pull: bool,
+    /// With `--pull`, use the Secrets that sources name in `secretRef` and `certSecretRef`, decrypting them with
+    /// your SOPS keys. Use this only on commits that you trust, because the credentials are sent to the URL of the
+    /// source.
+    #[arg(long, requires = "pull")]
+    use_secrets: bool,
 }
 
 impl Charts {
-    /// The renderer; none if nobody asked for one.
-    pub(crate) fn helm(&self, settings: &Settings) -> anyhow::Result<Option<Helm>> {
+    /// The renderer for the repository at `root`; none if nobody asked for one.
+    pub(crate) fn helm(&self, root: &Path, settings: &Settings) -> anyhow::Result<Option<Helm>> {
         if !self.helm && !self.pull && self.folders.is_empty() {
             return Ok(None);
         }
@@ -49,6 +55,7 @@ impl Charts {
             .push(folder("HELM_REPOSITORY_CACHE").unwrap_or_else(|| of_helm.join("repository")));
         helm.cache = caches.join("nico/charts");
         helm.may_pull = self.pull;
+        helm.downloader = Some(Box::new(Logins::new(root, self.use_secrets)));
         helm.kubernetes = settings.kubernetes;
         Ok(Some(helm))
     }

@@ -1,6 +1,7 @@
 //! `nico charts` with a registry, a Helm repository and a folder.
 
 mod helm;
+mod secrets;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,7 +10,6 @@ use std::process::{Command, Output};
 
 use nico_sandbox::registry::{Fault, Options, Registry, TestChart};
 use nico_sandbox::tools;
-use nico_sops::{Identity, KeyKind, Rules};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -392,65 +392,4 @@ fn every_release_of_a_real_repository_has_its_pin() {
         .flat_map(|pin| pin["releases"].as_array().unwrap());
     assert_eq!((pins.len(), releases.count()), (20, 22));
     assert_eq!(report["notJudged"], json!([]));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_secret_of_a_source_opens_its_registry() {
-    let options = Options {
-        token: true,
-        password: Some(("me".to_owned(), "hunter2".to_owned())),
-        ..Options::default()
-    };
-    let registry = Registry::start_with(options).await.unwrap();
-    registry.push(&chart("app", "1.0.0"));
-    let identity = Identity::generate(KeyKind::Classic);
-    let rules = format!(
-        "creation_rules: [{{encrypted_regex: ^stringData$, age: {}}}]",
-        identity.recipient()
-    );
-    let config = json!({"auths": {(registry.host()): {"username": "me", "password": "hunter2"}}});
-    for (url, data) in [
-        (
-            registry.oci_url("app"),
-            json!({".dockerconfigjson": config.to_string()}),
-        ),
-        (
-            registry.repository_url(),
-            json!({"username": "me", "password": "hunter2"}),
-        ),
-    ] {
-        let site = Site::new();
-        let expect = |arguments: &str, code: i32, words: &str| {
-            let (found, text) = site.run(&format!("{arguments} --output json"));
-            assert!(
-                found == code && text.contains(words) && !text.contains("hunter2"),
-                "{url}: {found} {text}"
-            );
-        };
-        site.app("app", &url, "1.0.0", "{}");
-        let app = String::from_utf8(site.read("git/apps/app.yaml")).unwrap();
-        site.write(
-            "git/apps/app.yaml",
-            app.replace("{url:", "{secretRef: {name: login}, url:"),
-        );
-        expect("", 3, "the Secret login is not in the repository");
-
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}, "stringData": data});
-        let secret = serde_saphyr::to_string(&secret).unwrap();
-        site.write("git/apps/login.yaml", &secret);
-        expect("", 0, "1.0.0");
-
-        let root = site.0.path().join("git");
-        let rules = Rules::parse(&rules, &root).unwrap();
-        site.write(
-            "git/apps/login.yaml",
-            rules
-                .encrypt(&root.join("apps/login.yaml"), &secret)
-                .unwrap(),
-        );
-        expect("--decrypt", 3, "the Secret login cannot be decrypted");
-        site.write("git/age.key", identity.secret());
-        expect("", 3, "--decrypt was not given");
-        expect("--decrypt", 0, "1.0.0");
-    }
 }

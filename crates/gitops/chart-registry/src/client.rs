@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::chart::Chart;
 use crate::error::Error;
@@ -27,6 +27,8 @@ pub struct Client(Arc<Shared>);
 
 struct Shared {
     transport: Transport,
+    /// The transports of sources with their own certificates, by URL.
+    transports: Mutex<BTreeMap<String, Transport>>,
     logins: Logins,
     /// By the URL of the repository.
     indexes: Memo<Result<Arc<Index>, Error>>,
@@ -39,6 +41,7 @@ impl Client {
     pub fn new(options: Options) -> Self {
         Self(Arc::new(Shared {
             transport: Transport::new(options),
+            transports: Mutex::default(),
             logins: Logins::new(),
             indexes: Memo::new(),
             entries: Memo::new(),
@@ -75,6 +78,33 @@ impl Client {
         self.0
             .logins
             .give(key, credentials.unwrap_or_else(Credentials::Unreadable));
+    }
+
+    /// Adds the CA and the client certificate in the Secret that a source refers to, for this source alone. The
+    /// arguments are those of [`use_secret`](Self::use_secret), and an error is shown if a connection fails.
+    pub fn use_certificates(
+        &self,
+        source: &Source,
+        name: &str,
+        data: Result<BTreeMap<String, String>, String>,
+    ) {
+        let (Source::Oci { url, .. } | Source::Repository { url, .. }) = source else {
+            return;
+        };
+        let (key, usual) = (url.trim_end_matches('/'), &self.0.transport);
+        let mut transports = self.transports();
+        let known = transports.get(key);
+        if known.is_some_and(|known| known.unused_certificates.is_none()) {
+            return;
+        }
+        let data = data.map_err(|why| format!("{name} {why}"));
+        let transport = data.and_then(|data| usual.with_certificates(&data, name));
+        let transport = transport.unwrap_or_else(|why| {
+            let mut transport = usual.clone();
+            transport.unused_certificates = Some(why);
+            transport
+        });
+        transports.insert(key.to_owned(), transport);
     }
 
     /// The versions of a chart, the highest first. Tags that are no versions are left out, so the list
@@ -122,13 +152,23 @@ impl Client {
         }
     }
 
-    fn oci(&self, url: &str, insecure: bool) -> Result<Oci<'_>, Error> {
-        Oci::new(&self.0.transport, &self.0.logins, url, insecure)
+    fn transports(&self) -> MutexGuard<'_, BTreeMap<String, Transport>> {
+        let transports = self.0.transports.lock();
+        transports.unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn repository(&self, url: &str) -> Result<Repository<'_>, Error> {
+    fn transport(&self, url: &str) -> Transport {
+        let own = self.transports().get(url.trim_end_matches('/')).cloned();
+        own.unwrap_or_else(|| self.0.transport.clone())
+    }
+
+    fn oci(&self, url: &str, insecure: bool) -> Result<Oci<'_>, Error> {
+        Oci::new(self.transport(url), &self.0.logins, url, insecure)
+    }
+
+    fn repository(&self, url: &str) -> Result<Repository, Error> {
         let given = self.0.logins.given(url.trim_end_matches('/'));
-        Repository::new(&self.0.transport, url, given)
+        Repository::new(self.transport(url), url, given)
     }
 
     async fn pull(&self, url: &str, insecure: bool, reference: &str) -> Result<Chart, Error> {

@@ -41,7 +41,7 @@ pub(crate) const ARCHIVE: Wanted = Wanted {
 
 /// The repository of one chart in a registry.
 pub(crate) struct Oci<'a> {
-    transport: &'a Transport,
+    transport: Transport,
     logins: &'a Logins,
     /// The URL with `oci://`, for messages.
     shown: String,
@@ -52,7 +52,7 @@ pub(crate) struct Oci<'a> {
 
 impl<'a> Oci<'a> {
     pub(crate) fn new(
-        transport: &'a Transport,
+        transport: Transport,
         logins: &'a Logins,
         url: &str,
         insecure: bool,
@@ -162,7 +162,7 @@ impl<'a> Oci<'a> {
     }
 
     async fn get(&self, url: &Url, wanted: Wanted) -> Result<Answer, Error> {
-        Box::pin(self.logins.get(self.transport, &self.name, url, wanted)).await
+        Box::pin(self.logins.get(&self.transport, &self.name, url, wanted)).await
     }
 }
 
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn a_url_is_a_host_and_a_name() {
         let (transport, logins) = (Transport::new(Options::default()), Logins::new());
-        let read = |url| match Oci::new(&transport, &logins, url, false) {
+        let read = |url| match Oci::new(transport.clone(), &logins, url, false) {
             Ok(oci) => oci.base.to_string(),
             Err(error) => error.to_string(),
         };

@@ -16,16 +16,16 @@ const INDEX: Wanted = Wanted {
     is_compressible: true,
 };
 
-pub(crate) struct Repository<'a> {
-    transport: &'a Transport,
+pub(crate) struct Repository {
+    transport: Transport,
     /// The URL of `index.yaml`.
     pub(crate) index: Url,
     credentials: Credentials,
 }
 
-impl<'a> Repository<'a> {
+impl Repository {
     pub(crate) fn new(
-        transport: &'a Transport,
+        transport: Transport,
         url: &str,
         given: Option<Credentials>,
     ) -> Result<Self, Error> {
@@ -37,9 +37,9 @@ impl<'a> Repository<'a> {
         })?;
         index.path = format!("{}/index.yaml", index.path.trim_end_matches('/'));
         Ok(Self {
+            credentials: Credentials::of_repository(&transport.options, url).or(given),
             transport,
             index,
-            credentials: Credentials::of_repository(&transport.options, url).or(given),
         })
     }
 

@@ -9,13 +9,14 @@
 //! - [`versions`], [`compare`], [`judge`]: the proposal and its consequences;
 //! - [`edit`], [`report`], [`text`]: the new bytes of files, and the answer.
 //!
-//! All of these are pure. Only [`logins`] reads keys, only [`fetch`] asks registries, only [`render`] starts `helm`,
-//! and only [`mod@write`] changes the repository.
+//! All of these are pure. Only [`logins`] reads keys, only [`fetch`] and [`download`] ask registries, only [`render`]
+//! starts `helm`, and only [`mod@write`] changes the repository.
 
 mod cluster;
 mod coalesce;
 mod comments;
 mod compare;
+mod download;
 mod edit;
 mod fetch;
 mod finding;
@@ -41,6 +42,7 @@ mod write;
 
 pub use compare::Kubernetes;
 pub use finding::{Finding, Place, Topic};
+pub use logins::Logins;
 pub use pins::Unjudged;
 pub use report::{Failure, Judged, Report};
 pub use schema::{Validation, Violation};

@@ -1,9 +1,13 @@
-//! The credentials in the Secret that the `secretRef` of a source names.
+//! The credentials and certificates in the Secrets that a source names in `secretRef` and `certSecretRef`.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
 
-use nico_chart_registry::Client;
+use nico_chart_registry::{Client, Source};
+use nico_gitops::graph::Graph;
 use nico_gitops::kustomize::Object;
+use nico_gitops::render::SecretRefs;
 use nico_gitops::rules::secrets::encryption::is_encrypted;
 use nico_gitops::secrecy::{is_stand_in, secret_values};
 use nico_gitops::yaml::Node;
@@ -11,19 +15,56 @@ use nico_gitops::{Repository, load};
 use nico_sops::Keys;
 
 use crate::cluster;
-use crate::pins::Pin;
 
-/// Gives the client the Secret of a pin's source, or the reason for having none. Without keys, nothing is decrypted.
-pub(crate) fn offer(client: &Client, repository: &Repository, pin: &Pin<'_>, keys: Option<&Keys>) {
-    let (Some((namespace, name)), Some(release)) = (&pin.secret, pin.releases.first()) else {
-        return;
-    };
-    let data = match cluster::find(release.graph, ("", "Secret"), namespace, name) {
-        None => Err("is not in the repository".to_owned()),
-        Some(secret) if is_encrypted(&secret.node) => decrypted(repository, secret, keys),
-        Some(secret) => plain(&secret.node),
-    };
-    client.use_secret(&pin.source, &format!("the Secret {name}"), data);
+/// Access to the Secrets of sources.
+///
+/// The user must allow it, because a pull request can change the URL of a source and keep its references. That also
+/// holds for a Secret in plain text, which may be untracked or decrypted by a Git filter.
+pub struct Logins {
+    /// The user's SOPS keys; none if no Secret may be used.
+    keys: Option<Keys>,
+}
+
+impl Logins {
+    /// Access for the repository at `root`. Unless it is allowed, a source that needs its Secret fails with that
+    /// reason.
+    pub fn new(root: &Path, is_allowed: bool) -> Self {
+        let keys = is_allowed.then(|| Keys::for_repository(root));
+        Self { keys }
+    }
+
+    /// Gives the client the Secrets of a source, or the reasons for having none.
+    pub(crate) fn offer(
+        &self,
+        client: &Client,
+        repository: &Repository,
+        graph: &Graph,
+        source: &Source,
+        secrets: &SecretRefs,
+    ) {
+        let data = |name: &str| -> Data {
+            let secret = cluster::find(graph, ("", "Secret"), &secrets.namespace, name);
+            let secret = secret.ok_or("is not in the repository")?;
+            let keys = self.keys.as_ref();
+            let keys = keys.ok_or("is only used with --use-secrets")?;
+            match is_encrypted(&secret.node) {
+                true => decrypted(repository, secret, keys),
+                false => plain(&secret.node),
+            }
+        };
+        if let Some(name) = &secrets.login {
+            client.use_secret(source, &format!("the Secret {name}"), data(name));
+        }
+        if let Some(name) = &secrets.certificates {
+            client.use_certificates(source, &format!("the Secret {name}"), data(name));
+        }
+    }
+}
+
+impl fmt::Debug for Logins {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Logins").finish_non_exhaustive()
+    }
 }
 
 type Data = Result<BTreeMap<String, String>, String>;
@@ -44,8 +85,7 @@ fn plain(secret: &Node) -> Data {
     }
 }
 
-fn decrypted(repository: &Repository, secret: &Object, keys: Option<&Keys>) -> Data {
-    let keys = keys.ok_or("is encrypted, and --decrypt was not given")?;
+fn decrypted(repository: &Repository, secret: &Object, keys: &Keys) -> Data {
     let file = secret.node.at.file;
     let source = repository.sources.get(file);
     let documents = nico_sops::decrypt(&source.text, &source.path, keys)

@@ -6,6 +6,7 @@ use nico_chart_registry::{Constraint, Source, Version};
 use nico_gitops::Repository;
 use nico_gitops::graph::{Graph, HELM_GROUP, SOURCE_GROUP, source_name};
 use nico_gitops::kustomize::Object;
+use nico_gitops::render::SecretRefs;
 use nico_gitops::source::Location;
 use nico_gitops::yaml::Node;
 use serde::Serialize;
@@ -18,8 +19,7 @@ use crate::spot::{self, Written};
 #[derive(Debug)]
 pub(crate) struct Pin<'a> {
     pub(crate) source: Source,
-    /// The namespace and name of the Secret with the credentials of the source.
-    pub(crate) secret: Option<(String, String)>,
+    pub(crate) secrets: Option<SecretRefs>,
     pub(crate) wanted: Wanted,
     /// The version, tag or range; none if there is only a digest, or nothing at all.
     pub(crate) version: Option<Written>,
@@ -225,7 +225,7 @@ impl<'a> Reader<'_, 'a> {
         };
         Ok(Pin {
             source,
-            secret: secret(repository, origin),
+            secrets: SecretRefs::of(repository, origin),
             wanted,
             version: text.map(|text| self.written(owner, at, text)),
             digest: None,
@@ -276,7 +276,7 @@ impl<'a> Reader<'_, 'a> {
                 url: url.trim_end_matches('/').to_owned(),
                 insecure: spec.is_set("insecure"),
             },
-            secret: secret(owner, spec),
+            secrets: SecretRefs::of(owner, spec),
             wanted,
             version: version.map(|(text, at)| self.written(owner, at, text)),
             digest: digest.map(|(text, at)| self.written(owner, at, text)),
@@ -315,11 +315,6 @@ impl<'a> Reader<'_, 'a> {
         let variables = applied.map(|(kustomization, _)| &kustomization.variables);
         Written::find(&self.repository.sources, variables, at, text)
     }
-}
-
-fn secret(source: &Object, spec: &Node) -> Option<(String, String)> {
-    let name = spec.path(&["secretRef", "name"])?.text()?;
-    Some((source.namespace().to_owned(), name.to_owned()))
 }
 
 fn range(text: &str, filter: Option<&str>) -> Result<Wanted, String> {

@@ -11,14 +11,13 @@ use futures::future::join_all;
 use nico_chart_registry::Client;
 use nico_gitops::Repository;
 use nico_gitops::graph::Clusters;
-use nico_sops::Keys;
 
 use crate::compare::Kubernetes;
 use crate::edit::Move;
 use crate::fetch::Fetched;
 use crate::finding::some_of;
 use crate::judge::Judge;
-use crate::logins;
+use crate::logins::Logins;
 use crate::pins::{self, Pin};
 use crate::render::render;
 use crate::report::{Judged, Report};
@@ -41,8 +40,8 @@ pub struct Survey<'a> {
     pub write: bool,
     /// True if those with errors are edited too.
     pub force: bool,
-    /// True if the Secrets of sources are decrypted with the user's SOPS keys.
-    pub decrypt: bool,
+    /// True if the Secrets that sources refer to are used.
+    pub use_secrets: bool,
 }
 
 /// Errors of a run. A source that fails is none: it is in the report.
@@ -86,9 +85,11 @@ impl Survey<'_> {
         })?;
         let pins: Vec<&Pin<'_>> = chosen.iter().map(|index| &all[*index]).collect();
         if self.offline.is_none() {
-            let keys = self.decrypt.then(|| Keys::for_repository(root));
+            let logins = Logins::new(root, self.use_secrets);
             for pin in &pins {
-                logins::offer(client, repository, pin, keys.as_ref());
+                if let Some((secrets, release)) = pin.secrets.as_ref().zip(pin.releases.first()) {
+                    logins.offer(client, repository, release.graph, &pin.source, secrets);
+                }
             }
         }
         let fetched = join_all(

@@ -9,9 +9,10 @@ use http::header::LOCATION;
 use http::{Request, Response};
 use reqwest::Url;
 use reqwest::redirect::Policy;
-use rustls::pki_types::CertificateDer;
+use rustls::client::WantsClientCert;
 use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 
 use crate::error::Error;
 use crate::proxy::Proxy;
@@ -39,6 +40,39 @@ impl Client {
             timeout,
             tls: OnceLock::new(),
         }
+    }
+
+    /// Creates a client with the same settings that also trusts the CAs in `ca`, and presents `identity`, a client
+    /// certificate and its private key. All are PEM.
+    ///
+    /// # Errors
+    /// If a certificate or the key is invalid. The message quotes neither.
+    pub fn with_certificates(
+        &self,
+        ca: Option<&str>,
+        identity: Option<(&str, &str)>,
+    ) -> Result<Self, Error> {
+        let invalid = |problem: &str| Error::Invalid(problem.to_owned());
+        let certificates =
+            |pem: &str| Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+        let mut roots = self.roots()?;
+        if ca.is_some_and(|ca| roots.add_parsable_certificates(certificates(ca)).0 == 0) {
+            return Err(invalid("the CA is not a PEM certificate"));
+        }
+        let tls = match identity {
+            None => tls_config(roots),
+            Some((certificate, key)) => {
+                let key = PrivateKeyDer::from_pem_slice(key.as_bytes())
+                    .map_err(|_| invalid("the client key is not a PEM private key"))?;
+                let tls = tls_builder(roots).with_client_auth_cert(certificates(certificate), key);
+                tls.map_err(|_| invalid("the client certificate is invalid or has another key"))?
+            }
+        };
+        Ok(Self {
+            environment: self.environment.clone(),
+            timeout: self.timeout,
+            tls: OnceLock::from(Ok(tls)),
+        })
     }
 
     /// Sends a request over a new connection and reads at most `limit` bytes of the response body.
@@ -165,11 +199,14 @@ impl Client {
 }
 
 fn tls_config(roots: RootCertStore) -> ClientConfig {
+    tls_builder(roots).with_no_client_auth()
+}
+
+fn tls_builder(roots: RootCertStore) -> ConfigBuilder<ClientConfig, WantsClientCert> {
     ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
         .with_safe_default_protocol_versions()
         .expect("ring has ciphers for the default versions")
         .with_root_certificates(roots)
-        .with_no_client_auth()
 }
 
 #[cfg(test)]

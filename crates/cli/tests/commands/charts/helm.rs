@@ -8,7 +8,7 @@ use nico_sandbox::tools;
 
 use super::{Site, VALUES, answer, chart, findings};
 
-fn has_helm() -> bool {
+pub(super) fn has_helm() -> bool {
     let is_there = Command::new("helm").arg("version").output().is_ok();
     if !is_there {
         tools::skip_unpackaged("there is no helm on the PATH");

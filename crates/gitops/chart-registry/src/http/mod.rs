@@ -2,7 +2,9 @@
 
 mod answer;
 
+use std::collections::BTreeMap;
 use std::io::Read;
+use std::sync::Arc;
 
 use flate2::read::MultiGzDecoder;
 use http::{HeaderValue, Method, Request, header};
@@ -34,24 +36,50 @@ pub(crate) struct Ask<'a> {
     pub(crate) form: Option<String>,
 }
 
+#[derive(Clone)]
 pub(crate) struct Transport {
-    pub(crate) options: Options,
-    client: nico_http::Client,
+    pub(crate) options: Arc<Options>,
+    client: Arc<nico_http::Client>,
+    /// The reason why the certificates of the source are not used, which may explain a failed connection.
+    pub(crate) unused_certificates: Option<String>,
 }
 
 impl Transport {
     pub(crate) fn new(options: Options) -> Self {
         Self {
-            client: nico_http::Client::new(options.environment.clone(), options.timeout),
-            options,
+            client: nico_http::Client::new(options.environment.clone(), options.timeout).into(),
+            options: options.into(),
+            unused_certificates: None,
         }
+    }
+
+    /// A transport with the certificates in the data of a Secret, as Flux reads them. `place` names the Secret.
+    pub(crate) fn with_certificates(
+        &self,
+        data: &BTreeMap<String, String>,
+        place: &str,
+    ) -> Result<Self, String> {
+        let pem = |key: &str, older: &str| data.get(key).or(data.get(older)).map(String::as_str);
+        let ca = pem("ca.crt", "caFile");
+        let identity = match (pem("tls.crt", "certFile"), pem("tls.key", "keyFile")) {
+            (Some(certificate), Some(key)) => Some((certificate, key)),
+            (None, None) if ca.is_some() => None,
+            (None, None) => return Err(format!("{place} has neither `ca.crt` nor `tls.crt`")),
+            _ => return Err(format!("{place} has only one of `tls.crt` and `tls.key`")),
+        };
+        let client = self.client.with_certificates(ca, identity);
+        let client = client.map_err(|error| format!("{place} cannot be used: {error}"))?;
+        Ok(Self {
+            client: client.into(),
+            ..self.clone()
+        })
     }
 
     pub(crate) async fn send(&self, ask: Ask<'_>) -> Result<Answer, Error> {
         let (url, wanted) = (ask.url, ask.wanted);
         let request =
             request(ask).ok_or_else(|| Error::invalid(&format!("{url} is not a valid URL")))?;
-        let failed = |error| failure(url, wanted, error);
+        let failed = |error| failure(url, wanted, error, self.unused_certificates.as_deref());
         let (head, body) = self
             .client
             .send(request, wanted.limit)
@@ -96,13 +124,17 @@ fn request(ask: Ask<'_>) -> Option<Request<String>> {
     request.body(ask.form.unwrap_or_default()).ok()
 }
 
-fn failure(url: &Url, wanted: Wanted, error: nico_http::Error) -> Error {
+fn failure(url: &Url, wanted: Wanted, error: nico_http::Error, unused: Option<&str>) -> Error {
     use nico_http::Error as Http;
+    let unused = unused.map_or_else(String::new, |why| format!("; {}", line(why)));
     let (host, reason) = (url.host.clone(), line(&error.to_string()));
     match error {
         Http::Invalid(problem) => Error::invalid(&problem),
         Http::Connect(_) => Error::Unreachable { host, reason },
-        Http::UnknownIssuer | Http::Tls(_) => Error::Tls { host, reason },
+        Http::UnknownIssuer | Http::Tls(_) => Error::Tls {
+            host,
+            reason: reason + &unused,
+        },
         Http::NotTls => Error::Tls {
             host,
             reason: format!(
@@ -110,7 +142,10 @@ fn failure(url: &Url, wanted: Wanted, error: nico_http::Error) -> Error {
                  or an http:// URL for a Helm repository"
             ),
         },
-        Http::NoResponse(cause) => Error::broken(url, &format!("sent no response: {cause}")),
+        // With TLS 1.3, a server refuses a client without a certificate after the handshake.
+        Http::NoResponse(cause) => {
+            Error::broken(url, &format!("sent no response: {cause}{unused}"))
+        }
         Http::TimedOut { timeout, received } => Error::Slow {
             host,
             timeout,

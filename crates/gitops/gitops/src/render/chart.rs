@@ -56,22 +56,54 @@ pub struct Remote {
     pub is_insecure: bool,
 }
 
+/// The Secrets that the source of a chart refers to.
+#[derive(Debug)]
+pub struct SecretRefs {
+    /// Their namespace, which is that of the source.
+    pub namespace: String,
+    /// The name in `secretRef`.
+    pub login: Option<String>,
+    /// The name in `certSecretRef`.
+    pub certificates: Option<String>,
+}
+
+impl SecretRefs {
+    /// The references in `spec`, a part of `owner`; none if it has neither.
+    pub fn of(owner: &Object, spec: &Node) -> Option<Self> {
+        let name = |field| Some(spec.get(field)?.text_of("name")?.to_owned());
+        let (login, certificates) = (name("secretRef"), name("certSecretRef"));
+        (login.is_some() || certificates.is_some()).then(|| Self {
+            namespace: owner.namespace().to_owned(),
+            login,
+            certificates,
+        })
+    }
+}
+
+/// The fields that say where the chart of a HelmRelease is published, and the object that has them.
+pub(super) fn source_of<'a>(
+    graph: &'a Graph,
+    release: &'a Object,
+) -> Option<(&'a Object, &'a Node)> {
+    let template = release.spec(&["chart", "spec"]);
+    let reference = template
+        .and_then(|template| template.get("sourceRef"))
+        .or(release.spec(&["chartRef"]));
+    match reference.map(|reference| source_name(release, reference)) {
+        Some(source) if !matches!(&*source.kind, "HelmRepository" | "OCIRepository") => None,
+        Some(source) => {
+            let source = graph.find(SOURCE_GROUP, &source.kind, &source.namespace, &source.name)?;
+            Some((source, source.spec(&[])?))
+        }
+        None => Some((release, template?)),
+    }
+}
+
 impl Remote {
     /// The published chart of a HelmRelease; none if its source is missing, has no URL, or names a digest alone.
     pub fn of(graph: &Graph, release: &Object) -> Option<Self> {
         let template = release.spec(&["chart", "spec"]);
-        let reference = template
-            .and_then(|template| template.get("sourceRef"))
-            .or(release.spec(&["chartRef"]));
-        let source = match reference.map(|reference| source_name(release, reference)) {
-            Some(source) if !matches!(&*source.kind, "HelmRepository" | "OCIRepository") => {
-                return None;
-            }
-            Some(source) => graph
-                .find(SOURCE_GROUP, &source.kind, &source.namespace, &source.name)?
-                .spec(&[])?,
-            None => template?,
-        };
+        let (_, source) = source_of(graph, release)?;
         let url = source.text_of("url")?.trim_end_matches('/');
         let (url, name) = match template.and_then(|template| template.text_of("chart")) {
             Some(name) => (url, name),
@@ -93,6 +125,11 @@ impl Remote {
                 .to_owned(),
             is_insecure: source.is_set("insecure"),
         })
+    }
+
+    /// Its URL, name and version.
+    pub(super) fn address(&self) -> String {
+        format!("{}/{} {}", self.url, self.name, self.version)
     }
 
     /// The names that `helm pull` may give to its archive.

@@ -1,6 +1,7 @@
 //! `helm template` and `helm pull`, with a timeout and a cache of charts.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fmt;
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
@@ -11,8 +12,11 @@ use std::time::Duration;
 
 use nico_process::{Command, Runner};
 
-use super::chart::digest;
-use super::{Chart, NotRendered, Origin, Remote};
+use crate::graph::Graph;
+use crate::load::Repository;
+
+use super::chart::{digest, source_of};
+use super::{Chart, NotRendered, Origin, Remote, SecretRefs};
 
 /// The timeout of one call.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -34,6 +38,22 @@ pub enum Error {
     Refused(String),
 }
 
+/// Downloads charts with the Secrets of their sources. `helm pull` takes a password only as an argument, which other
+/// users of the machine can read.
+pub trait Downloader: fmt::Debug + Send + Sync {
+    /// Returns the exact version of a chart, and its archive.
+    ///
+    /// # Errors
+    /// The cause, in one line without secrets.
+    fn download(
+        &self,
+        repository: &Repository,
+        graph: &Graph,
+        remote: &Remote,
+        secrets: &SecretRefs,
+    ) -> Result<(String, Vec<u8>), String>;
+}
+
 /// The program `helm`, and the places of charts.
 #[derive(Debug, Default)]
 pub struct Helm {
@@ -43,6 +63,8 @@ pub struct Helm {
     pub cache: PathBuf,
     /// True if missing charts are fetched.
     pub may_pull: bool,
+    /// Fetches the charts that `helm pull` cannot, if their sources refer to Secrets.
+    pub downloader: Option<Box<dyn Downloader>>,
     /// The minor number of the Kubernetes version.
     pub kubernetes: Option<u32>,
     /// The patch number of the Kubernetes version.
@@ -109,7 +131,54 @@ impl Helm {
         }
     }
 
-    /// The charts that could not be pulled, each with the words of Helm.
+    /// Fetches the missing charts of sources that refer to Secrets. The user's own logins come first.
+    pub(super) fn pull_private(
+        &self,
+        repository: &Repository,
+        clusters: &[Graph],
+    ) -> io::Result<()> {
+        let Some(downloader) = self.downloader.as_ref().filter(|_| self.may_pull) else {
+            return Ok(());
+        };
+        let mut tried = BTreeSet::new();
+        for graph in clusters {
+            for release in graph.helm_releases() {
+                if let Some((owner, spec)) = source_of(graph, release)
+                    && let Some(secrets) = SecretRefs::of(owner, spec)
+                    && let Some(Origin::Remote(remote)) = Origin::of(repository, graph, release)
+                    && let Err(Error::Unavailable(NotRendered::NotPulled)) = self.archive(&remote)
+                    && tried.insert((remote.address(), owner.node.at))
+                {
+                    let address = remote.address();
+                    let outcome = match downloader.download(repository, graph, &remote, &secrets) {
+                        Ok((version, archive)) => {
+                            Ok(self.keep(&Remote { version, ..remote }, &archive)?)
+                        }
+                        Err(why) => Err(why),
+                    };
+                    locked(&self.pulled).insert(address, outcome);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes an archive to the cache, whole or not at all.
+    fn keep(&self, remote: &Remote, archive: &[u8]) -> io::Result<PathBuf> {
+        let cache = self.cache_of(remote);
+        fs::create_dir_all(&cache)?;
+        let file = tempfile::NamedTempFile::new_in(&cache)?;
+        fs::write(&file, archive)?;
+        let path = cache.join(&remote.archives()[0]);
+        file.persist(&path)?;
+        Ok(path)
+    }
+
+    fn cache_of(&self, remote: &Remote) -> PathBuf {
+        self.cache.join(digest([&remote.url]))
+    }
+
+    /// The charts that could not be pulled, each with the cause.
     pub fn failed_pulls(&self) -> Vec<String> {
         let pulled = locked(&self.pulled);
         let failed = pulled.iter().filter_map(|(chart, outcome)| {
@@ -119,7 +188,7 @@ impl Helm {
     }
 
     fn archive(&self, remote: &Remote) -> Result<PathBuf, Error> {
-        let cache = self.cache.join(digest([&remote.url]));
+        let cache = self.cache_of(remote);
         let folders = [&cache].into_iter().chain(&self.folders);
         let mut paths = folders.flat_map(|folder| remote.archives().map(|name| folder.join(name)));
         if let Some(path) = paths.find(|path| path.is_file()) {
@@ -128,7 +197,7 @@ impl Helm {
         if !self.may_pull {
             return Err(Error::Unavailable(NotRendered::ChartElsewhere));
         }
-        let chart = format!("{}/{} {}", remote.url, remote.name, remote.version);
+        let chart = remote.address();
         let mut pulled = locked(&self.pulled);
         if !pulled.contains_key(&chart) {
             let outcome = match pull(remote, &cache) {

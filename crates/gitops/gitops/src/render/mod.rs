@@ -19,7 +19,7 @@ use crate::schema;
 use crate::source::Location;
 use crate::words::count;
 
-pub use chart::{Chart, NotRendered, Origin, Remote};
+pub use chart::{Chart, NotRendered, Origin, Remote, SecretRefs};
 use helm::Helm;
 pub(crate) use misspelt::misspelt_values;
 
@@ -98,6 +98,9 @@ pub fn releases(
     clusters: &[Graph],
     helm: Option<&Helm>,
 ) -> Result<Vec<Release>, helm::Error> {
+    if let Some(helm) = helm {
+        helm.pull_private(repository, clusters)?;
+    }
     let kinds = |graph| helm.map(|_| api_versions(graph)).unwrap_or_default();
     let kinds = Vec::from_iter(clusters.iter().map(kinds));
     let all = clusters.iter().enumerate();
