@@ -2,6 +2,7 @@
 
 use std::num::NonZero;
 use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::thread;
 
@@ -11,13 +12,36 @@ const STACK_BYTES: usize = 8 << 20;
 /// Below so many files, starting threads takes longer than the work.
 const MIN_FILES: usize = 100;
 
+static CORES: LazyLock<usize> =
+    LazyLock::new(|| thread::available_parallelism().map_or(1, NonZero::get));
+
+/// The threads that all calls of [`map`] have started and that still work.
+static HELPERS: AtomicUsize = AtomicUsize::new(0);
+
+/// The permission to run one more thread.
+struct Permit;
+
+impl Permit {
+    /// Allows twice the threads that one [`map`] needs: a long item may call it again, and uses all cores once the
+    /// other items are done.
+    fn take() -> Option<Self> {
+        let one_more = |count| (count < 2 * (*CORES - 1)).then_some(count + 1);
+        let taken = HELPERS.fetch_update(Relaxed, Relaxed, one_more);
+        taken.ok().map(|_| Self)
+    }
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        HELPERS.fetch_sub(1, Relaxed);
+    }
+}
+
 /// Maps the items on all cores.
 pub(crate) fn map<T: Send, R: Send>(
     items: impl IntoIterator<Item = T>,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    static CORES: LazyLock<usize> =
-        LazyLock::new(|| thread::available_parallelism().map_or(1, NonZero::get));
     let items = Vec::from_iter(items);
     let threads = items.len().min(*CORES);
     let queue = Mutex::new(items.into_iter().enumerate());
@@ -28,10 +52,15 @@ pub(crate) fn map<T: Send, R: Send>(
     };
     let mut results = thread::scope(|scope| {
         // If the system refuses a thread, the others do its share.
-        let builders = (1..threads).map(|_| thread::Builder::new().stack_size(STACK_BYTES));
-        let others: Vec<_> = builders
-            .filter_map(|builder| builder.spawn_scoped(scope, worker).ok())
-            .collect();
+        let permits = (1..threads).map_while(|_| Permit::take());
+        let others = Vec::from_iter(permits.filter_map(|permit| {
+            let builder = thread::Builder::new().stack_size(STACK_BYTES);
+            let helper = move || {
+                let _permit = permit;
+                worker()
+            };
+            builder.spawn_scoped(scope, helper).ok()
+        }));
         let mut results = worker();
         for other in others {
             results.extend(other.join().unwrap_or_else(|panic| resume_unwind(panic)));

@@ -6,7 +6,8 @@ use std::collections::hash_map::Entry;
 use crate::catalogue::{BLD002, FLX021, FLX022, FLX028};
 use crate::certainty::{Certainty, Doubt};
 use crate::finding::{Finding, Severity};
-use crate::kustomize::{self, Build, Object, Variables};
+use crate::kustomize::{self, Build, Object, Unsubstituted, Variables};
+use crate::parallel;
 
 use super::discover::{BRINGS_VARIABLES, Part, Survey, source};
 use super::gaps::Gap;
@@ -21,7 +22,12 @@ struct Pending {
     object: Object,
     certainty: Certainty,
     is_root: bool,
+    /// The part of its build that was done together with its siblings.
+    prepared: Option<Unsubstituted>,
 }
+
+/// Fewer siblings are built in less time than a thread takes to start.
+const MIN_SIBLINGS: usize = 4;
 
 impl Survey<'_> {
     /// Adds these roots and all that they apply to a cluster. `parts` may define variables for them.
@@ -45,6 +51,7 @@ impl Survey<'_> {
                 object: root.object,
                 certainty,
                 is_root: true,
+                prepared: None,
             });
         }
         // Kustomizations whose variables another object may define.
@@ -52,7 +59,7 @@ impl Survey<'_> {
         loop {
             let next = waiting.pop_front();
             let is_last_try = next.is_none();
-            let Some(pending) = next.or_else(|| postponed.pop_front()) else {
+            let Some(mut pending) = next.or_else(|| postponed.pop_front()) else {
                 break;
             };
             if let Some(known) = graph.kustomizations.get(&key_of(&pending.object)) {
@@ -66,7 +73,7 @@ impl Survey<'_> {
                 postponed.push_back(pending);
                 continue;
             }
-            let (kustomization, built) = self.build(&pending, variables);
+            let (kustomization, built) = self.build(&mut pending, variables);
             if let Some(object) = as_it_applies_itself(&pending, &kustomization) {
                 waiting.push_front(Pending {
                     object,
@@ -77,12 +84,20 @@ impl Survey<'_> {
             }
             let objects = kustomization.objects.iter();
             let children = objects.filter(|object| object.is(KUSTOMIZE_GROUP, "Kustomization"));
-            waiting.extend(children.map(|child| Pending {
-                home: pending.home.clone(),
-                object: child.clone(),
-                certainty: pending.certainty,
-                is_root: false,
-            }));
+            let children = Vec::from_iter(children);
+            let prepared = self.prepare(graph, &kustomization, &children);
+            waiting.extend(
+                children
+                    .into_iter()
+                    .zip(prepared)
+                    .map(|(child, prepared)| Pending {
+                        prepared,
+                        home: pending.home.clone(),
+                        object: child.clone(),
+                        certainty: pending.certainty,
+                        is_root: false,
+                    }),
+            );
             // Only ConfigMaps and Secrets can define the variables that others wait for.
             let mut objects = kustomization.objects.iter();
             if objects.any(|object| BRINGS_VARIABLES.contains(&object.kind())) {
@@ -95,16 +110,44 @@ impl Survey<'_> {
         }
     }
 
+    /// Builds the children of a Kustomization on all cores, up to their variables, which depend on the order.
+    fn prepare(
+        &self,
+        graph: &Graph,
+        parent: &Kustomization,
+        children: &[&Object],
+    ) -> Vec<Option<Unsubstituted>> {
+        let prepare = |child: &&Object| {
+            let key = key_of(child);
+            let is_new = key != parent.key() && !graph.kustomizations.contains_key(&key);
+            match is_new.then(|| self.origins.locate(self.repository, child))? {
+                Located::Here(object) | Located::Rearranged(object) => {
+                    Some(self.builds.before_variables(&object))
+                }
+                _ => None,
+            }
+        };
+        if children.len() < MIN_SIBLINGS || !parallel::is_used_for(self.repository.sources.len()) {
+            return children.iter().map(|_| None).collect();
+        }
+        parallel::map(children, prepare)
+    }
+
     /// Builds a Kustomization. The objects are moved out of the build.
-    fn build(&self, pending: &Pending, variables: Variables) -> (Kustomization, Build) {
+    fn build(&self, pending: &mut Pending, variables: Variables) -> (Kustomization, Build) {
+        let prepared = pending.prepared.take();
+        let flux = |object: &Object| match prepared {
+            Some(prepared) => prepared.with(object, &variables),
+            None => self.builds.flux(object, &variables),
+        };
         let written = &pending.object;
         let (object, mut built) = match self.origins.locate(self.repository, written) {
             Located::Here(object) => {
-                let built = self.builds.flux(&object, &variables);
+                let built = flux(&object);
                 (Some(object), built)
             }
             Located::Rearranged(object) => {
-                let built = self.builds.flux(&object, &variables);
+                let built = flux(&object);
                 if self.has_failed(&built) && !self.has_broken_file(&built) {
                     (None, unfollowed(written, Located::ASSEMBLED))
                 } else {

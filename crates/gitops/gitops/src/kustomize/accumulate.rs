@@ -254,6 +254,7 @@ impl<'a> Builder<'a> {
         for finding in kustomization::check(root) {
             self.report(finding);
         }
+        self.is_incomplete |= kustomization::has_unsupported_generator(root);
         self.take_in_resources(root, folder, objects);
         self.read_configurations(root, folder);
         self.run_generators(root, folder, objects);

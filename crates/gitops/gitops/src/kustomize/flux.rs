@@ -27,18 +27,71 @@ impl Builds<'_> {
     /// kustomization; a folder without one gets a generated one with all YAML files below it. Then variables are
     /// substituted.
     pub fn flux(&self, object: &Object, variables: &Variables) -> Build {
-        flux(self, object, variables)
+        self.before_variables(object).with(object, variables)
+    }
+
+    /// The first step of [`flux`](Self::flux), which depends on no other Kustomization.
+    pub(crate) fn before_variables(&self, object: &Object) -> Unsubstituted {
+        Unsubstituted(kustomize(self, object))
     }
 }
 
-fn flux(builds: &Builds<'_>, object: &Object, variables: &Variables) -> Build {
+/// The build of a Flux Kustomization before its variables are substituted, or the finding for its path.
+pub(crate) struct Unsubstituted(Result<Build, Box<Finding>>);
+
+impl Unsubstituted {
+    /// Completes the build of this Kustomization with `postBuild` and `commonMetadata`.
+    pub(crate) fn with(self, object: &Object, variables: &Variables) -> Build {
+        let mut build = match self.0 {
+            Ok(build) => build,
+            Err(finding) => {
+                return Build {
+                    findings: vec![*finding],
+                    ..Build::default()
+                };
+            }
+        };
+        let Some(spec) = object.node.get("spec") else {
+            return build;
+        };
+        if let Some(post_build) = spec.field("postBuild") {
+            let (undefined, findings) = variables.put_into(&mut build.objects);
+            build.undefined = undefined;
+            build.findings.extend(findings);
+            let unread = unread_variables(&build.objects, object, post_build.key_at);
+            build.findings.extend(unread);
+        }
+        for object in &mut build.objects {
+            for field in ["labels", "annotations"] {
+                let pairs = spec.path(&["commonMetadata", field]);
+                for Field { key, node, .. } in pairs.map_or(&[][..], Node::fields) {
+                    object.node.set(&["metadata", field, key], node.clone());
+                }
+            }
+        }
+        build
+    }
+}
+
+/// The `path` of a Kustomization without the leading `/`, `.` and `..`: Flux never leaves the root of a source.
+pub(crate) fn inside_source(mut path: &str) -> &str {
+    loop {
+        let (first, rest) = path.split_once('/').unwrap_or((path, ""));
+        if path.is_empty() || !["", ".", ".."].contains(&first) {
+            return path;
+        }
+        path = rest;
+    }
+}
+
+fn kustomize(builds: &Builds<'_>, object: &Object) -> Result<Build, Box<Finding>> {
     let Some(spec) = object.node.get("spec") else {
-        return Build::default();
+        return Ok(Build::default());
     };
     let written = spec.get("path").filter(|path| path.text().is_some());
     let at = written.map_or(spec.at, |path| path.at);
     let path = written.and_then(Node::text).unwrap_or(".");
-    let folder = join(".", path.trim_start_matches('/'));
+    let folder = join(".", inside_source(path));
     let repository = builds.repository;
     let built = folder.as_ref().and_then(|folder| {
         let root = changed(builds, object, folder, at)?;
@@ -52,7 +105,7 @@ fn flux(builds: &Builds<'_>, object: &Object, variables: &Variables) -> Build {
             .extend(links::needed(repository, &root, folder, &build.files));
         Some(build)
     });
-    let Some(mut build) = built else {
+    built.ok_or_else(|| {
         let link = folder.and_then(|folder| links::left_out(repository, &folder, at));
         let finding = link.unwrap_or_else(|| {
             if path.contains("${") {
@@ -70,27 +123,8 @@ fn flux(builds: &Builds<'_>, object: &Object, variables: &Variables) -> Build {
                 format!("there is nothing in {path} that could be applied"),
             )
         });
-        return Build {
-            findings: vec![finding.about(object)],
-            ..Build::default()
-        };
-    };
-    if let Some(post_build) = spec.field("postBuild") {
-        let (undefined, findings) = variables.put_into(&mut build.objects);
-        build.undefined = undefined;
-        build.findings.extend(findings);
-        let unread = unread_variables(&build.objects, object, post_build.key_at);
-        build.findings.extend(unread);
-    }
-    for object in &mut build.objects {
-        for field in ["labels", "annotations"] {
-            let pairs = spec.path(&["commonMetadata", field]);
-            for Field { key, node, .. } in pairs.map_or(&[][..], Node::fields) {
-                object.node.set(&["metadata", field, key], node.clone());
-            }
-        }
-    }
-    build
+        Box::new(finding.about(object))
+    })
 }
 
 /// Lists of a Flux Kustomization that are appended to those of the kustomization.

@@ -1,6 +1,6 @@
 //! The transformers `images` and `replicas`.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use regex::Regex;
 
@@ -10,6 +10,7 @@ use crate::yaml::{Node, Value};
 
 use super::configurations;
 use super::field_paths::{at_path, split};
+use super::name_pattern::{after_plain, is_plain};
 use super::object::{Object, text_at};
 
 /// Applies an entry of `images` to an object, also at `fields`. The error names an invalid image or pattern.
@@ -79,11 +80,16 @@ fn visit(node: &mut Node, image: &Image<'_>) -> Result<(), String> {
     }
 }
 
+/// The tag and the digest that may follow the name of an image.
+const VERSION: &str = "(:[a-zA-Z0-9_.{}-]*)?(@sha256:[a-zA-Z0-9_.{}-]*)?";
+
 /// An entry of `images`.
 struct Image<'a> {
     at: Location,
-    /// The name is a regular expression.
-    pattern: Arc<Regex>,
+    /// A regular expression.
+    name: &'a str,
+    /// The expression for a whole image, unless the name is plain.
+    pattern: Option<Arc<Regex>>,
     new_name: Option<&'a str>,
     new_tag: Option<&'a str>,
     tag_suffix: Option<&'a str>,
@@ -94,11 +100,12 @@ impl<'a> Image<'a> {
     fn parse(entry: &'a Node) -> Result<Self, String> {
         let text = |key| entry.text_of(key).filter(|text| !text.is_empty());
         let name = text("name").unwrap_or_default();
-        let pattern = format!("^{name}(:[a-zA-Z0-9_.{{}}-]*)?(@sha256:[a-zA-Z0-9_.{{}}-]*)?$");
+        let pattern = (!is_plain(name)).then(|| pattern::compile(&format!("^{name}{VERSION}$")));
         let no_pattern = || format!("{name} is no regular expression, or too large");
         Ok(Self {
             at: entry.at,
-            pattern: pattern::compile(&pattern).ok_or_else(no_pattern)?,
+            name,
+            pattern: pattern.map(|it| it.ok_or_else(no_pattern)).transpose()?,
             new_name: text("newName"),
             new_tag: text("newTag"),
             tag_suffix: text("tagSuffix"),
@@ -118,7 +125,12 @@ impl<'a> Image<'a> {
 
     /// The new image; none if the entry does not match.
     fn replaced(&self, image: &str) -> Option<String> {
-        if !self.pattern.is_match(image) {
+        static REST: LazyLock<Regex> = LazyLock::new(|| pattern::regex(&format!("^{VERSION}$")));
+        let is_match = match &self.pattern {
+            Some(pattern) => pattern.is_match(image),
+            None => after_plain(self.name, image).is_some_and(|rest| REST.is_match(rest)),
+        };
+        if !is_match {
             return None;
         }
         let parts = Parts::of(image);

@@ -26,6 +26,7 @@ mod limits;
 mod linked_labels;
 mod links;
 mod name_affixes;
+mod name_pattern;
 mod namespace;
 mod object;
 mod order;
@@ -54,6 +55,7 @@ use crate::yaml::Node;
 
 pub use accumulate::{Builds, build, join};
 pub use flux::build_flux;
+pub(crate) use flux::{Unsubstituted, inside_source};
 pub(crate) use generate::sources as generator_sources;
 pub(crate) use namespace::{is_built_in, is_namespaced};
 pub(crate) use object::text_at;

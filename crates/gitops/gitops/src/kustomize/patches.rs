@@ -1,14 +1,10 @@
 //! `patches`, `patchesJson6902` and `patchesStrategicMerge`: targets, options and application.
 
-use std::sync::Arc;
-
-use regex::Regex;
-
-use crate::pattern;
 use crate::yaml::{Node, Shared, Value};
 
 use super::identity::Identity;
 use super::limits::check_object;
+use super::name_pattern::NamePattern;
 use super::object::Object;
 use super::selector::Selector;
 use super::{json_patch, labels, linked_labels, strategic, yaml_1_1};
@@ -25,11 +21,11 @@ pub(super) enum Patch {
 /// The target of a patch.
 #[derive(Debug, Default)]
 pub(super) struct Target {
-    group: Option<Arc<Regex>>,
-    version: Option<Arc<Regex>>,
-    kind: Option<Arc<Regex>>,
-    name: Option<Arc<Regex>>,
-    namespace: Option<Arc<Regex>>,
+    group: Option<NamePattern>,
+    version: Option<NamePattern>,
+    kind: Option<NamePattern>,
+    name: Option<NamePattern>,
+    namespace: Option<NamePattern>,
     labels: Selector,
     annotations: Selector,
 }
@@ -128,14 +124,13 @@ impl Options {
 impl Target {
     /// Parses the `target` of an entry of `patches`. The error names the invalid pattern.
     pub(super) fn parse(node: &Node) -> Result<Self, String> {
-        let pattern = |key: &str| -> Result<Option<Arc<Regex>>, String> {
+        let pattern = |key: &str| -> Result<Option<NamePattern>, String> {
             let text = node.text_of(key).filter(|text| !text.is_empty());
             let Some(text) = text else {
                 return Ok(None);
             };
-            let anchored = pattern::compile(&format!("^(?:{text})$"));
             let wrong = || format!("{key} of the target is no regular expression, or too large");
-            anchored.ok_or_else(wrong).map(Some)
+            NamePattern::new(text).ok_or_else(wrong).map(Some)
         };
         let selector = |key: &str| {
             Selector::parse(node.text_of(key).unwrap_or_default())
@@ -203,7 +198,7 @@ impl Target {
     }
 }
 
-fn fits(pattern: &Option<Arc<Regex>>, text: &str) -> bool {
+fn fits(pattern: &Option<NamePattern>, text: &str) -> bool {
     pattern
         .as_ref()
         .is_none_or(|pattern| pattern.is_match(text))

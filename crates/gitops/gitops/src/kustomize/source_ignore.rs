@@ -47,8 +47,35 @@ pub(super) struct IgnorePatterns(Vec<Arc<Vec<Pattern>>>);
 #[derive(Debug)]
 struct Pattern {
     takes_in: bool,
-    /// Match the path itself and everything below it.
-    globs: Vec<GlobMatcher>,
+    form: Form,
+}
+
+/// The paths of a pattern, with everything below them.
+#[derive(Debug)]
+enum Form {
+    /// A name without wildcards, at any depth below a folder. Compiling a glob takes longer than most builds.
+    Name {
+        below: String,
+        name: String,
+        is_folder: bool,
+    },
+    Globs(Vec<GlobMatcher>),
+}
+
+impl Form {
+    fn is_match(&self, path: &str) -> bool {
+        match self {
+            Self::Name {
+                below,
+                name,
+                is_folder,
+            } => path.strip_prefix(below.as_str()).is_some_and(|rest| {
+                let mut parts = rest.rsplit('/').skip(usize::from(*is_folder));
+                parts.any(|part| part == name)
+            }),
+            Self::Globs(globs) => globs.iter().any(|glob| glob.is_match(path)),
+        }
+    }
 }
 
 impl Ignored {
@@ -108,7 +135,7 @@ impl IgnorePatterns {
     /// others.
     pub(super) fn has(&self, path: &str) -> bool {
         static USUAL: LazyLock<Vec<Pattern>> = LazyLock::new(|| read(ALWAYS, ""));
-        let fits = |pattern: &&Pattern| pattern.globs.iter().any(|glob| glob.is_match(path));
+        let fits = |pattern: &&Pattern| pattern.form.is_match(path);
         let is_usual = self.0.iter().all(|patterns| patterns.is_empty());
         let own = self.0.iter().flat_map(|patterns| patterns.iter());
         let last = if is_usual {
@@ -133,6 +160,15 @@ fn pattern(line: &str, folder: &str) -> Pattern {
         None => (false, line),
     };
     let name = line.trim_end_matches('/');
+    let is_folder = line.ends_with('/');
+    if !name.is_empty() && !name.contains(['/', '*', '?', '[', ']', '{', '}', '\\']) {
+        let form = Form::Name {
+            below: folder.to_owned(),
+            name: name.to_owned(),
+            is_folder,
+        };
+        return Pattern { takes_in, form };
+    }
     // A pattern without a slash before its end matches at any depth.
     let anywhere = if name.contains('/') { "" } else { "**/" };
     let whole = format!(
@@ -140,7 +176,6 @@ fn pattern(line: &str, folder: &str) -> Pattern {
         globset::escape(folder),
         name.trim_start_matches('/')
     );
-    let is_folder = line.ends_with('/');
     let globs = [
         (!is_folder).then(|| whole.clone()),
         Some(format!("{whole}/**")),
@@ -151,7 +186,7 @@ fn pattern(line: &str, folder: &str) -> Pattern {
     });
     Pattern {
         takes_in,
-        globs: globs.collect(),
+        form: Form::Globs(globs.collect()),
     }
 }
 
@@ -202,6 +237,8 @@ mod tests {
         for (text, path, expected) in [
             ("a.yaml", "a.yaml", true),
             ("a.yaml", "b/a.yaml", true),
+            ("a.yaml", "ba.yaml", false),
+            ("c", "b/c/a.yaml", true),
             ("/a.yaml", "b/a.yaml", false),
             ("b/*.yaml", "b/a.yaml", true),
             ("b/*.yaml", "b/c/a.yaml", false),

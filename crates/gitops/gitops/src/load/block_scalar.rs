@@ -24,7 +24,10 @@ impl Folded {
     }
 
     fn is_in(&self, node: &Node) -> bool {
-        self.0.contains_key(&node.at) || node.children().any(|child| self.is_in(child))
+        match node.text() {
+            Some(_) => self.0.contains_key(&node.at),
+            None => node.children().any(|child| self.is_in(child)),
+        }
     }
 
     fn visit(&self, node: &mut Node) {

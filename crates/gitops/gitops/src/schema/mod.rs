@@ -15,7 +15,7 @@ pub mod validate;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock, PoisonError};
 
 use serde_json::{Map, Value, json};
 
@@ -121,12 +121,12 @@ pub(crate) fn kubernetes_kinds() -> impl Iterator<Item = &'static str> {
 
 /// The built-in schemas. Each is generated on first use.
 fn built_in(key: &str) -> Option<Arc<Value>> {
-    static KNOWN: OnceLock<Mutex<ByKind>> = OnceLock::new();
-    let known = KNOWN.get_or_init(Mutex::default);
-    let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(schema) = known.get(key) {
+    static KNOWN: LazyLock<Mutex<ByKind>> = LazyLock::new(Mutex::default);
+    let known = || KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(schema) = known().get(key) {
         return schema.clone();
     }
+    // The lock is free meanwhile, so that other threads can validate other kinds.
     let schema = flux()
         .get(key)
         .map(|spec| whole(spec, key))
@@ -134,8 +134,7 @@ fn built_in(key: &str) -> Option<Arc<Value>> {
         .or_else(|| operators::schema(key))
         .or_else(|| of_nico(key));
     let schema = schema.map(Arc::new);
-    known.insert(key.to_owned(), schema.clone());
-    schema
+    known().entry(key.to_owned()).or_insert(schema).clone()
 }
 
 fn of_nico(key: &str) -> Option<Value> {

@@ -55,6 +55,12 @@ pub(super) fn is_empty(kustomization: &Node) -> bool {
     fields.all(|field| matches!(&*field.key, "apiVersion" | "kind") || field.node.is_null())
 }
 
+/// True if a kustomization generates objects that are missing from its build.
+pub(super) fn has_unsupported_generator(kustomization: &Node) -> bool {
+    let mut keys = UNSUPPORTED.iter();
+    keys.any(|key| !kustomization.items_of(key).is_empty())
+}
+
 /// Validates the fields of a kustomization.
 pub(super) fn check(kustomization: &Node) -> Vec<Finding> {
     if !matches!(kustomization.value, Value::Mapping(_)) {
