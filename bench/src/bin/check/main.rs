@@ -20,6 +20,7 @@ use clap::Parser;
 use nico_bench::table::{Against, Table};
 use nico_gitops::{disk, kustomize};
 
+use against_kustomize::Kustomize;
 use measurement::Measurement;
 use trees::{Copies, Tree, Written};
 
@@ -36,6 +37,9 @@ struct Arguments {
     /// Another repository of up to about 2,000 files, which is checked as it is.
     #[arg(long, value_name = "DIR")]
     also: Vec<PathBuf>,
+    /// Another small repository whose check is compared with kustomize, as that of `--tree` is.
+    #[arg(long, value_name = "DIR")]
+    homelab: Vec<PathBuf>,
     /// How often each tree is checked; the median counts.
     #[arg(long, value_name = "N", default_value_t = 5)]
     runs: usize,
@@ -59,7 +63,11 @@ const MEMORY_LIMIT: f64 = 20.0;
 /// Below so many files, the program itself is more than what it has read.
 const FILES_FOR_MEMORY: usize = 10_000;
 
-#[expect(clippy::print_stdout, reason = "a program for people")]
+#[expect(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a program for people"
+)]
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
     if let (Some(tree), Some(folder)) = (&arguments.measure, &arguments.build) {
@@ -94,12 +102,23 @@ fn main() -> Result<()> {
     fleet::write(fleet.path(), if arguments.quick { 2 } else { fleet::TEAMS })?;
     measure_as_it_is("fleet", fleet.path(), runs, &mut table)?;
     for tree in &arguments.also {
-        measure_as_it_is(&tree.display().to_string(), tree, runs, &mut table)?;
+        measure_as_it_is(&name_of(tree), tree, runs, &mut table)?;
     }
-    against_kustomize::build(fleet.path(), fleet::ONE_DIRECTORY, runs, &mut table)?;
-    against_kustomize::check(&arguments.tree, runs, &mut table)?;
+    if let Some(kustomize) = Kustomize::find(runs) {
+        kustomize.compare_build(fleet.path(), fleet::ONE_DIRECTORY, &mut table)?;
+        for tree in [&arguments.tree].into_iter().chain(&arguments.homelab) {
+            kustomize.compare_check(tree, &mut table)?;
+        }
+    } else {
+        eprintln!("neither kustomize nor kubectl is installed: nothing is compared");
+    }
     print!("{table}");
     Ok(())
+}
+
+fn name_of(tree: &Path) -> String {
+    let name = tree.file_name().unwrap_or(tree.as_os_str());
+    name.display().to_string()
 }
 
 fn measure_as_it_is(name: &str, tree: &Path, runs: usize, table: &mut Table) -> Result<()> {
