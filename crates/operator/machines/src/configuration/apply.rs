@@ -218,12 +218,13 @@ impl Run<'_> {
             return Ok(Delivery::Staged(self.cancellable(staged).await?));
         }
         self.lock = Some(self.lock_host().await?);
-        if self.attempt.is_restricted()
-            && let Some(why) = self
-                .attempt
-                .refusal(&self.inspect_host().await?, &built.system)
-        {
-            return Ok(Delivery::Refused(why));
+        if self.attempt.is_restricted() {
+            let session = self.connect().await?;
+            let host = self.inspect_with_token(&session).await?;
+            session.close().await;
+            if let Some(why) = self.attempt.refusal(&host, &built.system) {
+                return Ok(Delivery::Refused(why));
+            }
         }
         if self.attempt.only_verifies() {
             return Ok(Delivery::Active(built.system));

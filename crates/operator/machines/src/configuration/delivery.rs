@@ -16,6 +16,9 @@ use super::files::HostFile;
 
 const SCRIPT: &str = include_str!("files.sh");
 
+/// The path of the host file that holds a cluster's join token.
+const JOIN_TOKEN: &str = "join-token";
+
 /// Timeout for one command. A set has at most 64 files of at most 1 MiB each.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -99,6 +102,34 @@ pub(super) async fn is_active(
     match run(session, "compare the files", &["compare"], input, redactor).await {
         Err(DeliveryError::Failed { status, .. }) if status == STATUS_DIFFERENT => Ok(false),
         result => result.map(|()| true),
+    }
+}
+
+/// Returns whether activating `files` would replace the host's join token with another one. The
+/// guard then restarts the services that read it.
+///
+/// # Errors
+/// [`DeliveryError`].
+pub(super) async fn replaces_token(
+    session: &Session,
+    files: &[HostFile],
+    redactor: &Redactor,
+) -> Result<bool, DeliveryError> {
+    let Some(token) = files.iter().find(|file| file.path == JOIN_TOKEN) else {
+        return Ok(false);
+    };
+    let input = with_content(std::slice::from_ref(token));
+    match run(
+        session,
+        "compare the join token",
+        &["replaces"],
+        input,
+        redactor,
+    )
+    .await
+    {
+        Err(DeliveryError::Failed { status, .. }) if status == STATUS_DIFFERENT => Ok(true),
+        result => result.map(|()| false),
     }
 }
 

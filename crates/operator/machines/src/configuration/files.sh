@@ -2,12 +2,13 @@
 #
 # usage: deliver SET  writes a set of files, which is not shown yet
 #        compare      exits with code 3 unless the files that are shown have this content
+#        replaces     exits with code 3 if one of these files is shown with another content
 #        settle       gives the files that are shown their owners, and removes all other sets;
 #                     without any file, nothing is left
 #        tidy         removes the sets that are not shown and that no guard goes back to
 #
 # /var/lib/nio/files is a symbolic link to a set, sets/NAME. The guard of a change points it to
-# another one, and back. Standard input of `deliver` and `compare`: for each file a line with its
+# another one, and back. Standard input of the first three: for each file a line with its
 # length in bytes, its mode and its owner, a line with its path, and its bytes; of `settle` the same
 # without length and bytes. After the last file a line "end": without it, a lost connection
 # would look like the end.
@@ -80,6 +81,20 @@ compare() {
   done
   [ "$size" = end ] || incomplete
   [ "$(find "$base/files/" -type f | wc -l)" -eq "$number" ] || exit 3
+}
+
+replaces() {
+  result=0
+  while read -r size _ && [ "$size" != end ]; do
+    IFS= read -r path
+    head -c "$size" | {
+      [ ! -e "$base/files/$path" ] || cmp -s - "$base/files/$path" || differs=3
+      cat >/dev/null
+      exit "${differs-0}"
+    } || result=3
+  done
+  [ "$size" = end ] || incomplete
+  exit "$result"
 }
 
 settle() {

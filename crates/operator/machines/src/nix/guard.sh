@@ -69,6 +69,7 @@ report() {
   [ ! -L "$shown_files" ] || echo "files=$(readlink "$shown_files")"
   ! is_guarded || echo guard=running
   ! is_booting || echo booting=yes
+  [ -z "$(outdated_token_readers)" ] || echo token=outdated
   ! has_failed "$(readlink -f "$running")" || echo failed=yes
   [ ! -r "$record" ] || sed 's/^/record./' "$record"
 }
@@ -138,6 +139,7 @@ restore_profile() {
 # Makes a set the files that the host shows; none of them when it is empty.
 show_files() {
   if [ -n "$1" ]; then
+    note_token_readers "$1"
     ln -sfn "$1" "$shown_files.new" && mv -T "$shown_files.new" "$shown_files"
   else
     rm -f "$shown_files"

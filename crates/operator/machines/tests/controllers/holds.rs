@@ -1,8 +1,9 @@
-//! Tests `spec.hold`: the system is staged on a sandbox host and activated only when the hold is
-//! lifted.
+//! Tests how other controllers decide when a system is activated on a sandbox host: with `spec.hold`,
+//! and with the commit that the Git sync assigns.
 
 use nico_api::NixosConfiguration;
 use nico_api::condition;
+use nico_api::labels::SYNCED_COMMIT;
 use nico_api::nixos_configuration::conditions::{COPIED, READY};
 use serde_json::{Value, json};
 
@@ -91,6 +92,35 @@ async fn a_staged_system_is_activated_when_the_hold_is_lifted() {
     );
     let both = [format!("one {TOKEN}"), format!("three {TOKEN}")];
     assert_eq!(lab.activations(), both);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_synced_configuration_runs_the_synced_commit_instead_of_its_branch() {
+    let Some(lab) = Lab::start().await else {
+        return;
+    };
+    let cluster = &lab.cluster;
+    let _operator = cluster.operator();
+    cluster.configuration("web", "m", json!({})).await;
+    let first = cluster.repository.git(&["rev-parse", "HEAD"]);
+    let before = cluster.wait_for_commit("web", &first).await.status.unwrap();
+
+    // The sync takes the configuration over, and after a restore it has no commit for a while.
+    cluster.annotate("web", SYNCED_COMMIT, &first).await;
+    let [second, _rejected] = ["two", "three"].map(|content| {
+        cluster.repository.write("hosts/content", content);
+        cluster.repository.commit()
+    });
+    cluster.annotate("web", SYNCED_COMMIT, "pending").await;
+    cluster.wait_for_reason("web", "ReferenceNotFound").await;
+    cluster.annotate("web", SYNCED_COMMIT, &first).await;
+    let after = cluster.wait_for_commit("web", &first).await.status.unwrap();
+    assert_eq!(after.system_path, before.system_path);
+    assert_eq!(lab.activations(), ["one"]);
+
+    cluster.annotate("web", SYNCED_COMMIT, &second).await;
+    cluster.wait_for_commit("web", &second).await;
+    assert_eq!(lab.activations(), ["one", "two"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

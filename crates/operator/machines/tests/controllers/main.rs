@@ -14,6 +14,7 @@ mod environment;
 mod holds;
 mod host_files;
 mod installs;
+mod join_token;
 mod logins;
 mod machines;
 mod operations;

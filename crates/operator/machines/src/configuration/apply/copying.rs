@@ -85,7 +85,7 @@ impl Run<'_> {
         workspace: &Workspace,
     ) -> Result<Option<(Session, HostState)>, StepError> {
         let session = self.connect().await?;
-        let mut state = host::inspect(&session).await?;
+        let mut state = self.inspect_with_token(&session).await?;
         if let Some(earlier) = state
             .record
             .as_ref()
@@ -108,6 +108,7 @@ impl Run<'_> {
         let is_settled = |record: &Record| record.state == RecordState::Kept;
         if state.record.as_ref().is_none_or(is_settled)
             && self.runs_without_failure(&state, &built.system)
+            && !state.has_outdated_token
             && (self.has_files(&state) || self.has_equal_files(&session, &state).await?)
         {
             session.close().await;

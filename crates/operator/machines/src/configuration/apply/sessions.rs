@@ -34,6 +34,18 @@ impl Run<'_> {
         Ok(state)
     }
 
+    /// Reads the state of the host, and also compares its join token with the desired one.
+    pub(super) async fn inspect_with_token(
+        &self,
+        session: &Session,
+    ) -> Result<HostState, StepError> {
+        let mut state = host::inspect(session).await?;
+        let files = &self.attempt.desired.files.host;
+        state.has_outdated_token |=
+            delivery::replaces_token(session, files, &self.redactor).await?;
+        Ok(state)
+    }
+
     pub(super) async fn connect(&self) -> Result<Session, ConnectError> {
         let machine = self.machine().await;
         let access = &self.reconciler.access;

@@ -179,6 +179,9 @@ impl Apply {
             || host.files.is_none() && !self.desired.files.host.is_empty();
         let cause = match self.permission {
             Permission::Any => return None,
+            Permission::Nondisruptive if host.has_outdated_token => {
+                drift::OUTDATED_TOKEN.to_owned()
+            }
             Permission::Turn | Permission::Nondisruptive if runs(system) || runs_applied => {
                 return None;
             }

@@ -120,6 +120,33 @@ fn an_attempt_switches_a_host_only_from_the_system_that_the_cluster_expects() {
 }
 
 #[test]
+fn an_outdated_join_token_is_replaced_only_in_a_turn_and_stays_reported_until_then() {
+    let host = HostState {
+        profile: APPLIED.parse().ok(),
+        current: APPLIED.parse().ok(),
+        has_outdated_token: true,
+        ..HostState::default()
+    };
+    let system = APPLIED.parse().unwrap();
+    let mut in_turn = node(&[(CHANGING_SINCE, "1970-01-01T00:01:00Z")]);
+    set_hold(&mut in_turn, false, 'b');
+    assert_eq!(planned(&in_turn, 200).refusal(&host, &system), None);
+
+    let mut node = node(&[(NONDISRUPTIVE_GENERATION, "1")]);
+    set_hold(&mut node, false, 'b');
+    let apply = planned(&node, 200);
+    let refusal = apply.refusal(&host, &system).unwrap();
+    let mut progress = apply.progress;
+    progress.start(desired_of(&node), at(200), 0, at(200));
+    progress.refuse(&refusal, at(201));
+    node.configuration.status = Some(progress.status().clone());
+    probe(&mut node, APPLIED, 250);
+    set_hold(&mut node, true, 'b');
+    let staging = planned(&node, 251).progress;
+    assert_eq!(drift::reported_at(staging.status()), Some(at(201)));
+}
+
+#[test]
 fn a_failed_activation_is_staged_again_but_not_retried() {
     let mut node = node(&[(CHANGING_SINCE, "1970-01-01T00:01:00Z")]);
     set_hold(&mut node, false, 'b');

@@ -28,6 +28,9 @@ pub struct HostState {
     /// Whether the activation of the running system failed and was not rolled back, and no
     /// activation has succeeded since.
     pub has_failed: bool,
+    /// Whether a service still runs with a join token that was replaced, or the host's token is
+    /// known to differ from the desired one. The next activation restarts the token's readers.
+    pub has_outdated_token: bool,
     /// The record of an activation that is in progress, failed, or succeeded with warnings.
     pub record: Option<Record>,
 }
@@ -233,6 +236,7 @@ pub(super) fn read(stdout: &str) -> HostState {
         is_guarded: fact("guard").is_some(),
         is_booting: fact("booting").is_some(),
         has_failed: fact("failed").is_some(),
+        has_outdated_token: fact("token") == Some("outdated"),
         record: fact("record.attempt").and_then(|attempt| {
             let output = stdout
                 .lines()
