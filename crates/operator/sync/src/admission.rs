@@ -11,6 +11,7 @@ use kube::ResourceExt;
 use nico_api::names::CommitId;
 use nico_api::{GitSync, labels};
 use nico_cluster_plan::naming;
+use nico_enrolment::preflight::invalid_fields;
 use nico_yaml::{Manifest, Origin};
 use serde_json::{Value, json};
 
@@ -186,6 +187,9 @@ impl Rules<'_> {
     fn check_spec(&self, kind: Kind, object: &mut Value) -> Result<(), Refusal> {
         if !object["spec"].is_object() {
             return refuse("spec", "spec is missing or is not a map");
+        }
+        if let Some(invalid) = invalid_fields(object).into_iter().next() {
+            return Err(invalid);
         }
         let sync = &self.sync.spec;
         let keys = [

@@ -28,7 +28,7 @@ use crate::error::Error;
 use crate::fleet::Fleet;
 use crate::init;
 use crate::programs::{AUTHOR, git, nix};
-pub use names::check_manifests;
+pub use names::{check_manifests, invalid_fields};
 pub use remote::{Source, check_remote};
 
 /// The result of one check.

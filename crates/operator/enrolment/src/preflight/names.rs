@@ -1,4 +1,4 @@
-//! Finds manifests that the API server rejects, and references to names that no object can have.
+//! Finds manifests that the API server rejects, and values that it accepts but NICO cannot use.
 
 use kube::api::DynamicObject;
 use kube::{Client, ResourceExt};
@@ -33,7 +33,7 @@ pub async fn check_manifests(
         match manifests::dry_run(client, namespace, object).await {
             Ok(()) => {}
             Err(Error::Api(kube::Error::Api(status))) if is_about_content(&status) => {
-                let message = printable(&status.message);
+                let message = printable(&reworded(&status.message));
                 findings.push(Finding::Failed(format!("{what} is invalid: {message}")));
             }
             Err(error) => {
@@ -53,18 +53,31 @@ fn is_about_content(status: &kube::core::Status) -> bool {
     matches!(status.code, 400 | 422) || status.message.contains("failed to create typed patch")
 }
 
-/// Returns a failure for each name in an object that no Kubernetes object can have.
+/// Rewords the answer of server-side apply to an unknown field or a wrong type.
+fn reworded(message: &str) -> String {
+    let typed = message.strip_prefix("failed to create typed patch object");
+    let Some((_, cause)) = typed.and_then(|it| it.split_once("): ")) else {
+        return message.to_owned();
+    };
+    let cause = cause.replace("field not declared in schema", "unknown field");
+    cause.trim_start_matches('.').to_owned()
+}
+
+/// Returns a failure for each of the object's [`invalid_fields`].
 pub(super) fn invalid(object: &Value) -> Vec<Finding> {
+    let text = |value: &Value| printable(value.as_str().unwrap_or_default());
+    let (kind, name) = (text(&object["kind"]), text(&object["metadata"]["name"]));
+    let finding = |(_, problem)| Finding::Failed(format!("{kind} {name}: {problem}"));
+    invalid_fields(object).into_iter().map(finding).collect()
+}
+
+/// Finds values that the API server accepts although NICO cannot use them, such as a name that no object can have.
+/// Returns the path of each field, and a description of its problem.
+pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
     let mut names = Vec::new();
     collect_reference(&object["metadata"], "metadata", &mut names);
     collect(&object["spec"], "spec", &mut names);
-    let text = |value: &Value| printable(value.as_str().unwrap_or_default());
-    let what = format!(
-        "{} {}",
-        text(&object["kind"]),
-        text(&object["metadata"]["name"])
-    );
-    let finding = |(field, name): (String, &str)| {
+    let invalid_name = |(field, name): (String, &str)| {
         let is_subdomain = name.parse::<MachineName>().is_ok();
         let (is_valid, rule) = match field.ends_with(".namespace") {
             true => (
@@ -73,13 +86,30 @@ pub(super) fn invalid(object: &Value) -> Vec<Finding> {
             ),
             false => (is_subdomain, "lowercase letters, digits, '-' and '.'"),
         };
-        (!is_valid).then(|| {
-            Finding::Failed(format!(
-                "{what}: {field} is {name:?}, which no object can have; use {rule}, with a letter or digit at each end"
-            ))
-        })
+        let problem = format!(
+            "{field} is {name:?}, which no object can have; use {rule}, with a letter or digit at each end"
+        );
+        (!is_valid).then_some((field, problem))
     };
-    names.into_iter().filter_map(finding).collect()
+    let names = names.into_iter().filter_map(invalid_name);
+    names.chain(invalid_worker_limit(&object["spec"])).collect()
+}
+
+/// The CRD accepts any integer or string here, and a rollout would silently use a limit of 1.
+fn invalid_worker_limit(spec: &Value) -> Option<(String, String)> {
+    let field = "spec.rollout.maxUnavailableWorkers";
+    let limit = &spec["rollout"]["maxUnavailableWorkers"];
+    let is_valid = match limit.as_str() {
+        Some(text) => text
+            .strip_suffix('%')
+            .is_some_and(|it| it.parse::<u32>().is_ok()),
+        None => limit.as_i64().is_none_or(|it| it >= 1),
+    };
+    let problem = format!(
+        "{field} is {}; use an integer of at least 1 without quotes, or a percentage such as 25%",
+        printable(&limit.to_string())
+    );
+    (!is_valid).then_some((field.to_owned(), problem))
 }
 
 /// Collects the names of other objects in a part of a spec, each with the path of its field.
@@ -114,12 +144,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_no_object_can_have_are_reported_with_their_field() {
+    fn an_unknown_field_is_named_without_the_details_of_server_side_apply() {
+        let answer = "failed to create typed patch object (/home; a/v1, Kind=K): .spec.a: field not declared in schema";
+        assert_eq!(reworded(answer), "spec.a: unknown field");
+    }
+
+    #[test]
+    fn unusable_names_and_limits_are_reported_with_their_field() {
+        let limit = |limit| json!({"rollout": {"maxUnavailableWorkers": limit}});
         for (name, spec, field) in [
             (
                 "a.b",
                 json!({"credentialsRef": {"name": "git.a", "namespace": ""}, "ref": "A b"}),
                 None,
+            ),
+            ("a", limit(json!("25%")), None),
+            ("a", limit(json!(1)), None),
+            (
+                "a",
+                limit(json!("2")),
+                Some("spec.rollout.maxUnavailableWorkers"),
+            ),
+            (
+                "a",
+                limit(json!(0)),
+                Some("spec.rollout.maxUnavailableWorkers"),
             ),
             ("Home", json!({}), Some("metadata.name")),
             (

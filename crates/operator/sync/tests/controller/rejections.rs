@@ -85,6 +85,16 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
         ),
         (
             "cluster.yaml",
+            lab.cluster("  rollout:\n    maxUnavailableWorkers: two\n"),
+            "9: KubernetesCluster/home: spec.rollout.maxUnavailableWorkers is \"two\"",
+        ),
+        (
+            "z.yaml",
+            machine("b", "  sshKeySecretRef:\n    name: My key\n"),
+            "8: Machine/b: spec.sshKeySecretRef.name is \"My key\"",
+        ),
+        (
+            "cluster.yaml",
             lab.cluster("  paused: 'yes'\n"),
             "8: KubernetesCluster/home: spec.paused: Invalid value",
         ),
