@@ -19,7 +19,7 @@ pub(crate) struct Process {
     )]
     pub(crate) metrics_port: u16,
     /// IP address for `/metrics`. Defaults to all addresses, or for `nico server` to the address in --listen.
-    #[arg(long, env = "METRICS_ADDRESS", value_name = "IP")]
+    #[arg(long, env = "METRICS_ADDRESS", value_name = "IP", value_parser = ip_address)]
     metrics_address: Option<IpAddr>,
     /// Port for `/healthz`, `/livez` and `/readyz`. Use 0 to pick a free port.
     #[arg(
@@ -31,7 +31,7 @@ pub(crate) struct Process {
     )]
     pub(crate) health_check_port: u16,
     /// IP address for the health probes. Defaults to all addresses, or for `nico server` to the address in --listen.
-    #[arg(long, env = "HEALTH_CHECK_ADDRESS", value_name = "IP")]
+    #[arg(long, env = "HEALTH_CHECK_ADDRESS", value_name = "IP", value_parser = ip_address)]
     health_check_address: Option<IpAddr>,
     /// Log format. Set `RUST_LOG` to filter the log.
     #[arg(
@@ -108,4 +108,11 @@ impl Process {
 fn port(text: &str) -> Result<u16, String> {
     text.parse()
         .map_err(|_| "expected a port from 0 to 65535".to_owned())
+}
+
+/// Other operators take an address with a port here, so the error says where the port belongs.
+fn ip_address(text: &str) -> Result<IpAddr, &'static str> {
+    text.parse().map_err(|_| {
+        "expected an IP address without a port, such as 127.0.0.1; --metrics-port and --health-check-port set the ports"
+    })
 }

@@ -204,7 +204,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let mut operator = Operator::start(settings, server.client(), stop).await?;
     operator.sync_directory = Some(sync_directory);
     let warnings = operator.warnings.iter();
-    server.set_startup_warnings(warnings.map(|it| format!("when the server started: {it}")));
+    server.set_startup_warnings(warnings.map(|it| format!("{it} (checked at startup)")));
     let (mut status, readiness) = (server.status(), operator.readiness.clone());
     tokio::spawn(async move {
         status.mark_changed();

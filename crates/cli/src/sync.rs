@@ -157,7 +157,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
             let object = nico_sync::prunable(&sync, &object)?;
             let effect = match object.starts_with("Secret/") {
                 true => "Objects that still refer to it will fail.",
-                false => "Its machine is switched to its onRemoveFlake, if it has one.",
+                false => "Its machine will be switched to its onRemoveFlake, if it has one.",
             };
             confirmed.ask(&format!("Delete {object}? {effect}"))?;
             nico_sync::prune(&management.client, &sync, &object).await?;

@@ -57,11 +57,11 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
         let machines = Vec::from_iter(statuses.flat_map(|it| it.applied_machines.keys().cloned()));
         let url = &management.url;
         let mut consequences = vec![format!(
-            "Cluster {name} at {url} is deleted, with its kubeconfig and join token."
+            "Cluster {name} at {url} will be deleted, with its kubeconfig and join token."
         )];
         if !machines.is_empty() {
             consequences.push(format!(
-                "All Kubernetes data is erased, including local volumes and etcd snapshots, on: {}",
+                "All Kubernetes data will be erased, including local volumes and etcd snapshots, on: {}",
                 machines.join(", ")
             ));
         }
@@ -92,12 +92,12 @@ async fn configuration(arguments: &Arguments, name: &str) -> anyhow::Result<()> 
         );
     }
     let effect = match (arguments.force, &configuration.spec.on_remove_flake) {
-        (false, Some(flake)) => format!("{machine} is switched to {flake}."),
+        (false, Some(flake)) => format!("{machine} will be switched to {flake}."),
         _ => format!("{machine} keeps its current system."),
     };
     let url = &management.url;
     let mut consequences = vec![format!(
-        "NixosConfiguration {name} at {url} is deleted. {effect}"
+        "NixosConfiguration {name} at {url} will be deleted. {effect}"
     )];
     consequences.extend(check_absent_from_git(&management, &configuration).await?);
     announce(&consequences, &format!("Delete {name}?"), arguments.yes)?;

@@ -84,7 +84,10 @@ pub(super) async fn remove(arguments: &Remove) -> anyhow::Result<()> {
     }
     let fleet = management.fleet().await?;
     let removals = fleet.plan_removals(&names, arguments.force).await?;
-    let mut consequences = vec![format!("These Machines at {} are deleted:", management.url)];
+    let mut consequences = vec![format!(
+        "These Machines at {} will be deleted:",
+        management.url
+    )];
     consequences.extend(removals.iter().map(describe).chain(warnings));
     announce(
         &consequences,

@@ -32,7 +32,9 @@ pub enum GitError {
         url: String,
     },
     /// The server does not accept the credentials, or wants some.
-    #[error("cannot authenticate to {url}: {answer}; check the Secret named in credentialsRef")]
+    #[error(
+        "cannot authenticate to {url}: {answer}; credentialsRef must name a Secret with valid credentials"
+    )]
     AuthenticationFailed {
         /// The URL, without user information.
         url: String,
@@ -165,9 +167,11 @@ impl GitError {
             "x509: ",
         ]) {
             Self::CertificateRejected { url, answer }
+        } else if says(&["could not read Username"]) {
+            let answer = "the repository is private or does not exist".to_owned();
+            Self::AuthenticationFailed { url, answer }
         } else if says(&[
             "Authentication failed",
-            "could not read Username",
             "could not read Password",
             "Permission denied",
             "returned error: 401",
