@@ -39,6 +39,14 @@ pub enum Doubt {
     Admission,
     /// The definition of the kind is not in the repository.
     UnknownDefinition,
+    /// The value depends on the environment in which a tool runs.
+    Environment,
+    /// A DNS record may be managed by hand, or be a wildcard.
+    OtherDns,
+    /// Neither the key nor the form of a value in a Secret shows that it is confidential.
+    NotConfidential,
+    /// The Secret is in a directory for tests or examples.
+    TestData,
     /// There are signs that a person, a script or the platform creates the object.
     MadeElsewhere,
     /// Nothing in the repository creates the object, and there is no sign that anything else does.
@@ -72,6 +80,10 @@ impl Doubt {
             Self::Scheduling => "the Pods run on the same node",
             Self::Admission => "an admission webhook changes the object",
             Self::UnknownDefinition => "the CustomResourceDefinition of the kind allows it",
+            Self::Environment => "the environment defines the variable",
+            Self::OtherDns => "its record is managed elsewhere",
+            Self::NotConfidential => "the values are only settings or placeholders",
+            Self::TestData => "the values are only for tests",
             Self::MadeElsewhere | Self::NotInRepository => "it is created outside of Flux",
         }
     }

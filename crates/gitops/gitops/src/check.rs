@@ -62,6 +62,7 @@ impl Check<'_> {
             }
         }
         let mut settings = self.config.settings.clone();
+        settings.ignores_flux = self.preset == Some(Preset::ValidateManifests);
         if let Some(folder) = self.schemas {
             settings.schemas = directory::read(folder, &clusters, settings.kubernetes)?;
         }

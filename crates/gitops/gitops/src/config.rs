@@ -186,6 +186,7 @@ impl Config {
             // The owner knows what the files do not show, so this also applies to unproven findings.
             Some(level) => Some(Finding {
                 severity: level.severity(),
+                is_warning_if_new: false,
                 ..finding
             }),
         };

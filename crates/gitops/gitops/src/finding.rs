@@ -17,6 +17,8 @@ pub struct Finding {
     pub severity: Severity,
     /// Whether the files prove it. This limits the severity.
     pub certainty: Certainty,
+    /// True for information that is a warning in the change that introduces it.
+    pub is_warning_if_new: bool,
     /// The place to edit.
     pub location: Location,
     /// The object, with its namespace after the build.
@@ -47,6 +49,7 @@ impl Finding {
             rule,
             severity: rule.severity,
             certainty: Certainty::Proven,
+            is_warning_if_new: false,
             location,
             object: None,
             message: message.into(),
@@ -67,6 +70,7 @@ impl Finding {
     pub fn unproven(mut self, doubt: Doubt) -> Self {
         self.certainty = Certainty::Unproven(doubt);
         self.severity = self.severity.min(self.certainty.ceiling());
+        self.is_warning_if_new = false;
         self.consequence = format!("{}, unless {}", self.consequence, doubt.exception());
         self
     }
@@ -75,6 +79,16 @@ impl Finding {
     #[must_use]
     pub fn severity(mut self, severity: Severity) -> Self {
         self.severity = severity.min(self.certainty.ceiling());
+        self.is_warning_if_new = false;
+        self
+    }
+
+    /// Marks a finding that stops no deployment, but is rarely intended. It is information in a repository that has
+    /// worked with it, and a warning in the change that introduces it.
+    #[must_use]
+    pub fn warning_if_new(mut self) -> Self {
+        self.severity = Severity::Info;
+        self.is_warning_if_new = true;
         self
     }
 

@@ -36,6 +36,8 @@ pub struct Settings {
     /// True if Flux refuses undefined variables (feature gate `StrictPostBuildSubstitutions`). If not set, the
     /// repository and the version of Flux decide.
     pub strict_substitution: Option<bool>,
+    /// True if objects are validated as they are written, without the changes that Flux makes before it applies them.
+    pub ignores_flux: bool,
     /// Conventions of the repository, beyond correctness.
     pub conventions: Conventions,
     /// Schemas that the user provides. They take precedence over the built-in ones.
@@ -128,6 +130,7 @@ impl Default for Settings {
             ingress_classes: Vec::new(),
             secret_reads_a_day: 1000,
             strict_substitution: None,
+            ignores_flux: false,
             conventions: Conventions::default(),
             schemas: ByKind::new(),
         }

@@ -23,8 +23,8 @@ pub(super) fn is_in(path: &str, folder: &str) -> bool {
 /// The `path` of a Kustomization; none if it is the root of the repository, which contains everything.
 pub(super) fn folder_of(kustomization: &Object) -> Option<&str> {
     let path = kustomization.node.path(&["spec", "path"])?.text()?;
-    let path = path.trim_start_matches("./").trim_matches('/');
-    (!path.is_empty() && path != ".").then_some(path)
+    let path = kustomize::inside_source(path).trim_end_matches('/');
+    (!path.is_empty()).then_some(path)
 }
 
 /// The same Kustomization with another `path`.

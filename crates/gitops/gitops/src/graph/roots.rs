@@ -229,10 +229,12 @@ impl Survey<'_> {
         let is_sole = !self.has_declared
             && !has_known
             && roots.windows(2).all(|pair| pair[0].home == pair[1].home);
+        let has_start =
+            self.has_declared || has_known || roots.iter().any(|root| root.is_bootstrapped);
         let certainty = |root: &Root| {
             let (parent, name) = split_path(&root.home);
             let is_usual =
-                split_path(parent).1 == "clusters" || !self.has_declared && ENTRIES.contains(&name);
+                split_path(parent).1 == "clusters" || !has_start && ENTRIES.contains(&name);
             let required = ["interval", "prune", "sourceRef"];
             let is_whole = required
                 .iter()

@@ -8,6 +8,7 @@ use globset::{GlobBuilder, GlobMatcher};
 
 use crate::api_groups::SOURCE_GROUP;
 use crate::load::Repository;
+use crate::source::FileId;
 use crate::yaml::Node;
 
 use super::Object;
@@ -34,11 +35,14 @@ codeship-steps.yml
 #[derive(Debug, Default)]
 pub(super) struct Ignored {
     folders: Mutex<HashMap<String, Arc<Vec<Pattern>>>>,
-    sources: OnceLock<HashMap<SourceName, Arc<Vec<Pattern>>>>,
+    sources: OnceLock<HashMap<SourceName, Vec<Source>>>,
 }
 
 /// Kind and name of a source.
 type SourceName = (String, String);
+
+/// The file of a source, and the patterns in its `spec.ignore`.
+type Source = (FileId, Arc<Vec<Pattern>>);
 
 /// Patterns for paths from the root, the most important last.
 #[derive(Debug)]
@@ -99,7 +103,18 @@ impl Ignored {
         let sources = self.sources.get_or_init(|| sources(repository));
         let source = text("kind").zip(text("name"));
         let source = source.map(|(kind, name)| (kind.to_owned(), name.to_owned()));
-        patterns.extend(source.and_then(|source| sources.get(&source).cloned()));
+        // Each cluster may have a source of this name. The one that is nearest to the Kustomization counts.
+        let own = repository.path(kustomization.node.at.file);
+        let nearness = |(file, patterns): &&Source| {
+            let (folder, _) = super::split_path(repository.path(*file));
+            let pairs = folder.split('/').zip(own.split('/'));
+            (
+                pairs.take_while(|(a, b)| a == b).count(),
+                !patterns.is_empty(),
+            )
+        };
+        let nearest = source.and_then(|source| sources.get(&source)?.iter().max_by_key(nearness));
+        patterns.extend(nearest.map(|(_, patterns)| Arc::clone(patterns)));
         IgnorePatterns(patterns)
     }
 
@@ -117,17 +132,23 @@ impl Ignored {
 }
 
 /// The patterns in `spec.ignore` of the sources of a repository.
-fn sources(repository: &Repository) -> HashMap<SourceName, Arc<Vec<Pattern>>> {
+fn sources(repository: &Repository) -> HashMap<SourceName, Vec<Source>> {
     let documents = repository.documents.iter();
-    let ignoring = documents.filter_map(|document| {
+    let found = documents.filter_map(|document| {
         let root = &document.root;
-        let text = root.path(&["spec", "ignore"])?.text()?;
+        let text = |key| root.path(&["spec", key]).and_then(Node::text);
+        // A document with neither is a patch of something else.
+        let ignore = text("ignore").or(text("url").map(|_| ""))?;
         let is_source = root.text_of("apiVersion")?.starts_with(SOURCE_GROUP);
         let name = root.path(&["metadata", "name"])?.text()?;
         let name = (root.text_of("kind")?.to_owned(), name.to_owned());
-        is_source.then(|| (name, Arc::new(read(text, ""))))
+        is_source.then(|| (name, (document.file, Arc::new(read(ignore, "")))))
     });
-    ignoring.collect()
+    let mut sources: HashMap<_, Vec<_>> = HashMap::new();
+    for (name, source) in found {
+        sources.entry(name).or_default().push(source);
+    }
+    sources
 }
 
 impl IgnorePatterns {

@@ -2,9 +2,11 @@
 //!
 //! A syntax error in one document does not hide the others: parsing goes on with the next one.
 
+mod alias_keys;
 mod apostrophes;
 mod extent;
 mod fields;
+mod quoted_lines;
 
 use std::collections::HashMap;
 
@@ -65,16 +67,30 @@ pub struct Ignore {
 
 /// Parses the documents of a file.
 pub fn parse(file: FileId, text: &str) -> Parsed {
-    let masked = apostrophes::masked(text, options);
+    let masked = alias_keys::masked(apostrophes::masked(text, options), options);
+    let parsed = read(file, text, &masked);
+    let is_refused = |finding: &Finding| finding.message.ends_with(quoted_lines::REFUSAL);
+    let joined = parsed
+        .findings
+        .iter()
+        .any(is_refused)
+        .then(|| quoted_lines::masked(&masked, options));
+    joined
+        .flatten()
+        .map_or(parsed, |joined| read(file, text, &joined))
+}
+
+/// Parses `masked`, a text of the same length that YAML 1.2 reads as go-yaml reads `text`.
+fn read(file: FileId, text: &str, masked: &str) -> Parsed {
     let mut reader = Reader {
         file,
         text,
-        masked: &masked,
+        masked,
         parsed: Parsed::default(),
         builder: Builder::default(),
         alias_bytes_left: ALIAS_BYTES.max(text.len().saturating_mul(ALIAS_FACTOR)),
     };
-    let mut parser = Parser::new_from_str_with_options(&masked, options());
+    let mut parser = Parser::new_from_str_with_options(masked, options());
     loop {
         if reader.parsed.findings.len() >= MAX_FINDINGS {
             reader.give_up();
@@ -165,9 +181,20 @@ impl Reader<'_> {
             }
             Event::DocumentEnd => self.end_document(&span),
             Event::Comment(text, _) => self.comment(&text, &span),
+            Event::Scalar(text, ScalarStyle::Plain, ..)
+                if alias_keys::is_masked(self.text, self.masked, start_of(&span)) =>
+            {
+                let name = text.get(1..).unwrap_or_default();
+                match alias_keys::anchor(self.text, &self.builder.anchors, name) {
+                    Some(anchor) => self.alias(anchor, &span),
+                    None => self.event(Event::UnresolvedAlias(name.into()), span),
+                }
+            }
             Event::Scalar(text, style, anchor, tag) => {
                 let range = start_of(&span)..end_of(&span);
-                let restored = apostrophes::restored(&text, range, self.text, self.masked);
+                let restored =
+                    quoted_lines::restored(range.clone(), self.text, self.masked, options)
+                        .or_else(|| apostrophes::restored(&text, range, self.text, self.masked));
                 let mut text = restored.as_deref().unwrap_or(&text);
                 if matches!(style, ScalarStyle::Literal | ScalarStyle::Folded) {
                     text = block_scalar::without_added_break(text, self.text, end_of(&span));

@@ -29,6 +29,7 @@ enum By {
     Message,
     Fix,
     Object,
+    File,
     /// Their location, as that of a patch for many objects.
     Place,
     /// The fact that they all depend on.
@@ -37,7 +38,7 @@ enum By {
 
 /// The groupings for a finding; the first with a second member counts.
 fn groupings(finding: &Finding) -> &'static [By] {
-    use By::{Doubt, Fix, Message, Object, Place, Rule};
+    use By::{Doubt, File, Fix, Message, Object, Place, Rule};
     if finding.consequence == unapplied::CONSEQUENCE {
         return &[Rule("mistakes are in files that nothing applies")];
     }
@@ -51,7 +52,7 @@ fn groupings(finding: &Finding) -> &'static [By] {
         "FLX015" => &[Rule(
             "Kustomizations are not included by the kustomizations above them",
         )],
-        "FLX016" if finding.severity == Severity::Info => {
+        "FLX016" if finding.severity == Severity::Info && !finding.is_warning_if_new => {
             &[Rule("objects have two owners that agree on them")]
         }
         "FLX016" => &[Object, Place, Message],
@@ -59,6 +60,11 @@ fn groupings(finding: &Finding) -> &'static [By] {
             "files are not listed in the kustomization beside them",
         )],
         "FLX024" if unapplied::is_missing_field(finding) => &[Rule("required fields are missing")],
+        "FLX024" if finding.severity < Severity::Error => &[Message],
+        "FLX023" => &[File],
+        "SEC004" => &[Rule(
+            "Kustomizations have encrypted objects and no `decryption`",
+        )],
         "SUB004" => &[Place, Message],
         "FLX003" => &[Message, Object],
         "FLX005" => &[Rule("dependencies have neither `wait` nor `healthChecks`")],
@@ -66,6 +72,7 @@ fn groupings(finding: &Finding) -> &'static [By] {
         "FLX007" => &[Rule(
             "Kustomizations have `healthChecks` beside `wait: true`",
         )],
+        "FLX009" if finding.message.ends_with("30 seconds") => &[Message],
         "FLX009" => &[Rule(
             "Kustomizations have no timeout that fits their interval",
         )],
@@ -101,6 +108,7 @@ fn key(finding: &Finding, by: By) -> String {
         By::Message => finding.message.clone(),
         By::Fix => finding.fix.clone(),
         By::Object => format!("{:?}", finding.object),
+        By::File => format!("{:?}", finding.location.file),
         By::Place => format!("{:?}", finding.location),
         By::Doubt => format!("{:?}", finding.certainty),
     };
@@ -120,8 +128,16 @@ pub(super) fn of<'a>(findings: &'a [Finding], parents: &Parents) -> Vec<Cause<'a
         .iter()
         .filter(|finding| finding.rule.id == "FLX001");
     let missing: HashSet<_> = missing.map(|finding| &finding.object).collect();
-    let is_repeated =
-        |finding: &Finding| finding.rule.id == "FLX002" && missing.contains(&finding.object);
+    // So is a plain Secret in a file that is named as if it were encrypted.
+    let plain = findings
+        .iter()
+        .filter(|finding| finding.rule.id == "SEC001");
+    let plain: HashSet<_> = plain.map(|it| (it.location.file, it.severity)).collect();
+    let is_repeated = |finding: &Finding| match finding.rule.id {
+        "FLX002" => missing.contains(&finding.object),
+        "SEC002" => plain.contains(&(finding.location.file, finding.severity)),
+        _ => false,
+    };
     let mut groups: Vec<(Option<By>, Vec<&Finding>)> = Vec::new();
     let mut known = HashMap::new();
     for finding in findings.iter().filter(|finding| !is_repeated(finding)) {

@@ -211,7 +211,8 @@ impl<'repository> Report<'repository> {
         self
     }
 
-    /// Leaves out the findings that the report of an earlier commit has too. Lines may have moved, and files.
+    /// Leaves out the findings that the report of an earlier commit has too. Lines may have moved, and files. The
+    /// others are new, which makes [some](Finding::warning_if_new) of them warnings.
     pub fn since(&mut self, earlier: &Report<'_>) {
         let before = self.findings.len();
         let mut old: Vec<&Finding> = earlier.findings.iter().collect();
@@ -254,6 +255,9 @@ impl<'repository> Report<'repository> {
                 .collect();
         }
         self.earlier = before - self.findings.len();
+        for finding in self.findings.iter_mut().filter(|it| it.is_warning_if_new) {
+            finding.severity = Severity::Warning;
+        }
     }
 
     /// The findings, one for each cause.

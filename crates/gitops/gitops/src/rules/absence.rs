@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
+use crate::catalogue::FLX022;
 use crate::certainty::{Certainty, Doubt};
 use crate::finding::Finding;
 use crate::graph::{Clusters, Key, folders_above, is_archived};
@@ -54,6 +55,10 @@ impl<'a> Evidence<'a> {
             named: OnceLock::new(),
             scripts: OnceLock::new(),
         }
+    }
+
+    pub(super) fn scripts(&self) -> &Scripts {
+        self.scripts.get_or_init(|| Scripts::of(self.repository))
     }
 
     /// The files with a document that may be the object.
@@ -129,7 +134,17 @@ impl Context<'_> {
             "{}; if it is created elsewhere, list `{kind} {namespace}{slash}{name}` under `outside` in .nico.yaml",
             finding.fix
         );
-        finding.fix(fix).unproven(doubt)
+        let finding = finding.fix(fix).unproven(doubt);
+        // Terraform in another repository often creates the settings of a cluster together with Flux.
+        let is_of_installation = doubt == Doubt::NotInRepository
+            && finding.rule.id == "SUB004"
+            && namespace == "flux-system"
+            && !self.has_hashed(&wanted);
+        if is_of_installation {
+            finding.warning_if_new()
+        } else {
+            finding
+        }
     }
 
     fn absence(&self, wanted: &Wanted<'_>) -> Certainty {
@@ -137,11 +152,7 @@ impl Context<'_> {
         let files: Vec<_> = files.map(|file| self.unapplied(file, wanted)).collect();
         let is_of_platform =
             wanted.kind == "Namespace" && PLATFORM.iter().any(|it| wanted.name.starts_with(it));
-        let is_scripted = || {
-            let scripts = &self.evidence.scripts;
-            let scripts = scripts.get_or_init(|| Scripts::of(self.repository));
-            scripts.create(wanted.kind, wanted.name)
-        };
+        let is_scripted = || self.evidence.scripts().create(wanted.kind, wanted.name);
         if files.contains(&Unapplied::ByHand) || is_scripted() {
             return Certainty::Unproven(Doubt::MadeElsewhere);
         }
@@ -173,6 +184,10 @@ impl Context<'_> {
         let is_switched_off = is_archived(path) || clusters.commented_out.has(path);
         let mut folders = folders_above(path).take(2);
         let nearest = folders.find_map(|folder| kustomize::kustomization_file(repository, folder));
+        let has_remote = |file| {
+            let mut findings = self.graph.findings.iter();
+            findings.any(|it| it.rule.id == FLX022.id && it.location.file == file)
+        };
         if self.graph.applied.contains(&file) {
             Unapplied::Unrelated
         } else if is_switched_off || clusters.applied.contains(&file) {
@@ -183,6 +198,9 @@ impl Context<'_> {
             }
         } else if preinstalled::is_of_bootstrap(path) || wanted.kind == "Secret" {
             Unapplied::ByHand
+        } else if !wanted.is_of_flux() && nearest.is_some_and(has_remote) {
+            // The file may be left out because the remote resource has the object.
+            Unapplied::Unrelated
         } else if nearest.is_some_and(|file| self.graph.applied.contains(&file))
             || wanted.is_of_flux() && clusters.taken_in.contains(&file)
         {
@@ -190,6 +208,12 @@ impl Context<'_> {
         } else {
             Unapplied::ByHand
         }
+    }
+
+    /// True if a generator creates the object, but adds a hash to its name.
+    fn has_hashed(&self, wanted: &Wanted<'_>) -> bool {
+        let mut objects = self.graph.of_kind(wanted.group, wanted.kind);
+        objects.any(|it| it.is_generated() && it.name().starts_with(wanted.name))
     }
 
     /// True if an object has nearly this name. Names that differ in their numbers are different on purpose.

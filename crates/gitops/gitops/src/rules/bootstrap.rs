@@ -15,7 +15,7 @@ use crate::yaml::Node;
 pub static BOO001: Rule = Rule {
     id: "BOO001",
     title: "the versions in the helmfile are those of the HelmReleases",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "Flux upgrades or downgrades the chart, such as the network plugin, while the cluster starts",
     fix: "write the version of the HelmRelease",
     page: include_str!("pages/BOO001.md"),

@@ -2,13 +2,16 @@
 
 use std::collections::HashMap;
 
-use crate::finding::Finding;
+use crate::finding::{Finding, Severity};
 use crate::graph::Clusters;
 use crate::load::Repository;
 use crate::source::Location;
 
 /// Limit of clusters that a finding names.
 const NAMED: usize = 3;
+
+/// If so many clusters leave a variable empty, and others do not, it is optional.
+const ON_PURPOSE: usize = 3;
 
 /// Distinct findings.
 pub(super) struct Merged<'a> {
@@ -66,6 +69,12 @@ impl<'a> Merged<'a> {
                 if !are_some || clusters.owner(path).is_some() {
                     return finding;
                 }
+                let is_empty_variable = ["SUB001", "SUB003"].contains(&finding.rule.id)
+                    && finding.severity == Severity::Warning;
+                let finding = match is_empty_variable && affected.len() >= ON_PURPOSE {
+                    true => finding.warning_if_new(),
+                    false => finding,
+                };
                 let consequence =
                     format!("{}: {}", names(clusters, &affected), finding.consequence);
                 finding.consequence(consequence)

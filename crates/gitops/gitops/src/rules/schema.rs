@@ -5,11 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
-use crate::kustomize::Object;
+use crate::kustomize::{self, Object};
+use crate::parallel;
 use crate::rules::versions::Versions;
 use crate::rules::{Context, Rule};
-use crate::schema::validate::{self, Problem};
+use crate::schema::validate::{self, Problem, Unknown};
 use crate::schema::{Schemas, spelling};
 use crate::source::Location;
 use crate::yaml::Node;
@@ -65,41 +67,110 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     };
     let schemas = Schemas::new(graph, settings);
     let versions = Versions::new(graph, settings);
-    let mut findings = Vec::new();
-    for object in graph.checked_objects() {
-        if let Some(finding) = versions.check(object) {
-            findings.push(finding);
-            continue;
+    let of_object = |object: &Object| -> Vec<Finding> {
+        let mut findings = Vec::from_iter(versions.check(object));
+        // An object of a version that is only deprecated is still applied.
+        if findings.iter().any(|it| it.severity == Severity::Error) {
+            return findings;
         }
         let Some(schema) = schemas.of(object) else {
-            let problem = spelling::check(object);
-            findings
-                .extend(problem.map(|it| Finding::new(&FLX024, it.at, it.message).about(object)));
-            continue;
+            let problem = spelling::check(object).filter(|_| findings.is_empty());
+            let finding = problem.map(|it| Finding::new(&FLX024, it.at, it.message).about(object));
+            findings.extend(finding);
+            return findings;
         };
-        findings.extend(
-            context.valid.problems(object, schema)
-                .into_iter()
-                .map(|problem| {
-                    let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
-                    if let Some(doubt) = problem.doubt {
-                        return finding.unproven(doubt);
-                    }
-                    if let Some(date) = problem.unknown_on {
-                        return finding
-                            .severity(Severity::Warning)
-                            .consequence(format!("unless the operator has added it since {date}, the API server refuses the object"))
-                            .fix("correct the field, or give the newer schema with --schemas");
-                    }
-                    match problem.wants_quotes {
-                        true if has_variable(problem.at) => finding.fix(QUOTED_VARIABLE),
-                        true => finding.fix("put it in quotes"),
-                        false => finding,
-                    }
-                }),
-        );
+        for problem in context.valid.problems(object, Arc::clone(&schema)) {
+            let is_of_labels = problem.message.starts_with("`metadata.labels")
+                && problem.message.ends_with(" is wanted");
+            let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
+            // Flux cannot read such labels, and replaces them with its own.
+            let finding = match is_of_labels && is_applied_by_flux(context, object) {
+                true => finding
+                    .severity(Severity::Warning)
+                    .consequence("Flux drops all labels of the object without a message"),
+                false => finding,
+            };
+            findings.push(match (problem.doubt, problem.unknown) {
+                (Some(doubt), _) => finding.unproven(doubt),
+                (_, Some(unknown))
+                    if unknown != Unknown::Value && is_normalized(context, object) =>
+                {
+                    dropped(finding, unknown)
+                }
+                (_, Some(unknown)) => match validate::date(&schema) {
+                    Some(date) => possibly_newer(finding, unknown, date),
+                    None => finding,
+                },
+                _ if !problem.wants_quotes => finding,
+                _ if has_variable(problem.at) => finding.fix(QUOTED_VARIABLE),
+                _ => finding.fix("put it in quotes"),
+            });
+        }
+        findings
+    };
+    let files = repository.sources.len();
+    let findings = parallel::map_for(files, graph.checked_objects(), of_object);
+    findings.into_iter().flatten().collect()
+}
+
+fn is_applied_by_flux(context: &Context<'_>, object: &Object) -> bool {
+    let graph = context.graph;
+    let applied = graph.find(
+        object.group(),
+        object.kind(),
+        object.namespace(),
+        object.name(),
+    );
+    !context.settings.ignores_flux
+        && applied.is_some()
+        && graph.applied.contains(&object.node.at.file)
+}
+
+/// True if Flux converts the object to its Go type, which drops unknown fields. It does so for the kinds of
+/// client-go, except roles.
+fn is_normalized(context: &Context<'_>, object: &Object) -> bool {
+    kustomize::is_built_in(object)
+        && !["apiextensions.k8s.io", "apiregistration.k8s.io"].contains(&object.group())
+        && !["Role", "ClusterRole"].contains(&object.kind())
+        && is_applied_by_flux(context, object)
+}
+
+/// The fields that decide what runs, with which data, and who can reach it.
+const ESSENTIAL: &str = "args command containers data egress env envFrom from image imagePullSecrets ingress \
+    initContainers nodeSelector podSelector ports replicas rules securityContext selector serviceAccountName \
+    storageClassName stringData subPath tls to tolerations type volumeMounts volumes";
+
+/// Weighs a field that Flux drops. A misspelt or misplaced one is a setting that the workload lacks.
+fn dropped(finding: Finding, unknown: Unknown) -> Finding {
+    let name = finding
+        .message
+        .trim_end_matches('`')
+        .rsplit(['.', '`'])
+        .next();
+    let is_essential = ESSENTIAL.split(' ').any(|it| Some(it) == name);
+    let finding =
+        finding.consequence("Flux drops the field without a message, so it has no effect");
+    match unknown {
+        Unknown::MisspeltField => finding.severity(Severity::Warning),
+        Unknown::MisplacedField if is_essential => finding.severity(Severity::Warning),
+        _ => finding.warning_if_new(),
     }
-    findings
+}
+
+/// Weighs a field or value that the built-in schema of an operator lacks. The cluster may run a newer version, or a
+/// fork.
+fn possibly_newer(finding: Finding, unknown: Unknown, date: &str) -> Finding {
+    const FIX: &str = "correct the field, or give the newer schema with --schemas";
+    match unknown {
+        Unknown::MisspeltField => finding,
+        Unknown::Field => finding.fix(FIX).unproven(Doubt::UnknownDefinition),
+        Unknown::MisplacedField | Unknown::Value => finding
+            .severity(Severity::Warning)
+            .consequence(format!(
+                "unless the operator has added it since {date}, the API server refuses the object"
+            ))
+            .fix(FIX),
+    }
 }
 
 /// Flux substitutes variables in the output of kustomize, which has quotes only where YAML needs them.

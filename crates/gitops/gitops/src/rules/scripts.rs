@@ -59,15 +59,30 @@ impl Scripts {
             format!("kind: {kind}"),
             format!("kind = {kind}"),
         ];
-        let is_separator = |letter: char| !letter.is_alphanumeric() && !"-._".contains(letter);
-        let mut named = self.0.iter().filter(|statement| {
-            statement.contains(name) && statement.split(is_separator).any(|word| word == name)
-        });
-        named.any(|statement| {
+        self.naming(name).any(|statement| {
             let plain = statement.replace(['_', '"', '\''], "");
             forms.iter().any(|form| plain.contains(form))
         })
     }
+
+    /// True if a statement installs this chart.
+    pub(super) fn install(&self, chart: &str) -> bool {
+        self.naming(chart)
+            .any(|statement| is_installation(statement))
+    }
+
+    fn naming<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a String> {
+        let is_separator = |letter: char| !letter.is_alphanumeric() && !"-._".contains(letter);
+        self.0.iter().filter(move |statement| {
+            statement.contains(name) && statement.split(is_separator).any(|word| word == name)
+        })
+    }
+}
+
+/// True for the installation of a chart by Helm, Terraform or Ansible.
+fn is_installation(statement: &str) -> bool {
+    let forms = ["helm install", "helm upgrade", "helm_release", "chart_ref"];
+    forms.iter().any(|form| statement.contains(form))
 }
 
 /// True for scripts, and for YAML files without objects, such as playbooks, task files and workflows.
@@ -88,7 +103,8 @@ fn statements_of(text: &str, has_declarations: bool) -> Vec<String> {
         let is_declaration = ["resource ", "kind:", "kind "]
             .iter()
             .any(|start| line.starts_with(start));
-        let length = match (has_declarations && is_declaration, line.contains("create")) {
+        let is_command = line.contains("create") || is_installation(line);
+        let length = match (has_declarations && is_declaration, is_command) {
             (true, _) => DECLARATION_LINES,
             (false, true) => 1,
             (false, false) => return None,

@@ -15,7 +15,7 @@ use crate::yaml::Node;
 pub static SRC001: Rule = Rule {
     id: "SRC001",
     title: "a file with a source is listed in the kustomization beside it",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the source does not exist in the cluster, and what uses it is never ready",
     fix: "list the file under `resources`",
     page: include_str!("pages/SRC001.md"),
@@ -87,6 +87,7 @@ fn sources_beside(context: &Context<'_>) -> Vec<Finding> {
         let finding = Finding::new(&SRC001, release.spec_at(), message).about(release);
         (count != 1).then(|| {
             finding
+                .severity(Severity::Warning)
                 .consequence("it is not obvious which source the release is installed from")
                 .fix("keep one source beside each HelmRelease")
         })

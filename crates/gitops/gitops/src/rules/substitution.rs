@@ -146,15 +146,39 @@ fn without_value(
     }
     let mut finding = Finding::new(rule, at, message);
     finding.object = Some(undefined.object.clone());
-    match is_refused {
-        Some(true) => finding
-            .severity(Severity::Error)
-            .consequence("the Kustomization is never ready: its build fails"),
-        Some(false) => finding
-            .severity(Severity::Warning)
-            .consequence("Flux substitutes an empty string"),
-        None => finding.severity(Severity::Warning),
+    let finding = match is_refused {
+        Some(true) => {
+            let consequence = "the Kustomization is never ready: its build fails";
+            return finding.severity(Severity::Error).consequence(consequence);
+        }
+        Some(false) => finding.consequence("Flux substitutes an empty string"),
+        None => finding,
+    };
+    match may_be_empty(repository, undefined) {
+        true => finding.warning_if_new(),
+        false => finding.severity(Severity::Warning),
     }
+}
+
+/// True if an empty string breaks no deployment: in a comment of a script, in a Grafana dashboard, or as the value
+/// of another variable, which may have a default.
+fn may_be_empty(repository: &Repository, undefined: &Undefined) -> bool {
+    let Undefined {
+        variable,
+        at,
+        object,
+        path,
+    } = undefined;
+    let text = &repository.sources.get(at.file).text;
+    let text = text.get(at.start as usize..at.end as usize);
+    let written = format!("${{{variable}");
+    let lines = text.unwrap_or_default().lines();
+    let mut lines = lines.filter(|line| line.contains(&written)).peekable();
+    lines.peek().is_some() && lines.all(|line| line.trim_start().starts_with("# "))
+        || object.kind == "GrafanaDashboard"
+        || variable.starts_with("DS_")
+        || variable == "datasource"
+        || object.kind == "Kustomization" && path.iter().any(|key| &**key == "substitute")
 }
 
 /// True if a shell or the like reads the text: file content, arguments, environment.

@@ -5,6 +5,7 @@ mod talenv;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::kustomize;
 use crate::load::{Document, Repository};
@@ -67,10 +68,8 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
                         at,
                         format!("no talenv file defines the variable {name}"),
                     )
-                    .severity(Severity::Warning)
-                    .consequence(
-                        "unless the environment has it, the configuration cannot be generated",
-                    )
+                    .consequence("the configuration cannot be generated")
+                    .unproven(Doubt::Environment)
                     .fix("define it in talenv.yaml or talenv.sops.yaml")
                 }));
                 findings.extend(cluster(&root));
@@ -208,9 +207,7 @@ fn is_hardware_address(text: &str) -> bool {
 }
 
 fn is_label(text: &str) -> bool {
-    let is_letter = |letter: char| {
-        letter.is_ascii_lowercase() || letter.is_ascii_digit() || matches!(letter, '-' | '.')
-    };
+    let is_letter = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '.');
     (1..=63).contains(&text.len())
         && text.chars().all(is_letter)
         && !text.starts_with('-')
@@ -318,11 +315,8 @@ fn numbers(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
         .count();
     if count > 0 && count % 2 == 0 {
         let at = root.field("nodes").map_or(root.at, |field| field.key_at);
-        findings.push(Finding::new(
-            &TAL003,
-            at,
-            format!("the cluster has {count} control planes"),
-        ));
+        let message = format!("the cluster has {count} control planes");
+        findings.push(Finding::new(&TAL003, at, message).warning_if_new());
     }
     let environment =
         kustomize::join(folder, "talenv.yaml").and_then(|path| repository.sources.find(&path));

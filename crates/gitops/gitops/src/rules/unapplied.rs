@@ -70,7 +70,7 @@ impl<'a> InUse<'a> {
                 let path = kustomization.spec("path").and_then(Node::text);
                 paths.remove(
                     &path
-                        .and_then(|path| kustomize::join(".", path))
+                        .and_then(|path| kustomize::join(".", kustomize::inside_source(path)))
                         .unwrap_or_default(),
                 );
             }
@@ -122,7 +122,7 @@ impl<'a> InUse<'a> {
             || source.text.contains("homystack.com/v1")
             // A helmfile may be a template, and a broken file may be the root of a cluster.
             || source.text.lines().any(|line| line.starts_with("releases:")) && !is_broken
-            || source.text.contains(KUSTOMIZE_GROUP) && is_broken
+            || is_broken && source.text.lines().any(|line| !line.starts_with([' ', '-', '#']) && line.contains(KUSTOMIZE_GROUP))
     }
 
     /// A finding as far as it matters: in other files, mistakes are information, and nothing else counts.

@@ -231,7 +231,7 @@ fn served(definition: &Object) -> Option<(String, Vec<String>)> {
 
 fn deprecated(finding: Finding) -> Finding {
     finding
-        .severity(Severity::Warning)
+        .warning_if_new()
         .consequence("a later version refuses the object")
         .fix("write the newest version of the kind")
 }

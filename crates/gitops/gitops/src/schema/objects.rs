@@ -7,7 +7,7 @@ use crate::certainty::Doubt;
 use crate::kustomize::Object;
 use crate::secrecy::is_stand_in;
 use crate::source::Location;
-use crate::yaml::{Field, Node};
+use crate::yaml::{Field, Node, Value};
 
 use super::validate::Problem;
 
@@ -31,10 +31,21 @@ pub(super) fn check(object: &Object) -> Vec<Problem> {
             .filter_map(Node::text)
             .any(|text| is_stand_in(text.trim()));
     let is_copy = object.metadata("annotations", COPY_FROM).is_some();
-    if has_reference || is_copy || has_unknown(object.node.get("spec").unwrap_or(&object.node)) {
+    let is_no_map = |key| {
+        let pairs = object.node.path(&["metadata", key]);
+        pairs.is_some_and(|it| !it.is_null() && !matches!(it.value, Value::Mapping(_)))
+    };
+    if has_reference
+        || is_copy
+        || ["labels", "annotations"].into_iter().any(is_no_map)
+        || has_unknown(object.node.get("spec").unwrap_or(&object.node))
+    {
         return Vec::new();
     }
-    let causes = nico_objects::problems(object.group(), object.kind(), object.node.to_json());
+    // An API server ignores the status of a new object, and nothing has checked its types.
+    let mut node = object.node.clone();
+    node.remove("status");
+    let causes = nico_objects::problems(object.group(), object.kind(), node.to_json());
     let causes = causes.into_iter();
     let causes = causes.filter(|cause| cause.field != FOUND_ELSEWHERE);
     // The name and the annotations of a definition are compared with its `spec`.

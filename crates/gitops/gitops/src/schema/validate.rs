@@ -25,10 +25,28 @@ pub struct Problem {
     pub message: String,
     /// True if quotes would fix it.
     pub wants_quotes: bool,
-    /// The date of a built-in schema of an operator, if the field may be newer than that.
-    pub unknown_on: Option<String>,
+    /// The name that the schema does not have, if that is the problem.
+    pub unknown: Option<Unknown>,
     /// The reason why a cluster may accept the field all the same.
     pub doubt: Option<Doubt>,
+}
+
+/// A field or a value that a schema does not have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unknown {
+    /// A field whose name is nearly that of another one.
+    MisspeltField,
+    /// A field that exists further out, or one level further in.
+    MisplacedField,
+    /// Any other field.
+    Field,
+    /// A value that resembles none of those allowed.
+    Value,
+}
+
+/// The date of a built-in schema of an operator. Fields and values may have been added since.
+pub fn date(schema: &Json) -> Option<&str> {
+    schema[operators::DATE].as_str()
 }
 
 impl Problem {
@@ -37,7 +55,7 @@ impl Problem {
             at,
             message: message.into(),
             wants_quotes: false,
-            unknown_on: None,
+            unknown: None,
             doubt: None,
         }
     }
@@ -64,13 +82,14 @@ const ANYTHING: [&str; 5] = [
 pub fn object(object: &Object, schema: &Json) -> Vec<Problem> {
     let mut validator = Validator {
         root: schema,
+        around: Vec::new(),
         problems: Vec::new(),
     };
     validator.fields(&object.node, schema, &ROOT, "");
     let mut problems = validator.problems;
     problems.extend(invariants::check(object));
     // The others need valid types.
-    if problems.is_empty() {
+    if problems.iter().all(|it| it.unknown == Some(Unknown::Field)) {
         problems.extend(objects::check(object));
     }
     if object.is("", "Secret") {
@@ -82,6 +101,7 @@ pub fn object(object: &Object, schema: &Json) -> Vec<Problem> {
         let schema = metadata_schema();
         let mut validator = Validator {
             root: schema,
+            around: Vec::new(),
             problems: Vec::new(),
         };
         validator.value(metadata, schema, "metadata");
@@ -113,6 +133,8 @@ fn metadata_schema() -> &'static Json {
 struct Validator<'a> {
     /// The schema that references are relative to.
     root: &'a Json,
+    /// The schemas of the mappings around the current value.
+    around: Vec<&'a Json>,
     problems: Vec<Problem>,
 }
 
@@ -141,7 +163,14 @@ impl<'a> Validator<'a> {
             return;
         }
         if let Some(message) = wrong_value(node, schema) {
-            self.report(at, format!("`{path}` {message}"));
+            let allowed = schema["enum"].as_array().zip(node.text());
+            let is_unknown = allowed.is_some_and(|(allowed, text)| {
+                nearest(text, allowed.iter().filter_map(Json::as_str)).is_none()
+            });
+            self.problems.push(Problem {
+                unknown: is_unknown.then_some(Unknown::Value),
+                ..Problem::new(at, format!("`{path}` {message}"))
+            });
         }
         match &node.value {
             Value::Mapping(_) => self.fields(node, schema, &[], path),
@@ -179,6 +208,7 @@ impl<'a> Validator<'a> {
             || schema.get("additionalProperties") == Some(&Json::Bool(true))
             || is_true(schema, "x-kubernetes-preserve-unknown-fields")
             || is_true(schema, "x-kubernetes-embedded-resource");
+        self.around.push(schema);
         for field in node.fields() {
             let key = &*field.key;
             if ignored.contains(&key) {
@@ -195,16 +225,19 @@ impl<'a> Validator<'a> {
                         Some(near) => format!("there is no field `{name}`; there is `{near}`"),
                         None => format!("there is no field `{name}`"),
                     };
-                    let date = self.root[operators::DATE]
-                        .as_str()
-                        .filter(|_| near.is_none());
+                    let unknown = match near {
+                        Some(_) => Unknown::MisspeltField,
+                        None if self.is_misplaced(key, schema) => Unknown::MisplacedField,
+                        None => Unknown::Field,
+                    };
                     self.problems.push(Problem {
-                        unknown_on: date.map(str::to_owned),
+                        unknown: Some(unknown),
                         ..Problem::new(field.key_at, message)
                     });
                 }
             }
         }
+        self.around.pop();
         let required = schema.get("required").and_then(Json::as_array);
         for key in required.into_iter().flatten().filter_map(Json::as_str) {
             let has_default = !schema["properties"][key]["default"].is_null();
@@ -214,6 +247,20 @@ impl<'a> Validator<'a> {
                 self.report(at, format!("the field `{}` is missing", join(path, key)));
             }
         }
+    }
+
+    /// True if a field that a mapping does not have would be right with another indentation.
+    fn is_misplaced(&self, key: &str, schema: &'a Json) -> bool {
+        let inner = schema["properties"]
+            .as_object()
+            .into_iter()
+            .flat_map(Map::values);
+        let inner = inner.filter_map(|inner| {
+            let inner = self.resolve(inner)?;
+            self.resolve(inner.get("items").unwrap_or(inner))
+        });
+        let mut all = self.around.iter().copied().chain(inner);
+        all.any(|schema| schema["properties"].get(key).is_some())
     }
 
     /// Resolves references. None if the schema accepts anything.

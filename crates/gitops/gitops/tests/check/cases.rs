@@ -8,7 +8,8 @@ use std::path::Path;
 
 use nico_gitops::check::Check;
 use nico_gitops::graph::Clusters;
-use nico_gitops::{Config, config, disk, rules};
+use nico_gitops::presets::Preset;
+use nico_gitops::{Config, Severity, config, disk, rules};
 
 use crate::tree;
 
@@ -110,6 +111,43 @@ fn the_patch_of_a_finding_ends_it_and_leaves_other_objects_alone() {
     let patched = tree::write(&format!("{files}, patches: {patch}"));
     assert_eq!(found.len(), 2);
     assert_eq!(findings(patched.path(), &Check::default()), found[1..]);
+}
+
+#[test]
+fn a_file_that_is_not_listed_fails_only_the_change_that_adds_it() {
+    let before = "-- flux/ks.yaml\n@ks app app\n-- app/kustomization.yaml\nresources: [a.yaml]\n\
+        -- app/a.yaml\n@ConfigMap a\n-- app/old.yaml\n@ConfigMap old";
+    let roots = [
+        before,
+        &format!("{before}\n-- app/new.yaml\n@ConfigMap new"),
+    ]
+    .map(tree::write);
+    let [old, new] = [0, 1].map(|index| disk::load(roots[index].path()).unwrap());
+    for (config, expected) in [
+        ("", Severity::Warning),
+        ("rules: {FLX021: info}", Severity::Info),
+    ] {
+        let check = Check {
+            config: Config::parse(config).unwrap(),
+            ..Check::default()
+        };
+        let (mut report, _) = check.run(roots[1].path(), &new).unwrap();
+        assert_eq!(report.worst(), Some(Severity::Info));
+        report.since(&check.run(roots[0].path(), &old).unwrap().0);
+        assert_eq!((report.findings.len(), report.worst()), (1, Some(expected)));
+    }
+}
+
+#[test]
+fn the_preset_for_manifests_refuses_a_field_that_flux_drops() {
+    let root =
+        tree::write("-- flux/ks.yaml\n@ks app app\n-- app/a.yaml\n@ConfigMap a enabled: true");
+    let check = Check {
+        preset: Some(Preset::ValidateManifests),
+        ..Check::default()
+    };
+    assert_eq!(findings(root.path(), &Check::default())[0].0, "info FLX024");
+    assert_eq!(findings(root.path(), &check)[0].0, "error FLX024");
 }
 
 #[test]

@@ -18,7 +18,7 @@ use crate::yaml::Node;
 pub static FLX015: Rule = Rule {
     id: "FLX015",
     title: "a Kustomization below the path of another one is included by it",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "neither the Kustomization nor anything of it is ever applied",
     fix: "list the file under `resources` of the kustomization above it",
     page: include_str!("../pages/FLX015.md"),
@@ -73,7 +73,7 @@ pub fn unregistered(whole: &Whole<'_>) -> Vec<Finding> {
             "the file lies below the path of Kustomization {namespace}/{name}, and no kustomization there takes it in"
         );
         let object = &unregistered.object;
-        Finding::new(&FLX015, object.name_at(), message).about(object)
+        Finding::new(&FLX015, object.name_at(), message).about(object).warning_if_new()
     })
     .collect()
 }
@@ -130,12 +130,13 @@ fn unused_file(object: &Object) -> Finding {
     } else {
         &FLX021
     };
-    let finding = Finding::new(rule, object.name_at(), message).about(object);
+    let finding = Finding::new(rule, object.name_at(), message)
+        .about(object)
+        .warning_if_new();
     if object.group() == SOURCE_GROUP {
         return finding;
     }
     finding
-        .severity(Severity::Warning)
         .consequence("the object is not applied")
         .fix("list the file under `resources`, or remove it")
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::certainty::Doubt;
+use crate::certainty::{Certainty, Doubt};
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
@@ -105,6 +105,9 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
     for (kustomization, object) in graph.objects() {
         let is_remote = kustomization.spec("kubeConfig").is_some();
         let used = object.node.path(&["metadata", "namespace"]);
+        // An API server ignores the namespace of a cluster-scoped object.
+        let is_of_cluster = object.kind().starts_with("Cluster") && object.kind() != "Cluster";
+        let used = used.filter(|_| kustomize::is_namespaced(object) && !is_of_cluster);
         let target = object.spec(&["targetNamespace"]);
         let is_target_remote = is_remote || object.spec(&["kubeConfig"]).is_some();
         for (node, is_remote) in [(used, is_remote), (target, is_target_remote)] {
@@ -115,7 +118,7 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
                 |name: &str| made.contains(name) || settings.is_outside("Namespace", "", name);
             let namespace = node
                 .text()
-                .filter(|name| !name.is_empty() && !name.contains("${") && !is_made(name));
+                .filter(|name| !name.is_empty() && !node.is_unknown() && !is_made(name));
             if let Some(namespace) = namespace {
                 missing
                     .entry(namespace)
@@ -133,8 +136,21 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
             }
             context.missing(finding, "", "Namespace", "", namespace)
         });
-    findings.collect()
+    let findings = Vec::from_iter(findings);
+    let is_unexplained = |it: &Finding| it.certainty == Certainty::Unproven(Doubt::NotInRepository);
+    let is_habit = findings.iter().filter(|it| is_unexplained(it)).count() >= MANY;
+    let weighed = |it: Finding| {
+        if is_habit && is_unexplained(&it) {
+            it.warning_if_new()
+        } else {
+            it
+        }
+    };
+    findings.into_iter().map(weighed).collect()
 }
+
+/// So many namespaces are not forgotten, but created elsewhere.
+const MANY: usize = 3;
 
 /// Namespaced objects without a namespace.
 fn without(graph: &Graph) -> Vec<Finding> {

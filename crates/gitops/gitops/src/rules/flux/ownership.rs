@@ -80,7 +80,7 @@ fn two_owners(versions: [Version<'_>; 2]) -> Finding {
         (true, true) => finding.severity(Severity::Info).consequence(PRUNED),
         _ if is_left_alone => finding.severity(Severity::Info).consequence(PRUNED),
         (false, _) if !is_encrypted => finding,
-        _ => finding.severity(Severity::Warning),
+        _ => finding.warning_if_new(),
     }
 }
 
@@ -173,8 +173,13 @@ fn same_path(graph: &Graph) -> (Vec<Finding>, BTreeSet<(Key, Key)>) {
             format!("Kustomization {namespace}/{name} applies this path into the same namespace");
         let object = &kustomization.object;
         let finding = Finding::new(&FLX016, object.spec_field_at("path"), message).about(object);
-        // Both work, but a copied path is a mistake more often than not.
-        let finding = finding.severity(Severity::Warning);
+        // Both work. But if the path is named after only one of them, the other one does not apply its own files.
+        let is_namesake =
+            |it: &Kustomization| text("path").split('/').any(|part| part == it.object.name());
+        let finding = match is_namesake(kustomization) == is_namesake(other) {
+            true => finding.warning_if_new(),
+            false => finding.severity(Severity::Warning),
+        };
         findings.push(finding.fix("correct the path, or remove one of the two"));
     }
     (findings, pairs)

@@ -3,6 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Ahead, Graph, Key, Kustomization};
 use crate::kustomize::Object;
@@ -103,16 +104,27 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                 unordered(graph, kustomization, object, &brought_by[0].key)
             };
             // Definitions are often installed apart from their charts.
-            let gap = graph
-                .gap_for("apiextensions.k8s.io")
-                .filter(|_| finding.severity > Severity::Info);
-            findings.push(match gap {
-                Some(doubt) => finding.unproven(doubt),
-                None => finding,
-            });
+            let doubt = || {
+                let gap = graph.gap_for("apiextensions.k8s.io");
+                gap.or_else(|| may_be_given(context, group).then_some(Doubt::MadeElsewhere))
+            };
+            findings.push(
+                match (finding.severity > Severity::Info).then(doubt).flatten() {
+                    Some(doubt) => finding.unproven(doubt),
+                    None => finding,
+                },
+            );
         }
     }
     findings
+}
+
+/// True if the definitions of a group may exist before Flux runs: Flux needs a network, k3s comes with Traefik, and
+/// a script may install any chart.
+fn may_be_given(context: &Context<'_>, group: &str) -> bool {
+    let mut charts = CHARTS.iter().filter(|(_, groups)| groups.contains(&group));
+    ["cilium.io", "traefik.io"].contains(&group)
+        || charts.any(|(chart, _)| context.evidence.scripts().install(chart))
 }
 
 /// Reports a custom resource beside its chart. Flux validates all objects with a server-side dry run before it

@@ -82,7 +82,7 @@ fn timeout(kustomization: &Kustomization, is_cancelled: bool) -> Option<Finding>
     let (message, consequence) = if too_short {
         (
             format!("the timeout {written} is shorter than 30 seconds"),
-            "the apply is aborted before the API server has accepted everything",
+            "Flux uses 30 seconds instead",
         )
     } else if too_long && kustomization.signals_readiness() {
         (
@@ -95,7 +95,7 @@ fn timeout(kustomization: &Kustomization, is_cancelled: bool) -> Option<Finding>
     let finding = Finding::new(&FLX009, node.at, message).about(object);
     let finding = finding.consequence(consequence);
     Some(if too_short {
-        finding.severity(Severity::Warning)
+        finding
     } else {
         finding.fix("set a longer `interval`, or a shorter `timeout`")
     })

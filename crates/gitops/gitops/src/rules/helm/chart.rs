@@ -262,9 +262,9 @@ fn prefixes(graph: &Graph) -> Vec<Finding> {
                 "the tag {tag:?} and the tag {other:?} of the same repository cannot both be right"
             );
             let finding = Finding::new(&HR004, node.at, message).about(source);
-            let finding = finding
-                .severity(Severity::Warning)
-                .consequence("one of the two tags does not exist, and its source is never ready");
+            let finding = finding.warning_if_new().consequence(
+                "unless the registry has both forms, one of the two sources is never ready",
+            );
             findings.push(finding.fix("write the tag as the registry has it"));
         }
     }

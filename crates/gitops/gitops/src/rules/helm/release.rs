@@ -92,7 +92,7 @@ fn too_long(release: &Object, name: &str) -> Option<Finding> {
     }
     let finding = Finding::new(&HR006, release.name_at(), message).about(release);
     let finding = finding
-        .severity(Severity::Warning)
+        .severity(Severity::Info)
         .fix("set a shorter `releaseName`");
     Some(finding.consequence(
         "Flux truncates the name and adds a hash, so the release cannot be found by its name",

@@ -185,10 +185,16 @@ fn unknown(repository: &Repository, graph: &Graph, release: &Object) -> Vec<Find
     }
     let findings = unknown.into_iter().map(|field| {
         let mut message = format!("the chart in {chart} has no value `{}`", field.key);
-        if let Some(similar) = similar(&field.key) {
+        let similar = similar(&field.key);
+        if let Some(similar) = similar {
             message += &format!("; it has `{similar}`");
         }
-        Finding::new(&HR008, field.key_at, message).about(release)
+        let finding = Finding::new(&HR008, field.key_at, message).about(release);
+        match similar {
+            Some(_) => finding,
+            // The chart may have had the value once.
+            None => finding.warning_if_new(),
+        }
     });
     findings.collect()
 }

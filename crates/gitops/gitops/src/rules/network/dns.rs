@@ -1,5 +1,6 @@
 //! external-dns: public hostnames outside of its domains.
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::Object;
@@ -11,7 +12,7 @@ use crate::yaml::Node;
 pub static NET004: Rule = Rule {
     id: "NET004",
     title: "a hostname outside of the domains of external-dns has a DNSEndpoint",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "external-dns creates no record for the name, and it does not resolve",
     fix: "add a DNSEndpoint, or the domain to `domainFilters`",
     page: include_str!("../pages/NET004.md"),
@@ -44,7 +45,8 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         if !is_unknown && !domains.iter().any(is_below) && !is_named {
             let message =
                 format!("{name} is in none of the domains of external-dns, and has no DNSEndpoint");
-            findings.push(Finding::new(&NET004, host.at, message).about(object));
+            let finding = Finding::new(&NET004, host.at, message).about(object);
+            findings.push(finding.unproven(Doubt::OtherDns));
         }
     }
     findings

@@ -25,7 +25,7 @@ pub static NET001: Rule = Rule {
 pub static NET002: Rule = Rule {
     id: "NET002",
     title: "an external Ingress has its DNS target, and an internal one has none",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the name does not resolve from outside, or something internal is published",
     fix: "add the annotation `external-dns.alpha.kubernetes.io/target` to external Ingresses only",
     page: include_str!("../pages/NET002.md"),
@@ -59,7 +59,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             findings.extend(class(ingress, &classes, are_known));
         }
         if has_both {
-            findings.extend(exposure(ingress));
+            findings.extend(exposure(ingress).map(Finding::warning_if_new));
         }
         findings.extend(unexpected(context, ingress));
     }
@@ -143,6 +143,7 @@ fn unexpected(context: &Context<'_>, ingress: &Object) -> Option<Finding> {
     Some(
         Finding::new(&NET002, class.at, message)
             .about(ingress)
+            .severity(Severity::Warning)
             .consequence("a service is exposed that is not declared as public")
             .fix("make it internal, or add it to `conventions.externalIngresses` in .nico.yaml"),
     )

@@ -12,6 +12,7 @@ use crate::rules::{Context, Rule, Whole};
 use crate::source::Location;
 use crate::yaml::{Field, Node, Value};
 
+use super::credentials::strongest;
 use super::exposure::{exposed, listed};
 use super::scope::Scope;
 
@@ -102,16 +103,14 @@ fn weighed(repository: &Repository, root: &Node, finding: Finding) -> Finding {
     if root.text_of("kind") != Some("Secret") || has_lost_its_keys {
         return finding;
     }
-    let keys = exposed(repository, root)
-        .into_iter()
-        .flat_map(|(_, keys)| keys);
-    let keys = Vec::from_iter(keys);
-    if keys.is_empty() {
+    let exposed = exposed(repository, root);
+    if strongest(&exposed).is_none() {
         return finding
             .severity(Severity::Info)
             .consequence("no value looks confidential, but one that is added later will be in Git")
             .fix("encrypt the file with `sops --encrypt --in-place`, or remove `.sops` from its name");
     }
+    let keys = Vec::from_iter(exposed.into_iter().flat_map(|(_, keys)| keys));
     finding.fix(format!(
         "encrypt the file with `sops --encrypt --in-place`, and rotate {}",
         listed(&keys)
@@ -166,7 +165,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let all = context.graph.kustomizations.values();
     let all = all.filter(|kustomization| kustomization.spec("decryption").is_none());
     let wrong = all.filter_map(|kustomization| {
-        let mut objects = kustomization.objects.iter();
+        // The SOPS Secrets Operator decrypts its own kind.
+        let objects = kustomization.objects.iter();
+        let mut objects = objects.filter(|it| !it.is("isindir.github.com", "SopsSecret"));
         let is_unread =
             |object: &&Object| is_encrypted(&object.node) || is_made_of_encrypted(object);
         let message = format!(

@@ -21,6 +21,10 @@ const CONFIDENTIAL: &str = "auth credential credentials pin psk pw pwd salt";
 /// A name or a path: one short line.
 static NAME: LazyLock<Regex> = LazyLock::new(|| regex(r"^[A-Za-z0-9 ._@/:,+-]{1,160}$"));
 
+/// A small number, a duration or an absolute path.
+static AMOUNT_OR_PATH: LazyLock<Regex> =
+    LazyLock::new(|| regex(r"^([0-9]{1,5}(ms|[smhd])?|(/[a-z0-9_.-]{1,15})+/?)$"));
+
 /// A host name, or a URL that has no place for a password or a token. The path of a web address can be a token.
 static ADDRESS: LazyLock<Regex> = LazyLock::new(|| {
     let host = "[a-z0-9.-]+(:[0-9]+)?";
@@ -91,8 +95,11 @@ fn is_setting(key: &str, text: &str) -> bool {
         return true;
     }
     let word = last_word(key);
-    let is_among = |words: &str| words.split(' ').any(|known| known == word);
-    if sounds_secret(key) || is_among(CONFIDENTIAL) {
+    // `SECRET_DOMAIN` is a variable from a Secret, and `secretName` names one.
+    let plain = key.to_lowercase().replace('_', "");
+    let plain = plain.strip_suffix("secretname").map(|_| "name");
+    let variable = key.strip_prefix("SECRET_").filter(|_| word != "id");
+    if is_confidential_key(plain.or(variable).unwrap_or(key)) {
         return false;
     }
     let address = text.split_once('/').map_or(text, |(address, _)| address);
@@ -100,7 +107,17 @@ fn is_setting(key: &str, text: &str) -> bool {
         text.contains("://") || text.contains('@') && text.contains(':') && word != "image";
     address.parse::<IpAddr>().is_ok()
         || ADDRESS.is_match(text)
-        || !has_login && is_among(NAMING) && NAME.is_match(text)
+        || AMOUNT_OR_PATH.is_match(text)
+        || !has_login && is_among(&word, NAMING) && NAME.is_match(text)
+}
+
+/// True if a key says that its value is confidential.
+pub(super) fn is_confidential_key(key: &str) -> bool {
+    sounds_secret(key) || is_among(&last_word(key), CONFIDENTIAL)
+}
+
+fn is_among(word: &str, words: &str) -> bool {
+    words.split(' ').any(|known| known == word)
 }
 
 /// The last word of `snake_case`, `kebab-case` or `camelCase`, in lower case.
@@ -126,6 +143,12 @@ mod tests {
             ("upstream", "db.default.svc:5432", true),
             ("uri", "postgresql://app@db:5432/app?sslmode=require", true),
             ("uri", "https://id.example/", true),
+            ("SYNC_PERIOD", "12h", true),
+            ("SECRET_DOMAIN", "home.example", true),
+            ("SECRET_MEDIA", "/mnt/media", true),
+            ("app_secret_name", "ledger", true),
+            ("SECRET_KEY", "home.example", false),
+            ("pin", "1234", false),
             ("uri", "postgresql://app:hunter2@db/app", false),
             ("uri", "postgresql://db/app?password=hunter2", false),
             ("uri", "redis://hunter2@cache", false),

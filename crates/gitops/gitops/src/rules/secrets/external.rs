@@ -8,6 +8,7 @@ use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::Object;
 use crate::rules::{Context, Rule};
+use crate::settings::Settings;
 use crate::yaml::Node;
 
 /// An ExternalSecret that will not be refreshed.
@@ -28,7 +29,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut budgets: BTreeMap<Store<'_>, Vec<(&Object, u64)>> = BTreeMap::new();
     for object in graph.of_kind(GROUP, "ExternalSecret") {
-        findings.extend(old_version(object));
+        findings.extend(old_version(object).map(Finding::warning_if_new));
         findings.extend(bad_keys(object));
         let Some(store) = store_of(object).filter(|(.., name)| !name.contains("${")) else {
             continue;
@@ -36,7 +37,8 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         let (kind, namespace, name) = store;
         let is_outside = context.settings.is_outside(kind, namespace, name);
         if !is_outside && !exists(graph, &store) {
-            findings.push(without_store(object, &store));
+            let finding = without_store(object, &store);
+            findings.push(context.missing(finding, GROUP, kind, namespace, name));
         } else if is_limited(graph, &store) && is_applied(graph, object) {
             budgets
                 .entry(store)
@@ -45,11 +47,17 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
     for (store, users) in budgets {
-        findings.extend(over_budget(
-            &store,
-            &users,
-            context.settings.secret_reads_a_day,
-        ));
+        let budget = context.settings.secret_reads_a_day;
+        // The quota depends on the account, and the default is the lowest one.
+        let is_assumed = budget == Settings::default().secret_reads_a_day;
+        let finding = over_budget(&store, &users, budget);
+        findings.extend(finding.map(|it| {
+            if is_assumed {
+                it.severity(Severity::Info)
+            } else {
+                it
+            }
+        }));
     }
     findings
 }

@@ -1,5 +1,6 @@
 //! `SEC` rules: SOPS, plain Secrets and ExternalSecrets. No finding repeats a value.
 
+mod credentials;
 pub mod encryption;
 mod exposure;
 pub mod external;

@@ -1,10 +1,11 @@
 //! Plain values in Secrets.
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::kustomize::Object;
-use crate::load::Repository;
 use crate::rules::{Context, Rule};
 
+use super::credentials::{Sign, is_for_tests, strongest};
 use super::encryption::is_encrypted;
 use super::exposure::{exposed, listed};
 
@@ -25,27 +26,37 @@ const PLACEHOLDER: &str = "nico.homystack.com/placeholder";
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let secrets = context.graph.of_kind("", "Secret");
     secrets
-        .filter_map(|secret| plain(context.repository, secret))
+        .filter_map(|secret| plain(context, secret))
         .collect()
 }
 
-fn plain(repository: &Repository, secret: &Object) -> Option<Finding> {
+fn plain(context: &Context<'_>, secret: &Object) -> Option<Finding> {
+    let Context {
+        repository, graph, ..
+    } = context;
     let is_placeholder = secret.metadata("annotations", PLACEHOLDER) == Some("true");
     if is_placeholder || secret.is_generated() || is_encrypted(&secret.node) {
         return None;
     }
-    let (field, keys) = exposed(repository, &secret.node).into_iter().next()?;
+    let exposed = exposed(repository, &secret.node);
+    let (field, keys) = exposed.first()?;
     let message = format!(
         "`{}` of the Secret has values that are not encrypted",
         field.key
     );
     let fix = format!(
         "encrypt the Secret with SOPS or use an ExternalSecret, and rotate {}",
-        listed(&keys)
+        listed(keys)
     );
-    Some(
-        Finding::new(&SEC002, field.key_at, message)
-            .about(secret)
-            .fix(fix),
-    )
+    let finding = Finding::new(&SEC002, field.key_at, message)
+        .about(secret)
+        .fix(fix);
+    let file = secret.node.at.file;
+    let is_deployed = graph.applied.contains(&file) && !graph.is_guessed(&finding);
+    Some(match strongest(&exposed) {
+        None => finding.unproven(Doubt::NotConfidential),
+        Some(Sign::Generated) if is_deployed => finding,
+        Some(_) if is_for_tests(repository.path(file)) => finding.unproven(Doubt::TestData),
+        Some(_) => finding,
+    })
 }

@@ -47,7 +47,8 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
         });
         let around: Vec<_> = around.collect();
         if around.iter().all(|findings| !findings.is_empty()) {
-            findings.extend(around.into_iter().next().unwrap_or_default());
+            let nearest = around.into_iter().take(1).flatten();
+            findings.extend(nearest.map(Finding::warning_if_new));
         }
     }
     findings

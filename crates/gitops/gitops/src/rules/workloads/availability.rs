@@ -13,7 +13,7 @@ use super::pods::{Workload, workloads};
 pub static WKL004: Rule = Rule {
     id: "WKL004",
     title: "critical workloads have two replicas, and every budget allows a disruption",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "a node cannot be drained, or the workload is unavailable during the drain",
     fix: "run two replicas or more, and let the budget allow one to be unavailable",
     page: include_str!("../pages/WKL004.md"),
@@ -33,8 +33,13 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 }
 
 fn blocked(graph: &Graph, budget: &Object) -> Option<Finding> {
-    let report =
-        |node: &Node, message: String| Some(Finding::new(&WKL004, node.at, message).about(budget));
+    let report = |node: &Node, message: String| {
+        Some(
+            Finding::new(&WKL004, node.at, message)
+                .about(budget)
+                .warning_if_new(),
+        )
+    };
     if let Some(node) = budget.spec(&["maxUnavailable"]) {
         let allows_none = matches!(node.scalar_text(), Some("0" | "0%"));
         return if allows_none {
@@ -112,5 +117,5 @@ fn single(graph: &Graph, settings: &Settings, workload: &Workload<'_>) -> Option
         && !is_scaled(graph, object);
     let message = "a critical workload has one replica";
     let finding = Finding::new(&WKL004, object.spec_field_at("replicas"), message);
-    is_wrong.then(|| finding.about(object).severity(Severity::Info))
+    is_wrong.then(|| finding.about(object))
 }

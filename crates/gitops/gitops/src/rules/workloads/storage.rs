@@ -89,13 +89,17 @@ fn deadlock(graph: &Graph, workload: &Workload<'_>) -> Option<Finding> {
         is_for_one_node(graph, object.namespace(), name.text()?).then_some(name)
     })?;
     let name = claim.text().unwrap_or_default();
+    let is_for_one_pod = modes(graph, object.namespace(), name).eq(["ReadWriteOncePod"]);
+    let weighed = |finding: Finding| match is_for_one_pod {
+        true => finding.about(object),
+        false => finding.about(object).unproven(Doubt::Scheduling),
+    };
     let is_on_each_node = object.kind() == "DaemonSet";
     if is_on_each_node || workload.replicas().is_some_and(|replicas| replicas > 1) {
         let message =
             format!("several Pods share the volume {name:?}, which one node at a time can use");
-        return Some(
-            Finding::new(&WKL001, object.spec_field_at("replicas"), message).about(object),
-        );
+        let finding = Finding::new(&WKL001, object.spec_field_at("replicas"), message);
+        return Some(weighed(finding));
     }
     // A StatefulSet removes the old Pod first.
     if object.kind() == "StatefulSet" {
@@ -115,16 +119,27 @@ fn deadlock(graph: &Graph, workload: &Workload<'_>) -> Option<Finding> {
         "a rolling update starts a second Pod with the volume {name:?}, which one node at a time can use"
     );
     let finding = Finding::new(&WKL001, object.spec_field_at("strategy"), message);
-    Some(finding.about(object).unproven(Doubt::Scheduling))
+    Some(weighed(finding))
 }
 
-fn is_for_one_node(graph: &Graph, namespace: &str, name: &str) -> bool {
+/// The access modes of a claim.
+fn modes<'a>(
+    graph: &'a Graph,
+    namespace: &str,
+    name: &str,
+) -> impl Iterator<Item = &'a str> + use<'a> {
     let mut claims = graph.of_kind("", "PersistentVolumeClaim");
     let claim = claims.find(|claim| claim.name() == name && claim.namespace() == namespace);
     let modes = claim.and_then(|claim| claim.spec(&["accessModes"]));
-    let modes = modes.map_or(&[][..], Node::items);
-    let is_single = |mode: &Node| matches!(mode.text(), Some("ReadWriteOnce" | "ReadWriteOncePod"));
-    !modes.is_empty() && modes.iter().all(is_single)
+    modes
+        .into_iter()
+        .flat_map(Node::items)
+        .filter_map(Node::text)
+}
+
+fn is_for_one_node(graph: &Graph, namespace: &str, name: &str) -> bool {
+    let mut modes = modes(graph, namespace, name).peekable();
+    modes.peek().is_some() && modes.all(|mode| matches!(mode, "ReadWriteOnce" | "ReadWriteOncePod"))
 }
 
 fn leftover(object: &Object) -> Option<Finding> {
