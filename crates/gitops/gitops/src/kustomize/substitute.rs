@@ -47,6 +47,8 @@ pub struct Undefined {
     pub object: ObjectName,
     /// The keys that lead to the text.
     pub path: Vec<Box<str>>,
+    /// True if it is only in lines of that text that begin with `# `.
+    pub is_in_comment: bool,
 }
 
 impl Variables {
@@ -259,7 +261,13 @@ impl Writer<'_> {
         match envsubst::substitute(text, &|name| self.variables.get(name)) {
             Ok(substituted) => {
                 let missing = substituted.missing.into_iter();
+                let is_in_comment = |variable: &str| {
+                    let written = format!("${{{variable}");
+                    let mut lines = text.lines().filter(|line| line.contains(&written));
+                    text.contains(&written) && lines.all(|line| line.trim_start().starts_with("# "))
+                };
                 self.undefined.extend(missing.map(|variable| Undefined {
+                    is_in_comment: is_in_comment(&variable),
                     variable,
                     at,
                     object: object.clone(),

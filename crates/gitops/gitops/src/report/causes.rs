@@ -61,7 +61,7 @@ fn groupings(finding: &Finding) -> &'static [By] {
         )],
         "FLX024" if unapplied::is_missing_field(finding) => &[Rule("required fields are missing")],
         "FLX024" if finding.severity < Severity::Error => &[Message],
-        "FLX023" => &[File],
+        "FLX023" | "BOO002" => &[File],
         "SEC004" => &[Rule(
             "Kustomizations have encrypted objects and no `decryption`",
         )],

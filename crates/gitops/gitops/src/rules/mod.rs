@@ -82,7 +82,7 @@ const TABLE: &[(&[&Rule], Check)] = {
     use flux::{
         applying, components, dependencies, files, health, namespaces, ownership, providers, timing,
     };
-    use helm::{chart, hooks, release, remediation, resources, values};
+    use helm::{chart, hooks, release, remediation, resources, schedules, values};
     use network::{dns, gateway, ingress, policy};
     use secrets::{encryption, external, plain, recipients};
     use workloads::{availability, images, probes, references, security, storage};
@@ -140,6 +140,7 @@ const TABLE: &[(&[&Rule], Check)] = {
         (&[&resources::HR005], Cluster(resources::check)),
         (&[&release::HR006], Cluster(release::check)),
         (&[&values::HR007, &values::HR008], Cluster(values::check)),
+        (&[&schema::FLX024], Cluster(schedules::check)),
         (&[&hooks::HR009], Cluster(hooks::check)),
         (
             &[&sources::SRC001, &sources::SRC002, &sources::SRC003],

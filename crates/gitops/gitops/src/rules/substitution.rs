@@ -154,7 +154,7 @@ fn without_value(
         Some(false) => finding.consequence("Flux substitutes an empty string"),
         None => finding,
     };
-    match may_be_empty(repository, undefined) {
+    match may_be_empty(undefined) {
         true => finding.warning_if_new(),
         false => finding.severity(Severity::Warning),
     }
@@ -162,19 +162,14 @@ fn without_value(
 
 /// True if an empty string breaks no deployment: in a comment of a script, in a Grafana dashboard, or as the value
 /// of another variable, which may have a default.
-fn may_be_empty(repository: &Repository, undefined: &Undefined) -> bool {
+fn may_be_empty(undefined: &Undefined) -> bool {
     let Undefined {
         variable,
-        at,
         object,
         path,
+        ..
     } = undefined;
-    let text = &repository.sources.get(at.file).text;
-    let text = text.get(at.start as usize..at.end as usize);
-    let written = format!("${{{variable}");
-    let lines = text.unwrap_or_default().lines();
-    let mut lines = lines.filter(|line| line.contains(&written)).peekable();
-    lines.peek().is_some() && lines.all(|line| line.trim_start().starts_with("# "))
+    undefined.is_in_comment
         || object.kind == "GrafanaDashboard"
         || variable.starts_with("DS_")
         || variable == "datasource"

@@ -5,4 +5,5 @@ pub mod hooks;
 pub mod release;
 pub mod remediation;
 pub mod resources;
+pub mod schedules;
 pub mod values;
