@@ -13,7 +13,7 @@
 //! - [`update`], [`reboot`], [`joining`], [`departure`]: the four kinds of change
 //! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
-//! - [`membership`]: the removal of etcd members
+//! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
 //! - [`state`]: the state of the rollout
 
 mod blocker;
@@ -26,6 +26,7 @@ mod health;
 mod joining;
 mod membership;
 mod order;
+mod outage;
 mod reboot;
 mod stage;
 mod state;

@@ -38,6 +38,8 @@ pub enum Blocker {
     ApiNotReady(String),
     /// The API server on this init node has not responded yet.
     ApiNotStarted(Option<MachineName>),
+    /// The machine has no etcd data, and cannot rejoin the cluster while no API server works.
+    NothingToJoin,
     /// An etcd member is unhealthy or does not vote; the text names it.
     EtcdMemberUnhealthy(String),
     /// etcd accepts no new member for a few seconds after it has promoted one.
@@ -94,7 +96,9 @@ impl Blocker {
             Self::ControlPlaneUnhealthy(_) | Self::NoOtherControlPlane => {
                 Reason::ControlPlaneUnhealthy
             }
-            Self::ApiNotReady(_) | Self::ApiNotStarted(_) => Reason::ApiNotReady,
+            Self::ApiNotReady(_) | Self::ApiNotStarted(_) | Self::NothingToJoin => {
+                Reason::ApiNotReady
+            }
             Self::EtcdMemberUnhealthy(_) | Self::EtcdSettling => Reason::EtcdMemberUnhealthy,
             Self::EtcdQuorumAtRisk(_) => Reason::EtcdQuorumAtRisk,
             Self::EtcdMemberRemains(_) => Reason::EtcdMemberRemains,
@@ -161,6 +165,10 @@ impl fmt::Display for Blocker {
             Self::ApiNotStarted(None) => {
                 write!(out, "waiting for the API server on the init node")
             }
+            Self::NothingToJoin => write!(
+                out,
+                "it has no etcd data, and can rejoin only after the other control plane nodes are repaired"
+            ),
             Self::EtcdSettling => write!(out, "etcd has just promoted a new member"),
             Self::EtcdQuorumAtRisk(Quorum { voters, healthy }) => write!(
                 out,

@@ -18,7 +18,7 @@ use crate::role::Role;
 
 use super::blocker::Blocker;
 use super::cluster::{ClusterState, Leaving, RolloutNode};
-use super::{Stage, joining};
+use super::{Stage, joining, outage};
 
 /// A way in which NICO takes a node down.
 #[derive(Clone, Copy, Debug)]
@@ -46,6 +46,7 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
             unstaged
                 .into_iter()
                 .chain(earlier_installation(cluster, machine))
+                .chain(outage::nothing_to_join(cluster.input, machine))
                 .chain(other_reconfigurations(cluster, machine).filter(|_| machine.is_alive()))
                 .chain(restart(cluster, machine))
                 .collect()

@@ -11,7 +11,7 @@ use super::blocker::{Blocked, Blocker};
 use super::cluster::{ClusterState, RolloutNode};
 use super::disruption::{self, Disruption};
 use super::order::{self, Order};
-use super::{Move, Planner, Stage, drain, failure, health};
+use super::{Move, Planner, Stage, drain, failure, health, outage};
 
 /// Advances the updates that are in progress. After a failure, no drained node is activated.
 pub(super) fn advance(planner: &mut Planner<'_>, has_failed: bool) {
@@ -175,6 +175,7 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         let peer = input.peer_of(machine);
         (
             machine.is_alive(),
+            outage::goes_last(input, machine),
             machine.node_is_ready(),
             !matches!(machine.host.etcd, LocalEtcd::Down(_)),
             peer.is_none_or(|peer| peer.problem.is_none()),

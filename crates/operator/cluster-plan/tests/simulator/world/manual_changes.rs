@@ -34,15 +34,13 @@ impl World {
         host.delay_start(120);
     }
 
-    /// Applies to established clusters of a known distribution. With any other, NICO cannot tell a
-    /// stopped control plane from a partition, and rightly changes nothing.
+    /// Applies to clusters of a known distribution that have been reachable. With any other distribution,
+    /// NICO cannot tell a stopped control plane from a partition, and rightly changes nothing.
     pub(super) fn strand(&mut self, name: &MachineName) {
         let host = self.hosts.get_mut(name).unwrap();
         let is_known = host.system.as_ref().is_some_and(|system| {
             let cluster = &self.clusters[system.cluster];
-            system.distribution != Distribution::Unknown
-                && cluster.has_responded()
-                && cluster.has_formed()
+            system.distribution != Distribution::Unknown && cluster.has_responded()
         });
         if is_known {
             host.is_stranded = true;

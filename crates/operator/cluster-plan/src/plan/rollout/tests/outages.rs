@@ -87,3 +87,54 @@ fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum(
     assert_eq!(moves(running(), 2), NOTHING, "no quorum is possible");
     assert_eq!(moves(LocalEtcd::Down(String::new()), 0), NOTHING);
 }
+
+/// Three control plane nodes with a staged fix, and no working API server. `cp-01` failed before the others.
+fn stopped_control_plane(first: EtcdMember, data: LocalEtcd) -> Case {
+    let members = [("cp-01", first), ("cp-02", Unhealthy), ("cp-03", Unhealthy)];
+    let lines = [
+        "cp-01 staged down",
+        "cp-02 staged ready",
+        "cp-03 staged ready",
+    ];
+    let mut case = Case::of(&lines)
+        .observed(Distribution::K3s, &members)
+        .unreachable();
+    case.peers()[0].is_leader = false;
+    for member in &mut case.members {
+        member.host.api_server = ApiServer::NotReady("connection refused".to_owned());
+        member.host.etcd = LocalEtcd::Down("connection refused".to_owned());
+    }
+    case.members[0].host.etcd = data;
+    case
+}
+
+#[test]
+fn a_fix_goes_first_to_the_nodes_that_can_restore_the_quorum() {
+    let stopped = || LocalEtcd::Down(String::new());
+    for (member, data, expected) in [
+        (Unhealthy, stopped(), "activate cp-01"),
+        (Unhealthy, LocalEtcd::NoData, "activate cp-02"),
+        (Joining, stopped(), "activate cp-02"),
+    ] {
+        let case = stopped_control_plane(member, data.clone());
+        assert_eq!(case.moves(), [expected], "{member:?} {data:?}");
+    }
+}
+
+#[test]
+fn a_node_without_data_waits_for_a_cluster_to_join_unless_all_data_is_lost() {
+    for (others, expected) in [
+        (LocalEtcd::Down(String::new()), &[][..]),
+        (LocalEtcd::Unknown, &[]),
+        (LocalEtcd::NoData, &["activate cp-01"]),
+    ] {
+        let mut case = stopped_control_plane(Unhealthy, LocalEtcd::NoData);
+        for other in &mut case.members[1..] {
+            other.host.is_available = false;
+            other.host.etcd = others.clone();
+        }
+        assert_eq!(case.moves(), expected, "{others:?}");
+        let is_explained = case.waits_for().contains("it has no etcd data");
+        assert_eq!(is_explained, expected.is_empty(), "{}", case.waits_for());
+    }
+}
