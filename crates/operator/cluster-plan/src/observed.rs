@@ -87,6 +87,8 @@ pub struct ObjectVersion {
 /// Another cluster of the namespace, which may compete for the same machines.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OtherCluster {
+    /// The cluster's name.
+    pub name: String,
     /// The cluster's uid.
     pub uid: String,
     /// The cluster's creation time.

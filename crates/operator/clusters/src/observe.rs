@@ -299,6 +299,7 @@ impl Observer {
             .filter(|other| other.metadata.deletion_timestamp.is_none())
             .filter_map(|other| {
                 Some(OtherCluster {
+                    name: other.name_any(),
                     uid: other.metadata.uid.clone()?,
                     created: other.metadata.creation_timestamp.as_ref()?.0,
                     control_plane: other.spec.control_plane.clone(),

@@ -199,6 +199,7 @@ impl Cluster {
 
     pub(crate) fn as_other_cluster(&self) -> OtherCluster {
         OtherCluster {
+            name: self.object.name_any(),
             uid: self.object.uid().unwrap(),
             created: self.object.metadata.creation_timestamp.as_ref().unwrap().0,
             control_plane: self.object.spec.control_plane.clone(),

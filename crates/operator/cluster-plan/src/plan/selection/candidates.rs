@@ -55,7 +55,10 @@ pub(super) fn check_availability(
     };
     let claim = observed.claim(machine);
     let yields = match &claim {
-        Claim::None => false,
+        Claim::None => match precedence::restored_claimant(observed, machine) {
+            Some(other) => return Availability::Skipped(Skipped::Claimed(other.name.clone())),
+            None => false,
+        },
         Claim::Ours(role) => return Availability::Skipped(Skipped::OtherRole(*role)),
         Claim::Other { cluster, .. } => {
             if !precedence::claimant_yields(observed, machine) {
@@ -123,6 +126,15 @@ pub(super) fn matching(
         .filter(|(_, machine)| selector.matches(machine.labels()))
         .map(|(name, _)| name.clone())
         .collect())
+}
+
+/// Whether the plane lists the machine, or has a selector that matches it.
+pub(super) fn is_requested(plane: &Plane, machine: &Machine) -> bool {
+    if let Some(list) = plane.named_machines() {
+        return list.contains(&machine.name_any());
+    }
+    let selector = plane.machine_selector.clone().map(Selector::try_from);
+    matches!(selector, Some(Ok(selector)) if selector.matches(machine.labels()))
 }
 
 /// Parses the machine names of a spec, skipping invalid ones.

@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use nico_api::names::MachineName;
 use nico_api::{Machine, labels};
 
+use crate::naming;
 use crate::observed::{Claim, Observed, OtherCluster, claimant_uid};
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
-use super::candidates::{matching, names, unfit};
+use super::candidates::{is_requested, matching, names, unfit};
 
 /// The free machines that older clusters are about to claim. Starting with the oldest, each cluster
 /// reserves all its missing control plane machines, provided that enough are free.
@@ -24,11 +25,11 @@ pub(super) fn reserved_by_older(inventory: &Inventory<'_>) -> BTreeSet<MachineNa
     older.sort_by_key(|other| (other.created, &other.uid));
     let mut left = BTreeSet::new();
     for older_cluster in older {
-        let claimed = control_plane_of(observed, older_cluster);
-        let missing = older_cluster.control_plane.size() - claimed.len();
+        let claimed = count_claims(observed, older_cluster, Role::ControlPlane);
+        let missing = older_cluster.control_plane.size() - claimed;
         let claims: Vec<MachineName> = candidates_of(observed, older_cluster)
             .into_iter()
-            .filter(|name| !left.contains(name) && is_free(inventory, name))
+            .filter(|name| !left.contains(name) && is_free_for(inventory, older_cluster, name))
             .take(missing)
             .collect();
         if claims.len() == missing {
@@ -51,11 +52,35 @@ fn candidates_of(observed: &Observed, other: &OtherCluster) -> Vec<MachineName> 
         .collect()
 }
 
-fn is_free(inventory: &Inventory<'_>, name: &MachineName) -> bool {
+fn is_free_for(inventory: &Inventory<'_>, other: &OtherCluster, name: &MachineName) -> bool {
     let observed = inventory.observed;
     observed.machines.get(name).is_some_and(|machine| {
-        observed.claim(machine) == Claim::None && unfit(inventory, name, machine).is_none()
+        let was_ours = |role| observed.had_role(machine, role);
+        observed.claim(machine) == Claim::None
+            && !(was_ours(Role::ControlPlane) || was_ours(Role::Worker))
+            && restored_claimant(observed, machine).is_none_or(|it| it.uid == other.uid)
+            && unfit(inventory, name, machine).is_none()
     })
+}
+
+/// The other cluster that is about to claim `machine` again. A cluster that is restored from a backup gets a
+/// new uid, which voids its claims although its machines keep running. Such a claim counts until the cluster
+/// has enough machines for that role, or no longer requests this one.
+pub(super) fn restored_claimant<'a>(
+    observed: &'a Observed,
+    machine: &Machine,
+) -> Option<&'a OtherCluster> {
+    claimant_uid(machine).filter(|uid| observed.deleted_clusters.contains(*uid))?;
+    let cluster = machine.label(labels::CLUSTER)?;
+    let mut others = observed.other_clusters.iter();
+    let other = others.find(|other| naming::label_value(&other.name) == cluster)?;
+    let role = Role::from_label(machine.label(labels::ROLE)?)?;
+    let plane = match role {
+        Role::ControlPlane => &other.control_plane,
+        Role::Worker => &other.data_plane,
+    };
+    let is_short = count_claims(observed, other, role) < plane.size();
+    (is_short && is_requested(plane, machine)).then_some(other)
 }
 
 /// Whether the cluster that has claimed `machine` will release it: that cluster is younger than this
@@ -85,18 +110,14 @@ fn is_younger(other: &OtherCluster, observed: &Observed) -> bool {
 }
 
 fn control_plane_is_complete(observed: &Observed, other: &OtherCluster) -> bool {
-    control_plane_of(observed, other).len() >= other.control_plane.size()
+    count_claims(observed, other, Role::ControlPlane) >= other.control_plane.size()
 }
 
-/// The control plane machines that another cluster has claimed.
-fn control_plane_of<'a>(observed: &'a Observed, other: &OtherCluster) -> Vec<&'a Machine> {
-    observed
-        .machines
-        .values()
-        .map(AsRef::as_ref)
+/// The number of machines that another cluster has claimed for a role.
+fn count_claims(observed: &Observed, other: &OtherCluster, role: Role) -> usize {
+    let machines = observed.machines.values();
+    machines
         .filter(|machine| claimant_uid(machine) == Some(&other.uid))
-        .filter(|machine| {
-            machine.label(labels::ROLE).and_then(Role::from_label) == Some(Role::ControlPlane)
-        })
-        .collect()
+        .filter(|machine| machine.label(labels::ROLE) == Some(role.as_str()))
+        .count()
 }

@@ -104,6 +104,7 @@ impl Race {
         observed.other_clusters = (0..self.contenders.len())
             .filter(|other| *other != index)
             .map(|other| OtherCluster {
+                name: format!("other-{other}"),
                 uid: self::uid(other),
                 created: at(self.contenders[other].created),
                 control_plane: self.contenders[other].control_plane.clone(),

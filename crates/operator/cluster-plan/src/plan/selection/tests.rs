@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelectorRequirement, T
 use kube::ResourceExt;
 use nico_api::condition::{self, ConditionStatus};
 use nico_api::kubernetes_cluster::Plane;
+use nico_api::labels::CLUSTER_UID;
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
@@ -54,6 +55,7 @@ fn members(selection: &Selection, role: Role) -> Vec<String> {
 
 fn other_cluster(name: &str, created: i64) -> OtherCluster {
     OtherCluster {
+        name: name.to_owned(),
         uid: format!("{name}-uid"),
         created: at(created),
         control_plane: named(&["m-1", "m-2", "m-3"]),
@@ -275,6 +277,52 @@ fn the_claim_of_a_deleted_cluster_is_ignored() {
         .deleted_clusters
         .insert("other-uid".to_owned());
     assert_eq!(claims(&selected(&world)), ["cp-01"]);
+}
+
+#[test]
+fn a_restored_cluster_keeps_the_machines_that_it_still_needs() {
+    for (workers, is_replaced, is_free) in [
+        (named(&["w-1"]), false, false),
+        (by_label("w", 1), false, false),
+        (by_label("w", 1), true, true),
+        (by_label("w", 0), false, true),
+        (by_label("gpu", 1), false, true),
+        (named(&["w-2"]), false, true),
+    ] {
+        let mut world = World::new(named(&["w-1"]), None, &["w-1", "w-2"]);
+        let restored = OtherCluster {
+            uid: "new-uid".to_owned(),
+            data_plane: workers.clone(),
+            ..other_cluster("other", 200)
+        };
+        world.claim_for("w-1", Role::Worker, "other");
+        if is_replaced {
+            world.claim_for("w-2", Role::Worker, "other");
+            world.change("w-2", |machine| {
+                let claim = (CLUSTER_UID.to_owned(), restored.uid.clone());
+                machine.annotations_mut().extend([claim]);
+            });
+        }
+        world.observed.deleted_clusters = ["other-uid".to_owned()].into();
+        world.observed.other_clusters = vec![restored];
+        let selection = selected(&world);
+        assert_eq!(claims(&selection) == ["w-1"], is_free, "{workers:?}");
+        let message = selection.control_plane.shortage.unwrap().message;
+        assert_eq!(message.contains("claimed by cluster other"), !is_free);
+    }
+}
+
+#[test]
+fn a_restored_cluster_does_not_leave_its_machines_to_an_older_one() {
+    let machines = ["m-1", "m-2", "m-3"];
+    let mut world = World::new(named(&machines), None, &machines);
+    for machine in machines {
+        world.claim(machine, Role::ControlPlane);
+    }
+    world.observed.cluster.metadata.uid = Some("new-uid".to_owned());
+    world.observed.deleted_clusters = ["home-uid".to_owned()].into();
+    world.observed.other_clusters = vec![other_cluster("other", 50)];
+    assert_eq!(claims(&selected(&world)), machines);
 }
 
 #[test]
