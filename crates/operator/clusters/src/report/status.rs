@@ -92,7 +92,7 @@ pub struct ClusterReport {
     pub activity: Option<String>,
     /// Conditions that differ from those of a healthy, idle cluster.
     pub waits_for: Vec<Concern>,
-    /// Warnings about the settings of the cluster. They do not affect `ready`.
+    /// Warnings about the settings and credentials of the cluster. They do not affect `ready`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// The control plane.
@@ -255,15 +255,22 @@ fn of_cluster(snapshot: &Snapshot, cluster: &KubernetesCluster) -> ClusterReport
         etcd: status.etcd.clone(),
         activity: activity::summary(inputs.configurations()),
         waits_for: concerns(&status),
-        warnings: Vec::from_iter(
-            condition::find(&status.conditions, kind::SECRETS_PROTECTED)
-                .filter(|secrets| secrets.status == "False")
-                .map(|secrets| secrets.message.clone()),
-        ),
+        warnings: warnings(&status),
         leaving: inputs.leaving(&shown),
         control_plane,
         data_plane,
     }
+}
+
+/// The messages of the conditions that need attention although the cluster works.
+fn warnings(status: &KubernetesClusterStatus) -> Vec<String> {
+    let is_warning = |condition: &&Condition| match condition.type_.as_str() {
+        kind::SECRETS_PROTECTED => condition.status == "False",
+        kind::KUBECONFIG_AVAILABLE => condition.reason == ClusterReason::KubeconfigEnding.as_str(),
+        _ => false,
+    };
+    let warnings = status.conditions.iter().filter(is_warning);
+    warnings.map(|it| it.message.clone()).collect()
 }
 
 /// Whether a rollout is in progress, or stopped before it finished.

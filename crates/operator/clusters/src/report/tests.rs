@@ -464,3 +464,19 @@ fn the_status_shows_a_rollback_the_git_sync_and_the_problems_of_the_server() {
     }
     assert!(screen.contains("secretDelivery"), "{screen}");
 }
+
+#[test]
+fn a_kubeconfig_that_expires_soon_is_a_warning_with_advice() {
+    let mut world = five();
+    assert_eq!(report(&world).clusters[0].warnings, [""; 0]);
+    if let KubeconfigState::Published(published) = &mut world.observed.kubeconfig {
+        published.contents = Ok(crate::fixtures::contents("ca", "key", Some((0, 1100))));
+    }
+    let report = report(&world);
+    assert!(report.clusters[0].ready);
+    let lines = text::of_status(&report, usize::MAX);
+    let screen = String::from_iter(lines.iter().map(Line::plain));
+    for words in ["expires at 1970-01-01T00:18:20Z", "restart k3s"] {
+        assert!(screen.contains(words), "{screen}");
+    }
+}

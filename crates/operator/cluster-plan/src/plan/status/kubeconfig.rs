@@ -62,7 +62,7 @@ impl Report<'_> {
                 let until = contents.and_then(Contents::validity);
                 let until = until.map(|validity| validity.until.to_string());
                 let message = format!(
-                    "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}",
+                    "the kubeconfig is in Secret {secret}; its client certificate expires at {}, and no control plane node has one that expires later{tried}; to renew it, restart k3s or RKE2 on a control plane node, or run `kubeadm certs renew admin.conf` there",
                     until.unwrap_or_default()
                 );
                 ConditionState::new(true, Reason::KubeconfigEnding, message)
