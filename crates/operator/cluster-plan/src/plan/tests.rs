@@ -1,5 +1,6 @@
 //! Tests of the whole planner, one reconcile at a time.
 
+mod boot;
 mod outages;
 mod renaming;
 mod restore;
@@ -100,6 +101,21 @@ fn push(world: &mut World, digit: &str) {
         repository: "https://git.example/clusters.git".parse().unwrap(),
         commit: digit.repeat(40).parse().unwrap(),
     };
+}
+
+/// Reports an error that the machine's configuration does not retry.
+fn stall(world: &mut World, machine: &str, reason: &str, message: &str) {
+    world.report_not_ready(machine, reason, message);
+    let configuration = world.configuration(machine);
+    condition::set(
+        &mut configuration.status.as_mut().unwrap().conditions,
+        "Stalled",
+        condition::ConditionStatus::True,
+        "WaitingForChange",
+        "",
+        configuration.metadata.generation,
+        at(1),
+    );
 }
 
 #[test]
@@ -382,22 +398,11 @@ fn a_failed_configuration_fails_the_cluster_until_it_is_fixed() {
     for _ in 0..3 {
         world.step();
     }
-    world.report_not_ready("cp-01", "EvaluationFailed", "attribute 'cp-01' missing");
-    let generation = world.configuration("cp-01").metadata.generation;
-    let conditions = &mut world
-        .configuration("cp-01")
-        .status
-        .as_mut()
-        .unwrap()
-        .conditions;
-    condition::set(
-        conditions,
-        "Stalled",
-        condition::ConditionStatus::True,
-        "WaitingForChange",
-        "",
-        generation,
-        at(1),
+    stall(
+        &mut world,
+        "cp-01",
+        "EvaluationFailed",
+        "attribute 'cp-01' missing",
     );
     let (_, reason, message) = condition(&world, kind::READY);
     assert_eq!(reason, "ConfigurationFailed");

@@ -1,10 +1,11 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
 use nico_api::kubernetes_cluster::Phase;
+use nico_api::names::MachineName;
 
 use crate::coverage::Situation;
 use crate::events::Distribution::{K3s, Kubeadm, Unknown};
-use crate::events::{Component, Event, Quality, Setup};
+use crate::events::{Choice, Component, Event, Plane, Quality, Setup};
 use crate::run::Script;
 use crate::world::World;
 
@@ -165,6 +166,28 @@ fn a_new_machine_id_removes_nothing_but_a_new_disk_does() {
 }
 
 #[test]
+fn a_control_plane_node_leaves_under_its_old_name_and_joins_under_the_new_one() {
+    for distribution in [K3s, Kubeadm] {
+        let mut setup = Setup::one_cluster(distribution, 3, 0);
+        setup.spare = 2;
+        let select = |choice| Event::Select(0, Plane::Control, choice);
+        let mut world = world_after(&setup, &[Event::Rename(1)]);
+        for (event, members) in [
+            (select(Choice::Even), ["m-000", "m-002", "m-004"]),
+            (Event::Rename(1), ["m-000", "m-002", "m-004"]),
+            (select(Choice::Odd), ["m-000", "m-001b", "m-003"]),
+        ] {
+            world.apply_event(&event).unwrap();
+            world.converge().unwrap();
+            // The old machine is reset and released after the cluster has become Ready.
+            (0..4).for_each(|_| world.round(30).unwrap());
+            let voters = world.clusters[0].etcd.voters();
+            assert_eq!(Vec::from_iter(voters.map(MachineName::as_str)), members);
+        }
+    }
+}
+
+#[test]
 fn a_fix_reaches_a_cluster_whose_api_stays_down_although_a_worker_is_off() {
     for (distribution, control_planes) in [(K3s, 1), (K3s, 3), (Kubeadm, 3)] {
         let events = [
@@ -210,6 +233,43 @@ fn an_upgrade_ends_although_a_control_plane_stops_and_loses_its_configuration_in
         };
         let outcome = script.play().1;
         outcome.unwrap_or_else(|violation| panic!("{violation}\n{script:?}"));
+    }
+}
+
+#[test]
+fn a_fix_reaches_a_control_plane_that_stops_while_a_reinstalled_node_rejoins() {
+    for (distribution, host) in [(K3s, 0), (K3s, 2), (K3s, 3), (Kubeadm, 2)] {
+        for rounds in 0..6 {
+            let events = [
+                Event::Reinstall(host),
+                Event::Pass(60),
+                Event::OperateAll,
+                Event::Run { rounds, seconds: 3 },
+                Event::StrandControlPlane(0),
+            ];
+            let setup = Setup::one_cluster(distribution, 3, 1);
+            play(&setup, &events, Situation::FixedDuringOutage);
+        }
+    }
+}
+
+#[test]
+fn a_cluster_that_is_short_of_machines_takes_none_from_a_restored_one() {
+    for distribution in [K3s, Unknown] {
+        let mut setup = Setup::one_cluster(distribution, 3, 1);
+        setup.clusters.push(setup.clusters[0].clone());
+        let events = [
+            Event::Scale(0, 3),
+            Event::Restore { with_owners: true },
+            Event::Probe,
+            WORK,
+        ];
+        let world = world_after(&setup, &events);
+        let systems = world.hosts.values().flat_map(|host| &host.system);
+        let clusters = Vec::from_iter(systems.map(|system| system.cluster));
+        assert_eq!(clusters, [0, 0, 0, 0, 1, 1, 1, 1]);
+        let status = world.clusters[1].object.status.as_ref().unwrap();
+        assert_eq!(status.phase, Some(Phase::Ready), "{}", world.recent_log());
     }
 }
 

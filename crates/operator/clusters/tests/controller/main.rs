@@ -12,6 +12,7 @@ mod creation;
 mod deletion;
 mod disruptions;
 mod events;
+mod git_sync;
 mod invalid_input;
 mod kubeconfig;
 mod lab;
