@@ -15,5 +15,6 @@ mod git_sync;
 mod laptop;
 mod manual;
 mod process;
+mod sync_crashes;
 mod tutorial;
 mod web_ui;
