@@ -114,6 +114,7 @@ async fn is_one_cluster(lab: &Lab) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn machines_that_are_all_called_nixos_and_all_fail_at_first_become_one_cluster() -> Result<()>
 {
     if skipped() {

@@ -152,7 +152,23 @@ async fn a_push_rolls_five_nodes_and_no_write_is_lost() -> Result<()> {
             order[..3].iter().all(|name| name.starts_with("cp-")),
             "{order:?}"
         );
-        prediction.assert_came_true(lab, &order).await?;
+        prediction.assert_came_true(lab, &order).await
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
+async fn a_cluster_survives_manual_changes_a_restore_and_a_new_token() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let mut lab = lab().await?;
+    lab.run(async |lab| {
+        let world = World::create(lab).await?;
+        // Gives the hosts a previous generation to switch back to.
+        let commit = push_version(lab, "1.33.1+k3s1").await?;
+        follow(lab, &commit).await?;
 
         manual_changes::drift_waits_for_its_turn(lab, &world.user).await?;
         manual_changes::a_new_machine_id_removes_nothing(lab, &world.user).await?;

@@ -20,6 +20,7 @@ const NODES: [&str; 2] = ["cp-01", "w-01"];
 const SPARE: &str = "cp-02";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn exposed_secrets_are_migrated_and_rotated_on_a_running_cluster() -> Result<()> {
     if skipped() {
         return Ok(());
