@@ -41,6 +41,8 @@ pub enum Doubt {
     UnknownDefinition,
     /// The value depends on the environment in which a tool runs.
     Environment,
+    /// Git ignores a file or stores it encrypted, so a working tree may have other content.
+    WorkingTree,
     /// A DNS record may be managed by hand, or be a wildcard.
     OtherDns,
     /// Neither the key nor the form of a value in a Secret shows that it is confidential.
@@ -81,6 +83,7 @@ impl Doubt {
             Self::Admission => "an admission webhook changes the object",
             Self::UnknownDefinition => "the CustomResourceDefinition of the kind allows it",
             Self::Environment => "the environment defines the variable",
+            Self::WorkingTree => "the file is created or decrypted before it is used",
             Self::OtherDns => "its record is managed elsewhere",
             Self::NotConfidential => "the values are only settings or placeholders",
             Self::TestData => "the values are only for tests",

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::catalogue::{BLD002, FLX022, FLX028};
 use crate::certainty::Doubt;
 use crate::finding::Finding;
+use crate::kustomize::depends_on_working_tree;
 
 use super::Graph;
 use super::discover::source;
@@ -44,7 +45,9 @@ impl Gap {
             };
             return Some(Self::named(Doubt::RemoteBase, &finding.message, content));
         }
-        (rule == BLD002.id || rule == FLX028.id).then(|| Self::anything(Doubt::Unfollowed))
+        let is_unfollowed =
+            rule == BLD002.id || rule == FLX028.id || depends_on_working_tree(finding);
+        is_unfollowed.then(|| Self::anything(Doubt::Unfollowed))
     }
 
     /// A gap with this content, unless its URL or path says that it has only CustomResourceDefinitions.

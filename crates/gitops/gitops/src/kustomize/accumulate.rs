@@ -15,7 +15,7 @@ use super::identity::Identity;
 use super::limits::{self, Spent};
 use super::object::Object;
 use super::source_ignore::Ignored;
-use super::{Build, kustomization, remote};
+use super::{Build, checkout, kustomization, remote};
 
 /// Builds the kustomization in `folder`, a path from the repository's root. None if the folder has none. Never
 /// fails: parts that do not build are missing from the objects, and have a finding.
@@ -386,6 +386,11 @@ impl<'a> Builder<'a> {
         let target = super::links::followed(self.repository, target);
         if let Some(file) = self.repository.sources.find(&target) {
             self.files.insert(file);
+            let text = &self.repository.sources.get(file).text;
+            if let Some(finding) = checkout::encrypted(path, text.as_bytes(), at) {
+                self.report(finding);
+                return None;
+            }
             return Some(Found::File(file));
         }
         if let Some(file) = self.kustomization_in(&target) {
@@ -399,7 +404,8 @@ impl<'a> Builder<'a> {
             )
             .fix("name its files, or add a kustomization to it")
         } else {
-            Finding::new(&FLX021, at, format!("{path} does not exist"))
+            checkout::ignored(self.repository, path, &target, at)
+                .unwrap_or_else(|| Finding::new(&FLX021, at, format!("{path} does not exist")))
         };
         self.report(finding);
         None
@@ -473,19 +479,18 @@ pub fn join(folder: &str, path: &str) -> Option<String> {
     if path.starts_with('/') {
         return None;
     }
-    let mut parts: Vec<&str> = Vec::new();
+    let mut joined = String::with_capacity(folder.len() + 1 + path.len());
     for part in folder.split('/').chain(path.split('/')) {
         match part {
             "" | "." => {}
-            ".." => {
-                parts.pop()?;
-            }
-            other => parts.push(other),
+            ".." if joined.is_empty() => return None,
+            ".." => joined.truncate(joined.rfind('/').unwrap_or(0)),
+            _ if joined.is_empty() => joined.push_str(part),
+            _ => joined.extend(["/", part]),
         }
     }
-    Some(if parts.is_empty() {
-        ".".to_owned()
-    } else {
-        parts.join("/")
-    })
+    if joined.is_empty() {
+        joined.push('.');
+    }
+    Some(joined)
 }

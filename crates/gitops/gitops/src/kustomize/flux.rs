@@ -11,7 +11,7 @@ use crate::yaml::{Field, Node, Shared, Value};
 use super::accumulate::join;
 use super::object::{Object, text_at};
 use super::{
-    Build, Builds, KUSTOMIZATION_FILES, Variables, kustomization, kustomization_file,
+    Build, Builds, KUSTOMIZATION_FILES, Variables, checkout, kustomization, kustomization_file,
     kustomization_of, links,
 };
 
@@ -103,6 +103,7 @@ fn kustomize(builds: &Builds<'_>, object: &Object) -> Result<Build, Box<Finding>
         build
             .findings
             .extend(links::needed(repository, &root, folder, &build.files));
+        checkout::prove(object, &mut build.findings);
         Some(build)
     });
     built.ok_or_else(|| {

@@ -26,13 +26,25 @@ pub(super) struct Generated {
     pub(super) behavior: Behavior,
 }
 
-/// Generates the object of an entry of `configMapGenerator` or `secretGenerator`. `read` returns the content of a
-/// file; the error describes an invalid entry.
+/// The meaning of a file to a generator.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Usage {
+    /// Each line is a key and its value.
+    Variables,
+    /// The whole file is one value.
+    Value,
+}
+
+/// Returns the content of a file.
+type Read<'a> = dyn FnMut(&str, Usage) -> Result<Vec<u8>, String> + 'a;
+
+/// Generates the object of an entry of `configMapGenerator` or `secretGenerator`. The error describes an invalid
+/// entry.
 pub(super) fn generate(
     kind: &str,
     entry: &Node,
     common: Option<&Node>,
-    read: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
+    read: &mut Read<'_>,
 ) -> Result<Generated, String> {
     let name = entry.text_of("name").filter(|name| !name.is_empty());
     let name = name.ok_or("a generator has no name")?;
@@ -119,10 +131,7 @@ pub(crate) fn sources(kustomization: &Node) -> impl Iterator<Item = (&str, Locat
     })
 }
 
-fn content(
-    entry: &Node,
-    read: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
-) -> Result<Content, String> {
+fn content(entry: &Node, read: &mut Read<'_>) -> Result<Content, String> {
     let texts = |key: &str| {
         let items = entry.get(key).map_or(&[][..], Node::items).iter();
         items
@@ -133,7 +142,7 @@ fn content(
     let mut environments = texts("envs");
     environments.extend(entry.text_of("env").map(str::to_owned));
     for path in environments {
-        let bytes = read(&path)?;
+        let bytes = read(&path, Usage::Variables)?;
         let text = str::from_utf8(&bytes).map_err(|_| format!("{path} is not UTF-8"))?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for line in text.split('\n') {
@@ -160,7 +169,7 @@ fn content(
             Some((key, path)) => (key, path),
             None => (file.rsplit('/').next().unwrap_or(&file), &*file),
         };
-        content.push((key.to_owned(), read(path)?));
+        content.push((key.to_owned(), read(path, Usage::Value)?));
     }
     let mut keys: Vec<&str> = content.iter().map(|(key, _)| key.as_str()).collect();
     keys.sort_unstable();

@@ -7,6 +7,7 @@
 
 mod accumulate;
 mod builtin_transformers;
+mod checkout;
 mod configurations;
 mod envsubst;
 mod field_paths;
@@ -54,6 +55,7 @@ use crate::source::FileId;
 use crate::yaml::Node;
 
 pub use accumulate::{Builds, build, join};
+pub(crate) use checkout::depends_on_working_tree;
 pub use flux::build_flux;
 pub(crate) use flux::{Unsubstituted, inside_source};
 pub(crate) use generate::sources as generator_sources;

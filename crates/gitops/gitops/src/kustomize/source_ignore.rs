@@ -91,12 +91,7 @@ impl Ignored {
         folder: &str,
         kustomization: &Object,
     ) -> IgnorePatterns {
-        let ends = folder.match_indices('/').map(|(end, _)| end);
-        let around = ends.chain([folder.len()]);
-        let around = around.map(|end| format!("{}/", &folder[..end]));
-        let around = around.filter(|folder| folder != "./");
-        let folders = std::iter::once(String::new()).chain(around);
-        let mut patterns: Vec<_> = folders
+        let mut patterns: Vec<_> = down_to(folder)
             .map(|folder| self.read(repository, folder))
             .collect();
         let text = |key| kustomization.spec(&["sourceRef", key]).and_then(Node::text);
@@ -129,6 +124,24 @@ impl Ignored {
         known.insert(folder, Arc::clone(&patterns));
         patterns
     }
+}
+
+/// The folders from the root down to this one, as prefixes of paths.
+fn down_to(folder: &str) -> impl Iterator<Item = String> {
+    let ends = folder.match_indices('/').map(|(end, _)| end);
+    let around = ends.chain([folder.len()]);
+    let around = around.map(|end| format!("{}/", &folder[..end]));
+    std::iter::once(String::new()).chain(around.filter(|folder| folder != "./"))
+}
+
+/// True if the `.gitignore` files of the repository exclude a path from the root.
+pub(super) fn is_ignored_by_git(repository: &Repository, path: &str) -> bool {
+    let patterns = down_to(super::split_path(path).0).flat_map(|folder| {
+        let text = repository.bytes(&format!("{folder}.gitignore"));
+        read(&String::from_utf8_lossy(&text.unwrap_or_default()), &folder)
+    });
+    let last = patterns.filter(|it| it.form.is_match(path)).last();
+    last.is_some_and(|pattern| !pattern.takes_in)
 }
 
 /// The patterns in `spec.ignore` of the sources of a repository.

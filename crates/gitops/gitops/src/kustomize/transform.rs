@@ -9,14 +9,15 @@ use crate::source::Location;
 use crate::yaml::{Node, Value};
 
 use super::accumulate::{Builder, Found, entries, join};
-use super::generate::{Behavior, Generated, generate, merge_into, sources};
+use super::generate::{Behavior, Generated, Usage, generate, merge_into, sources};
 use super::identity::Identity;
 use super::labels::Reach;
 use super::object::{Object, text_at};
 use super::patches::{Options, Patch, Target};
 use super::replacements::Problem;
 use super::{
-    configurations, images, labels, limits, name_affixes, namespace, patches, remote, replacements,
+    checkout, configurations, images, labels, limits, name_affixes, namespace, patches, remote,
+    replacements,
 };
 
 impl Builder<'_> {
@@ -37,7 +38,8 @@ impl Builder<'_> {
         for (field, kind) in kinds {
             for entry in entries(root, field) {
                 let (repository, spent) = (self.repository, &self.builds.spent);
-                let mut read = |path: &str| {
+                let mut unavailable = Vec::new();
+                let mut read = |path: &str, usage: Usage| {
                     // The object exists, whatever its content.
                     if remote::is_one(path) {
                         return Ok(Vec::new());
@@ -45,6 +47,17 @@ impl Builder<'_> {
                     let target = join(folder, path)
                         .ok_or_else(|| format!("{path} leads out of the repository"))?;
                     let bytes = repository.bytes(&target);
+                    let finding = match (&bytes, usage) {
+                        (Err(Unread::Missing), _) => {
+                            checkout::ignored(repository, path, &target, entry.at)
+                        }
+                        (Ok(bytes), Usage::Variables) => checkout::encrypted(path, bytes, entry.at),
+                        _ => None,
+                    };
+                    if let Some(finding) = finding {
+                        unavailable.push(finding);
+                        return Ok(Vec::new());
+                    }
                     let bytes = bytes.map_err(|reason| match reason {
                         Unread::Missing => format!("{path} does not exist"),
                         reason => format!("{path}: {reason}"),
@@ -55,7 +68,12 @@ impl Builder<'_> {
                         .then_some(bytes)
                         .ok_or_else(|| format!("all generators read more than {limit} bytes"))
                 };
-                match generate(kind, entry, common, &mut read) {
+                let generated = generate(kind, entry, common, &mut read);
+                self.is_incomplete |= generated.is_err() || !unavailable.is_empty();
+                for finding in unavailable {
+                    self.report(finding);
+                }
+                match generated {
                     Err(message) => self.report(Finding::new(&FLX021, entry.at, message)),
                     Ok(Generated {
                         object,

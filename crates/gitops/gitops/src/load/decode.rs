@@ -43,6 +43,20 @@ pub(super) fn is_utf_16(bytes: &[u8]) -> bool {
     matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) && !bytes[2..].starts_with(&[0, 0])
 }
 
+/// The tool that has encrypted a whole file, by the header that it writes.
+pub(crate) fn encrypted_with(bytes: &[u8]) -> Option<&'static str> {
+    const HEADERS: [(&str, &str); 5] = [
+        ("\0GITCRYPT", "git-crypt"),
+        ("# STRONGBOX ENCRYPTED RESOURCE", "strongbox"),
+        ("-----BEGIN AGE ENCRYPTED FILE-----", "age"),
+        ("age-encryption.org/v1\n", "age"),
+        ("U2FsdGVkX1", "transcrypt or OpenSSL"),
+    ];
+    let mut headers = HEADERS.into_iter();
+    let found = headers.find(|(header, _)| bytes.starts_with(header.as_bytes()));
+    found.map(|(_, tool)| tool)
+}
+
 /// kustomize splits files at the bytes of `\n---`, which UTF-16 does not have.
 pub(super) fn lost_document(at: Location) -> Finding {
     Finding::new(

@@ -41,6 +41,14 @@ const ALIAS_BYTES: usize = 64 * 1024;
 /// Above [`ALIAS_BYTES`], aliases may expand a file by this factor.
 const ALIAS_FACTOR: usize = 10;
 
+/// The end of the message for a duplicate key.
+const DUPLICATE: &str = "stands twice in this mapping";
+
+/// True for a duplicate key, which some parsers accept.
+pub(crate) fn is_duplicate_key(finding: &Finding) -> bool {
+    finding.rule.id == FLX023.id && finding.message.ends_with(DUPLICATE)
+}
+
 /// The result of parsing a file.
 #[derive(Debug, Default)]
 pub struct Parsed {
@@ -408,11 +416,7 @@ impl Reader<'_> {
             let finding = Finding::new(&FLX023, at, "a document separator is glued to this value");
             return self.report(finding.fix("put `---` on a line of its own"));
         }
-        let finding = Finding::new(
-            &FLX023,
-            at,
-            format!("the key {key:?} stands twice in this mapping"),
-        );
+        let finding = Finding::new(&FLX023, at, format!("the key {key:?} {DUPLICATE}"));
         self.parsed
             .findings
             .push(finding.fix("remove one of the two"));

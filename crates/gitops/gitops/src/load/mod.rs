@@ -17,7 +17,8 @@ use crate::source::{FileId, Location, Sources};
 use crate::yaml::Node;
 
 pub(crate) use block_scalar::Folded;
-pub(crate) use document::{Extent, MAX_DOCUMENT_BYTES};
+pub(crate) use decode::encrypted_with;
+pub(crate) use document::{Extent, MAX_DOCUMENT_BYTES, is_duplicate_key};
 pub use document::{Ignore, parse};
 pub(crate) use scalar::{is_text as is_plain_text, resolve as plain_scalar};
 

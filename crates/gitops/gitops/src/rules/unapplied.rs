@@ -6,8 +6,8 @@ use crate::certainty::{Certainty, Doubt};
 use crate::finding::{Finding, Severity};
 use crate::graph::{Clusters, Graph, KUSTOMIZE_GROUP, folders_above, is_archived};
 use crate::kustomize::{self, split_path};
-use crate::load::Repository;
-use crate::source::FileId;
+use crate::load::{self, Repository};
+use crate::source::{FileId, Location};
 use crate::yaml::Node;
 
 /// The consequence of such a finding.
@@ -28,6 +28,9 @@ const CONTEXTUAL: [&str; 24] = [
 const BY_ITSELF: [&str; 7] = [
     "BLD001", "FLX021", "FLX023", "FLX024", "FLX025", "LOD001", "LOD002",
 ];
+
+/// The configuration files of NICO, SOPS and talhelper.
+const CONFIGURATIONS: [&str; 4] = [".nico.yaml", ".sops.yaml", "talconfig.yaml", "talenv.yaml"];
 
 /// True for a finding that may only follow from a wrong guess about a root. FLX028 reports the guess instead.
 pub(super) fn follows_from_guess(graph: &Graph, finding: &Finding) -> bool {
@@ -117,7 +120,7 @@ impl<'a> InUse<'a> {
             return false;
         }
         let is_broken = self.repository.is_broken(file);
-        [".nico.yaml", ".sops.yaml", "talconfig.yaml", "talenv.yaml"].contains(&split_path(path).1)
+        CONFIGURATIONS.contains(&split_path(path).1)
             || folders_above(path).any(|folder| self.paths.contains(folder))
             || source.text.contains("homystack.com/v1")
             // A helmfile may be a template, and a broken file may be the root of a cluster.
@@ -125,15 +128,51 @@ impl<'a> InUse<'a> {
             || is_broken && source.text.lines().any(|line| !line.starts_with([' ', '-', '#']) && line.contains(KUSTOMIZE_GROUP))
     }
 
+    /// True if a program that rejects duplicate keys is known to read a file: kustomize, Kubernetes' clients, SOPS or
+    /// the tools of Talos.
+    fn is_read_strictly(&self, file: FileId) -> bool {
+        let repository = self.repository;
+        let path = repository.path(file);
+        let mut documents = repository.documents_of(file).iter();
+        let has_talconfig = |folder| {
+            kustomize::join(folder, "talconfig.yaml")
+                .is_some_and(|path| repository.sources.find(&path).is_some())
+        };
+        self.clusters.taken_in.contains(&file)
+            || CONFIGURATIONS.contains(&split_path(path).1)
+            || documents.any(|it| {
+                ["apiVersion", "kind"]
+                    .iter()
+                    .all(|key| it.root.get(key).is_some())
+            })
+            || !path.contains("values") && folders_above(path).chain(["."]).any(has_talconfig)
+    }
+
     /// A finding as far as it matters: in other files, mistakes are information, and nothing else counts.
     pub(crate) fn weigh(&self, finding: Finding) -> Option<Finding> {
-        let rule = finding.rule.id;
+        let (rule, file) = (finding.rule.id, finding.location.file);
+        let text = &self.repository.sources.get(file).text;
+        if ["LOD001", "FLX023"].contains(&rule)
+            && let Some(tool) = load::encrypted_with(text.as_bytes())
+        {
+            // A build that reads the file reports it.
+            let is_reported = self.clusters.taken_in.contains(&file);
+            let message = format!("the file is encrypted with {tool}");
+            let unread = Finding::new(finding.rule, Location::start_of(file), message)
+                .fix("decrypt the file before the check, or list it under `ignore`");
+            return (!is_reported).then(|| unread.unproven(Doubt::WorkingTree));
+        }
         let is_forgotten = rule == "FLX021" && finding.object.is_some();
         if !ALWAYS.contains(&rule) && self.clusters.guessed.contains(&finding.location.file) {
             let counts = BY_ITSELF.contains(&rule) && !is_forgotten;
             return counts.then(|| finding.unproven(Doubt::GuessedRoot));
         }
-        if ALWAYS.contains(&rule) || is_forgotten || self.has(finding.location.file) {
+        if load::is_duplicate_key(&finding) && self.has(file) && !self.is_read_strictly(file) {
+            let consequence =
+                "Helm keeps only the last value, and other programs may reject the file";
+            return Some(finding.consequence(consequence).warning_if_new());
+        }
+        if ALWAYS.contains(&rule) || is_forgotten || self.has(file) {
             return Some(finding);
         }
         BY_ITSELF

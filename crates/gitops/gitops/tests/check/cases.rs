@@ -64,6 +64,28 @@ fn each_case_has_its_findings_and_no_others() {
 }
 
 #[test]
+fn files_that_git_crypt_has_locked_are_reported_once_and_are_no_error() {
+    let folder = tree::write(
+        "-- kustomization.yaml\nresources: [secret.yaml]\nsecretGenerator: [{name: a, envs: [a.env]}]",
+    );
+    for name in ["secret.yaml", "a.env", "values.yaml"] {
+        fs::write(folder.path().join(name), b"\0GITCRYPT\0\x9c\xff\n=").unwrap();
+    }
+    let found = findings(folder.path(), &Check::default());
+    let found = found.iter().map(|(rule, texts)| {
+        let message = texts.split(';').next().unwrap();
+        format!("{rule} {message}")
+    });
+    assert_eq!(
+        Vec::from_iter(found),
+        [
+            "info FLX021 kustomization.yaml: secret.yaml is encrypted with git-crypt, and 1 more like it",
+            "info LOD001 values.yaml: the file is encrypted with git-crypt",
+        ]
+    );
+}
+
+#[test]
 fn objects_that_an_api_server_accepts_are_valid() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinds");
     let rules = ["FLX023", "FLX024", "FLX025", "WKL002"]
