@@ -1,6 +1,6 @@
 //! The fields of `talconfig.yaml` that go into the document `v1alpha1`, as small patches.
 
-use nico_talos_config::{Cni, Input, Role, Secrets, Version};
+use nico_talos_config::{Cni, Configuration, Input, Role, Secrets, Version};
 
 use crate::error::Error;
 use crate::node::Cluster;
@@ -123,21 +123,33 @@ fn moved(
     Ok(parts)
 }
 
-/// The patches for labels, annotations and taints. They replace the generated ones.
-pub(super) fn labels(node: &Yaml, context: &mut Context<'_>) -> Result<Vec<Yaml>, Error> {
+/// The patches for labels, annotations and taints. They replace the generated ones. Without a context,
+/// templates are left out.
+pub(super) fn labels(
+    node: &Yaml,
+    generated: &Configuration,
+    mut context: Option<&mut Context<'_>>,
+) -> Result<Vec<Yaml>, Error> {
     let mut parts = Vec::new();
     for key in ["nodeLabels", "nodeAnnotations", "nodeTaints"] {
         let Some(map) = node.field(key) else {
             continue;
         };
         let path = format!("machine.{key}");
-        let generated = context.data["MachineConfig"]["MachineNodeLabels"].as_object();
-        if key == "nodeLabels" && generated.is_some_and(|it| !it.is_empty()) {
+        let has_labels = |it: &serde_json::Value| {
+            it["machine"][key]
+                .as_object()
+                .is_some_and(|it| !it.is_empty())
+        };
+        if key == "nodeLabels" && generated.documents().iter().any(has_labels) {
             parts.push(map.with_text("delete").under("$patch").under(&path));
         }
         for (name, value) in map.as_fields()? {
             let mut text = map.text_of(name)?.unwrap_or_default().to_owned();
-            if key != "nodeTaints" {
+            if key != "nodeTaints" && text.contains("{{") {
+                let Some(context) = &mut context else {
+                    continue;
+                };
                 text = template::expand(&text, &value.place(), context)?.text;
             }
             let label = value.with_fields(vec![(name, Some(value.with_text(text)))]);

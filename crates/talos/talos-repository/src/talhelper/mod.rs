@@ -16,13 +16,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use nico_talos_config::{Configuration, Role, Schematic, Series, Version, generate};
-use serde_json::json;
 
 use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::{self, SecretsFile};
-use crate::template::{self, Context, Memory};
+use crate::template::{self, Context, Memory, Value as Typed};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use patches::Source;
@@ -194,7 +193,7 @@ impl Talhelper {
         running: Version,
     ) -> Result<Configuration, Error> {
         let mut context = Context::new(
-            serde_json::Value::Null,
+            Typed::default(),
             &self.variables.values,
             self.hidden.clone(),
             self.memory.recall(index),
@@ -238,8 +237,14 @@ impl Talhelper {
         parts.extend(fields::of_node(&entry.fields, has_documents)?);
         apply(&mut configuration, &parts)?;
 
-        values::provide(&configuration, context);
-        let mut parts = fields::labels(&entry.fields, context)?;
+        // A template in a label or annotation can read the labels and annotations that are plain text.
+        let mut visible = configuration.clone();
+        apply(
+            &mut visible,
+            &fields::labels(&entry.fields, &configuration, None)?,
+        )?;
+        values::provide(&visible, context);
+        let mut parts = fields::labels(&entry.fields, &configuration, Some(context))?;
         parts.extend(documents::of_node(&entry.fields)?);
         if has_documents {
             parts.extend(documents::of_host(&entry.fields)?);
@@ -327,13 +332,24 @@ fn installer(
         }
         return Ok(field.with_text(format!("{image}:v{talos}")));
     }
-    context.data = json!({
-        "RegistryURL": factory.text_of("registryURL")?.unwrap_or("factory.talos.dev"),
-        "ID": schematic.cloned().unwrap_or_default().id(),
-        "Version": format!("v{talos}"),
-        "Mode": machine.text_of("mode")?.unwrap_or("metal"),
-        "Secureboot": machine.flag("secureboot")?,
-    });
+    let fields = [
+        (
+            "RegistryURL",
+            Typed::of(
+                factory
+                    .text_of("registryURL")?
+                    .unwrap_or("factory.talos.dev"),
+            ),
+        ),
+        ("ID", Typed::of(schematic.cloned().unwrap_or_default().id())),
+        ("Version", Typed::of(format!("v{talos}"))),
+        (
+            "Mode",
+            Typed::of(machine.text_of("mode")?.unwrap_or("metal")),
+        ),
+        ("Secureboot", Typed::of(machine.flag("secureboot")?)),
+    ];
+    context.data = Typed::record("talos.installerTmpl", fields, []);
     let default = node.with_text(INSTALLER);
     let template = factory.field("installerURLTmpl").unwrap_or(&default);
     let image = template::expand(template.as_text()?, &template.place(), context)?;

@@ -1,222 +1,139 @@
-//! A configuration as the input of talhelper's templates, with the field names of Talos' Go types.
+//! A configuration as the input of talhelper's templates, in the shape of Talos' Go types.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use nico_talos_config::Configuration;
-use serde_json::{Value, json};
+use serde_json::{Value as Json, json};
 
-use crate::template::Context;
+use crate::template::{Context, Value, element_type, nanoseconds};
 
-/// The fields of each type, as `GO=YAML` for a string and else `GO=YAML:TYPE`. The values of the types
-/// `list`, `map` and `any` keep the keys that they have in YAML.
-const TYPES: &[(&str, &str)] = &[
-    (
-        "Config",
-        "ConfigVersion=version ConfigDebug=debug:any ConfigPersist=persist:any \
-         MachineConfig=machine:MachineConfig ClusterConfig=cluster:ClusterConfig",
-    ),
-    (
-        "MachineConfig",
-        "MachineType=type MachineToken=token MachineCA=ca:Pem MachineAcceptedCAs=acceptedCAs:Pem \
-         MachineCertSANs=certSANs:list MachineControlPlane=controlPlane:any MachineKubelet=kubelet:KubeletConfig \
-         MachinePods=pods:list MachineNetwork=network:NetworkConfig MachineDisks=disks:list \
-         MachineInstall=install:InstallConfig MachineFiles=files:MachineFile MachineEnv=env:map \
-         MachineTime=time:TimeConfig MachineSysctls=sysctls:map MachineSysfs=sysfs:map \
-         MachineRegistries=registries:any MachineSystemDiskEncryption=systemDiskEncryption:any \
-         MachineFeatures=features:FeaturesConfig MachineUdev=udev:any MachineLogging=logging:any \
-         MachineKernel=kernel:KernelConfig MachineSeccompProfiles=seccompProfiles:list \
-         MachineBaseRuntimeSpecOverrides=baseRuntimeSpecOverrides:map MachineNodeLabels=nodeLabels:map \
-         MachineNodeAnnotations=nodeAnnotations:map MachineNodeTaints=nodeTaints:map",
-    ),
-    (
-        "ClusterConfig",
-        "ClusterID=id ClusterSecret=secret ControlPlane=controlPlane:ControlPlaneConfig ClusterName=clusterName \
-         ClusterNetwork=network:ClusterNetworkConfig BootstrapToken=token \
-         ClusterAESCBCEncryptionSecret=aescbcEncryptionSecret \
-         ClusterSecretboxEncryptionSecret=secretboxEncryptionSecret ClusterCA=ca:Pem \
-         ClusterAcceptedCAs=acceptedCAs:Pem ClusterAggregatorCA=aggregatorCA:Pem \
-         ClusterServiceAccount=serviceAccount:Pem APIServerConfig=apiServer:APIServerConfig \
-         ControllerManagerConfig=controllerManager:ControllerManagerConfig ProxyConfig=proxy:ProxyConfig \
-         SchedulerConfig=scheduler:SchedulerConfig ClusterDiscoveryConfig=discovery:ClusterDiscoveryConfig \
-         EtcdConfig=etcd:EtcdConfig CoreDNSConfig=coreDNS:CoreDNS \
-         ExternalCloudProviderConfig=externalCloudProvider:any ExtraManifests=extraManifests:list \
-         ExtraManifestHeaders=extraManifestHeaders:map \
-         ClusterInlineManifests=inlineManifests:ClusterInlineManifest AdminKubeconfigConfig=adminKubeconfig:any \
-         AllowSchedulingOnMasters=allowSchedulingOnMasters:any \
-         AllowSchedulingOnControlPlanes=allowSchedulingOnControlPlanes:any",
-    ),
-    (
-        "KubeletConfig",
-        "KubeletImage=image KubeletClusterDNS=clusterDNS:list KubeletExtraArgs=extraArgs:map \
-         KubeletExtraMounts=extraMounts:list KubeletExtraConfig=extraConfig:map \
-         KubeletCredentialProviderConfig=credentialProviderConfig:map \
-         KubeletDefaultRuntimeSeccompProfileEnabled=defaultRuntimeSeccompProfileEnabled:any \
-         KubeletRegisterWithFQDN=registerWithFQDN:any KubeletNodeIP=nodeIP:KubeletNodeIPConfig \
-         KubeletSkipNodeRegistration=skipNodeRegistration:any \
-         KubeletDisableManifestsDirectory=disableManifestsDirectory:any",
-    ),
-    (
-        "NetworkConfig",
-        "NetworkHostname=hostname NetworkInterfaces=interfaces:Device NameServers=nameservers:list \
-         Searches=searchDomains:list ExtraHostEntries=extraHostEntries:list NetworkKubeSpan=kubespan:any \
-         NetworkDisableSearchDomain=disableSearchDomain:any",
-    ),
-    (
-        "Device",
-        "DeviceInterface=interface DeviceSelector=deviceSelector:NetworkDeviceSelector \
-         DeviceAddresses=addresses:list DeviceCIDR=cidr DeviceRoutes=routes:Route DeviceBond=bond:any \
-         DeviceBridge=bridge:any DeviceBridgePort=bridgePort:any DeviceVlans=vlans:Vlan DeviceMTU=mtu:any \
-         DeviceDHCP=dhcp:any DeviceIgnore=ignore:any DeviceDummy=dummy:any DeviceDHCPOptions=dhcpOptions:any \
-         DeviceWireguardConfig=wireguard:any DeviceVIPConfig=vip:DeviceVIPConfig",
-    ),
-    (
-        "DeviceVIPConfig",
-        "SharedIP=ip EquinixMetalConfig=equinixMetal:any HCloudConfig=hcloud:any",
-    ),
-    (
-        "NetworkDeviceSelector",
-        "NetworkDeviceBus=busPath NetworkDeviceHardwareAddress=hardwareAddr \
-         NetworkDevicePermanentAddress=permanentAddr NetworkDevicePCIID=pciID NetworkDeviceKernelDriver=driver \
-         NetworkDevicePhysical=physical:any",
-    ),
-    (
-        "Route",
-        "RouteNetwork=network RouteGateway=gateway RouteSource=source RouteMetric=metric:any RouteMTU=mtu:any",
-    ),
-    (
-        "Vlan",
-        "VlanAddresses=addresses:list VlanCIDR=cidr VlanRoutes=routes:Route VlanDHCP=dhcp:any VlanID=vlanId:any \
-         VlanMTU=mtu:any VlanVIP=vip:DeviceVIPConfig VlanDHCPOptions=dhcpOptions:any",
-    ),
-    (
-        "InstallConfig",
-        "InstallDisk=disk InstallDiskSelector=diskSelector:InstallDiskSelector \
-         InstallExtraKernelArgs=extraKernelArgs:list InstallImage=image InstallExtensions=extensions:list \
-         InstallBootloader=bootloader:any InstallWipe=wipe:any InstallLegacyBIOSSupport=legacyBIOSSupport:any \
-         InstallGrubUseUKICmdline=grubUseUKICmdline:any",
-    ),
-    (
-        "InstallDiskSelector",
-        "Size=size:any Name=name Model=model Serial=serial Modalias=modalias UUID=uuid WWID=wwid Type=type:any \
-         BusPath=busPath",
-    ),
-    (
-        "FeaturesConfig",
-        "RBAC=rbac:any StableHostname=stableHostname:any \
-         KubernetesTalosAPIAccessConfig=kubernetesTalosAPIAccess:any \
-         ApidCheckExtKeyUsage=apidCheckExtKeyUsage:any DiskQuotaSupport=diskQuotaSupport:any \
-         KubePrismSupport=kubePrism:KubePrism HostDNSSupport=hostDNS:HostDNSConfig \
-         ImageCacheSupport=imageCache:any FeatureNodeAddressSortAlgorithm=nodeAddressSortAlgorithm",
-    ),
-    ("KubePrism", "ServerEnabled=enabled:any ServerPort=port:any"),
-    (
-        "HostDNSConfig",
-        "HostDNSConfigEnabled=enabled:any HostDNSForwardKubeDNSToHost=forwardKubeDNSToHost:any \
-         HostDNSResolveMemberNames=resolveMemberNames:any",
-    ),
-    (
-        "MachineFile",
-        "FileContent=content FilePermissions=permissions:any FilePath=path FileOp=op",
-    ),
-    ("KernelConfig", "KernelModules=modules:KernelModuleConfig"),
-    (
-        "KernelModuleConfig",
-        "ModuleName=name ModuleParameters=parameters:list",
-    ),
-    (
-        "TimeConfig",
-        "TimeDisabled=disabled:any TimeServers=servers:list TimeBootTimeout=bootTimeout:any",
-    ),
-    (
-        "KubeletNodeIPConfig",
-        "KubeletNodeIPValidSubnets=validSubnets:list",
-    ),
-    (
-        "ControlPlaneConfig",
-        "Endpoint=endpoint:any LocalAPIServerPort=localAPIServerPort:any",
-    ),
-    (
-        "ClusterNetworkConfig",
-        "CNI=cni:CNIConfig DNSDomain=dnsDomain PodSubnet=podSubnets:list ServiceSubnet=serviceSubnets:list",
-    ),
-    (
-        "CNIConfig",
-        "CNIName=name CNIUrls=urls:list CNIFlannel=flannel:any",
-    ),
-    (
-        "APIServerConfig",
-        "ContainerImage=image ExtraArgsConfig=extraArgs:map ExtraVolumesConfig=extraVolumes:list \
-         EnvConfig=env:map ExtraCertSANs=certSANs:list \
-         DisablePodSecurityPolicyConfig=disablePodSecurityPolicy:any AdmissionControlConfig=admissionControl:any \
-         AuditPolicyConfig=auditPolicy:map ResourcesConfig=resources:any \
-         AuthorizationConfigConfig=authorizationConfig:any",
-    ),
-    (
-        "ControllerManagerConfig",
-        "ContainerImage=image ExtraArgsConfig=extraArgs:map ExtraVolumesConfig=extraVolumes:list \
-         EnvConfig=env:map ResourcesConfig=resources:any",
-    ),
-    (
-        "ProxyConfig",
-        "Disabled=disabled:any ContainerImage=image ModeConfig=mode ExtraArgsConfig=extraArgs:map",
-    ),
-    (
-        "SchedulerConfig",
-        "ContainerImage=image ExtraArgsConfig=extraArgs:map ExtraVolumesConfig=extraVolumes:list \
-         EnvConfig=env:map ResourcesConfig=resources:any SchedulerConfig=config:map",
-    ),
-    (
-        "EtcdConfig",
-        "ContainerImage=image RootCA=ca:Pem EtcdExtraArgs=extraArgs:map EtcdSubnet=subnet \
-         EtcdAdvertisedSubnets=advertisedSubnets:list EtcdListenSubnets=listenSubnets:list",
-    ),
-    (
-        "ClusterDiscoveryConfig",
-        "DiscoveryEnabled=enabled:any DiscoveryRegistries=registries:any",
-    ),
-    ("CoreDNS", "CoreDNSDisabled=disabled:any CoreDNSImage=image"),
-    (
-        "ClusterInlineManifest",
-        "InlineManifestName=name InlineManifestContents=contents",
-    ),
-    ("Pem", "Crt=crt:pem Key=key:pem"),
-];
+const MAP: &str = "map[string]interface {}";
+const ARGUMENTS: &str = "map[string][]string";
+
+/// The fields of each type, as `types.txt` writes them.
+static TYPES: LazyLock<HashMap<&str, Vec<&str>>> = LazyLock::new(|| {
+    let (mut types, mut name) = (HashMap::<_, Vec<_>>::new(), "");
+    let lines = include_str!("types.txt").lines();
+    for line in lines.filter(|it| !it.starts_with('#')) {
+        let mut words = line.split_whitespace();
+        if !line.starts_with(' ') {
+            name = words.next().unwrap_or_default();
+        }
+        types.entry(name).or_default().extend(words);
+    }
+    types
+});
 
 /// Makes the current state of a configuration the input of the next templates.
 pub(super) fn provide(configuration: &Configuration, context: &mut Context<'_>) {
     let mut documents = configuration.documents().into_iter();
-    let mut main = documents
-        .find(|it| it.get("machine").is_some())
-        .unwrap_or_default();
-    if main["machine"]["network"].is_null() {
-        main["machine"]["network"] = json!({});
-    }
-    context.data = converted(&main, "Config");
+    let main = documents.find(|it| it.get("machine").is_some());
+    context.data = converted(&main.unwrap_or_default(), "*Config");
     let secrets = configuration.secret_values();
     let keys = Vec::from_iter(secrets.iter().filter_map(|it| decoded(it)));
     context.guarded = secrets.into_iter().chain(keys).collect();
 }
 
-fn converted(value: &Value, kind: &str) -> Value {
-    let fields = TYPES.iter().find(|(name, _)| *name == kind);
-    match (value, kind, fields) {
-        (Value::Null, "", _) => json!(""),
-        (Value::Null, "list", _) => json!([]),
-        (Value::Null, "map", _) => json!({}),
-        (_, "pem", _) => value.as_str().and_then(decoded).unwrap_or_default().into(),
-        (Value::Array(items), _, Some(_)) => items.iter().map(|it| converted(it, kind)).collect(),
-        (Value::Object(_), _, Some((_, fields))) => {
-            let fields = fields.split(' ').filter_map(|it| it.split_once('='));
-            let field = |(name, key): (&'static str, &str)| {
-                let (key, kind) = key.split_once(':').unwrap_or((key, ""));
-                (name, converted(&value[key], kind))
-            };
-            fields.map(field).collect()
+/// The value that Talos decodes into a field of a Go type.
+fn converted(value: &Json, kind: &'static str) -> Value {
+    let item = |value| converted(value, element_type(kind));
+    match (kind, value) {
+        ("[]uint8", Json::String(text)) => Value::new(kind, decoded(text)),
+        ("time.Duration", Json::String(text)) => Value::new(kind, nanoseconds(text)),
+        ("DiskSize", Json::String(text)) => Value::new(kind, bytes(text)),
+        ("string", Json::Bool(_) | Json::Number(_)) => Value::new(kind, value.to_string()),
+        ("[]string", Json::Bool(_) | Json::Number(_) | Json::String(_)) => {
+            Value::list(kind, [item(value)])
         }
-        _ => value.clone(),
+        ("meta.Unstructured", _) => Value::record(kind, [("Object", converted(value, MAP))], []),
+        ("meta.ArgValue", _) => Value::record(kind, [], []),
+        ("*InstallDiskSizeMatcher", Json::String(_) | Json::Number(_)) => {
+            let text = value.as_str().map_or_else(|| value.to_string(), Into::into);
+            let size = text.trim_start_matches([' ', '<', '>', '=']);
+            let op = text[..text.len() - size.len()].trim();
+            converted(&json!({"data": {"op": op, "size": size}}), kind)
+        }
+        (ARGUMENTS, Json::Null) => Value::map(kind, []),
+        _ if let Some(fields) = TYPES.get(kind.trim_start_matches('*'))
+            && !(value.is_null() && kind.starts_with('*')) =>
+        {
+            record(value, kind, fields)
+        }
+        (_, Json::Null) => Value::zero(kind),
+        ("interface {}", _) => value.clone().into(),
+        (_, Json::Array(items)) => Value::list(kind, items.iter().map(item)),
+        (_, Json::Object(all)) => Value::map(kind, all.iter().map(|(k, it)| (k.clone(), item(it)))),
+        _ => Value::new(kind, value.clone()),
     }
+}
+
+fn record(value: &Json, kind: &'static str, declared: &[&'static str]) -> Value {
+    let (mut fields, mut methods) = (Vec::new(), Vec::new());
+    for declaration in declared {
+        let mut parts = declaration.split(':');
+        let [key, names, kind] = [(); 3].map(|()| parts.next().unwrap_or("string"));
+        let (value, field) = (&value[key], converted(&value[key], kind));
+        let (name, method) = names.split_once(['=', '~']).unwrap_or((names, ""));
+        let result = match kind {
+            _ if !names.contains('~') => field.clone(),
+            "*bool" => converted(value, "bool"),
+            "meta.Unstructured" => converted(value, MAP),
+            "[]meta.Unstructured" => converted(value, "[]map[string]interface {}"),
+            "map[string]meta.ArgValue" => converted(value, ARGUMENTS),
+            _ if value.is_null() => converted(&json!({}), kind),
+            _ => field.clone(),
+        };
+        methods.extend((!method.is_empty()).then_some((method, result)));
+        fields.push((name, field));
+    }
+    Value::record(kind, fields, methods)
+}
+
+/// The bytes of a size such as `1.5 TB` or `100GiB`.
+fn bytes(size: &str) -> Option<u64> {
+    let size = size.to_lowercase().replace([' ', ','], "");
+    let number = size.trim_end_matches(char::is_alphabetic);
+    let unit = &size[number.len()..];
+    let power = "kmgtpe"
+        .find(|it| unit.starts_with(it))
+        .map_or(0, |at| at + 1);
+    let base: f64 = if unit.contains('i') { 1024.0 } else { 1000.0 };
+    Some((number.parse::<f64>().ok()? * base.powi(power as i32)) as u64)
 }
 
 /// The text of a certificate or a key.
 fn decoded(text: &str) -> Option<String> {
     String::from_utf8(BASE64_STANDARD.decode(text).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use nico_talos_config::Origin;
+
+    use super::*;
+    use crate::template::{Memory, expand};
+
+    #[test]
+    fn every_listed_method_uses_fields_and_methods_that_exist() {
+        let (memory, environment) = (Memory::default(), Default::default());
+        let mut tried = 0;
+        for row in include_str!("../template/methods.txt").lines() {
+            let method = row.split(' ').next().unwrap().rsplit_once('.');
+            let Some((kind, name)) = method.filter(|it| TYPES.contains_key(it.0)) else {
+                continue;
+            };
+            let endpoint = json!({"controlPlane": {"endpoint": "https://a"}});
+            let data = converted(&endpoint, kind);
+            let mut context = Context::new(data, &environment, Vec::new(), memory.recall(0));
+            let argument = if row.contains("$a") { "`STATE`" } else { "" };
+            let template = format!("{{{{ $_ := .{name} {argument} }}}}");
+            if let Err(error) = expand(&template, &Origin::new("a", 1), &mut context) {
+                assert!(error.to_string().contains("the default image"), "{error}");
+            }
+            tried += 1;
+        }
+        assert!(tried > 50);
+    }
 }

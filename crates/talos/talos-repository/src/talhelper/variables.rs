@@ -24,7 +24,7 @@ pub(super) struct Variables {
 
 impl Variables {
     pub(super) fn read(
-        files: &Files,
+        files: &mut Files,
         environment: BTreeMap<String, String>,
     ) -> Result<Self, Error> {
         let mut variables = Self {
@@ -37,7 +37,8 @@ impl Variables {
             let mut own = BTreeMap::new();
             for document in &documents {
                 for (name, node) in document.as_fields()? {
-                    let (value, is_composed) = definition(name, node, &own)?;
+                    let (value, is_composed) =
+                        definition(name, node, &own, &mut |it| files.warn(it))?;
                     let was_encrypted = secrets.iter().any(|secret| Some(&**secret) == node.text());
                     let is_secret = was_encrypted || is_composed && !secrets.is_empty();
                     variables.public.retain(|public| public != name);
@@ -182,6 +183,7 @@ fn definition(
     name: &str,
     node: &Yaml,
     earlier: &BTreeMap<String, String>,
+    warn: &mut dyn FnMut(String),
 ) -> Result<(String, bool), Error> {
     let text = match &node.value {
         Value::Null => "",
@@ -199,13 +201,15 @@ fn definition(
             rest = after;
             continue;
         }
-        let value = earlier.get(other).ok_or_else(|| {
-            node.unsupported(format!(
-                "the `$` in the value of `{name}`, which talhelper would drop along with the \
-                 uppercase letters that follow it"
-            ))
-        })?;
-        result.extend([before, value]);
+        if !earlier.contains_key(other) {
+            // The name is not quoted, because it can be a part of a password.
+            warn(format!(
+                "{}: the value of `{name}` refers to a variable that is not defined earlier in this file, \
+                 so the reference is dropped, as in talhelper; use single quotes to keep a `$`",
+                node.place()
+            ));
+        }
+        result.extend([before, earlier.get(other).map_or("", String::as_str)]);
         rest = tail.strip_prefix('}').unwrap_or(tail);
         is_composed = true;
     }
@@ -269,14 +273,16 @@ mod tests {
     #[test]
     fn a_definition_can_use_earlier_ones() {
         let earlier = [("A".to_owned(), "a".to_owned())].into();
-        let define = |text: &str| {
+        for (text, expected, warnings) in [
+            ("x${A}y$A.$b\\$A", "xaya.$b$A", 0),
+            ("'$A'", "$A", 0),
+            ("pa$SWORD-${B}x", "pa-x", 2),
+        ] {
             let node = yaml::parse(text, "talenv.yaml").unwrap().remove(0);
-            definition("B", &node, &earlier)
-                .ok()
-                .map(|(value, _)| value)
-        };
-        assert_eq!(define("x${A}y$A.$b\\$A").as_deref(), Some("xaya.$b$A"));
-        assert_eq!(define("'$A'").as_deref(), Some("$A"));
-        assert_eq!(define("pa$SWORD"), None);
+            let mut warned = Vec::new();
+            let (value, _) = definition("B", &node, &earlier, &mut |it| warned.push(it)).unwrap();
+            assert_eq!((&*value, warned.len()), (expected, warnings));
+            assert!(warned.iter().all(|it| !it.contains("SWORD")));
+        }
     }
 }

@@ -1,17 +1,20 @@
-//! Calls of functions and access to fields, with the secrets that flow through them.
+//! Calls of functions and methods and access to fields, with the secrets that flow through them.
 
-use serde_json::Value;
+use serde_json::Value as Json;
 
-use super::parse::{Base, Term};
-use super::{Failure, Run, functions};
+use super::parse::{self, Base, Part, Term};
+use super::{Failure, Run, Value, functions};
 
 /// A shorter random text is not hidden, because it would hide every value that happens to contain it.
 const SHORTEST_SECRET: usize = 8;
 
+const METHODS: &str = include_str!("methods.txt");
+
 impl Run<'_, '_> {
-    pub(super) fn call(
+    /// Evaluates a term with the arguments that follow it, and the one that is piped into it.
+    pub(super) fn command(
         &mut self,
-        name: &str,
+        first: &Term,
         terms: &[Term],
         piped: Option<Value>,
         dot: &Value,
@@ -19,49 +22,127 @@ impl Run<'_, '_> {
     ) -> Result<Value, Failure> {
         let mut arguments = Vec::new();
         for term in terms {
-            let value = self.term(term, dot, line)?;
+            let value = self.command(term, &[], None, dot, line)?;
             // The arguments after the deciding one may be undefined.
-            if matches!(
-                (name, functions::is_true(&value)),
-                ("and", false) | ("or", true)
-            ) {
+            if let Term::Function(name) = first
+                && name == if value.is_true() { "or" } else { "and" }
+            {
                 return Ok(value);
             }
             arguments.push(value);
         }
         arguments.extend(piped);
-        // These two read an `int64`, and take any other number for 0.
-        if let ("duration" | "durationRound", [number]) = (name, arguments.as_mut_slice())
-            && self.int64.contains(number)
-            && !matches!(terms, [Term::Literal(_)])
-        {
-            let unit = if name == "duration" { "" } else { "ns" };
-            *number = format!("{number}{unit}").into();
+        let (mut value, path) = match first {
+            Term::Function(name) => {
+                return (self.call(name, &arguments, line)).map_err(|what| Failure(line, what));
+            }
+            Term::Literal(value) => (value.clone(), &[][..]),
+            Term::Field(Base::Dot, path) => (dot.clone(), &path[..]),
+            Term::Field(Base::Variable(name), path) => {
+                (self.variable(name, line)?.clone(), &path[..])
+            }
+            Term::Field(Base::Group(pipeline), path) => {
+                let value = self.pipeline(pipeline, dot)?;
+                self.bind(pipeline, &[&value])?;
+                (value, &path[..])
+            }
+        };
+        if path.is_empty() && !arguments.is_empty() {
+            let what = "arguments to something that is not a function";
+            return Err(Failure(line, what.to_owned()));
         }
-        let result = self.result(name, &arguments, line);
-        let result = result.map_err(|what| Failure(line, what))?;
-        if functions::gives_int64(name) {
-            self.int64.push(result.clone());
+        for (count, name) in (1..).zip(path) {
+            let arguments = if count == path.len() {
+                &arguments[..]
+            } else {
+                &[]
+            };
+            value = self.member(&value, name, arguments, line)?.ok_or_else(|| {
+                let (path, kind) = (path[..count].join("."), value.kind);
+                let cause = match value.reflect_kind() {
+                    _ if !arguments.is_empty() => {
+                        format!("no method of `{kind}` takes these arguments")
+                    }
+                    "map" => "the map has no such key".to_owned(),
+                    _ if value.is_nil() => "the value before it is not set".to_owned(),
+                    _ => format!("no such field or method of `{kind}` is known"),
+                };
+                Failure(line, format!("`.{path}`, which has no value ({cause}),"))
+            })?;
         }
-        // In Go, these change the dictionary that they are given.
-        if let (true, Some(Term::Field(Base::Variable(variable), path))) =
-            (functions::changes_argument(name), terms.first())
-        {
-            let root = self.variable(variable, line)?;
-            if let Some(place) = path.iter().try_fold(root, |value, key| value.get_mut(key)) {
-                *place = result.clone();
+        Ok(value)
+    }
+
+    /// A field, an entry of a map, or the result of a method.
+    fn member(
+        &mut self,
+        value: &Value,
+        name: &str,
+        arguments: &[Value],
+        line: usize,
+    ) -> Result<Option<Value>, Failure> {
+        if arguments.is_empty() {
+            let is_optional =
+                matches!(value.reflect_kind(), "map" | "invalid") && !self.context.is_strict;
+            if let Some(found) = value.get(name).or(is_optional.then(Value::default)) {
+                return Ok(Some(found));
             }
         }
+        if let Some(result) = functions::method(value, name, arguments) {
+            self.follow_secrets(
+                name,
+                &[std::slice::from_ref(value), arguments].concat(),
+                &result,
+            );
+            return Ok(Some(result));
+        }
+        let start = format!("{}.{name} ", value.kind.trim_start_matches('*'));
+        let row = METHODS
+            .lines()
+            .find_map(|it| it.strip_prefix(&start)?.split_once(' '));
+        let Some((kind, body)) =
+            row.filter(|it| arguments.len() == usize::from(it.1.contains("$a")))
+        else {
+            return Ok(None);
+        };
+        let parts = parse::parse(&format!("{{{{{body}}}}}"), line)?;
+        let [_, Part::Action(pipeline), _] = parts.as_slice() else {
+            return Ok(None);
+        };
+        let outer = self.variables.len();
+        self.variables
+            .extend(arguments.iter().map(|it| ("$a".to_owned(), it.clone())));
+        let result = self.pipeline(pipeline, value)?;
+        self.variables.truncate(outer);
+        Ok(Some(if kind == "-" {
+            result
+        } else {
+            result.cast(kind)
+        }))
+    }
+
+    fn call(&mut self, name: &str, arguments: &[Value], line: usize) -> Result<Value, String> {
+        let result = match functions::call(name, arguments)? {
+            Some(result) => result,
+            None => functions::typed(name, self.computed(name, arguments, line)?),
+        };
+        if name == "printf" && result.as_str().is_some_and(|it| it.contains("%!")) {
+            self.context.memory.warn(format!(
+                "{}:{line}: the result of `printf` contains `%!`, which marks a wrong or missing argument; check the format",
+                self.file
+            ));
+        }
         if !functions::only_selects(name) {
-            self.follow_secrets(name, &arguments, &result);
+            self.follow_secrets(name, arguments, &result);
         }
         Ok(result)
     }
 
-    fn result(&mut self, name: &str, arguments: &[Value], line: usize) -> Result<Value, String> {
+    fn computed(&mut self, name: &str, arguments: &[Value], line: usize) -> Result<Json, String> {
         let environment = self.context.environment;
-        let compute = || functions::call(name, arguments, environment);
-        if !functions::is_changing(name, arguments) {
+        let arguments = functions::plain_arguments(name, arguments)?;
+        let compute = || functions::compute(name, &arguments, environment);
+        if !functions::is_changing(name, &arguments) {
             return compute();
         }
         let place = format!("{}:{line}", self.file);
@@ -72,73 +153,31 @@ impl Run<'_, '_> {
         (self.context.memory).once(format!("{place} {name} {arguments:?}"), compute)
     }
 
-    fn follow_secrets(&mut self, name: &str, arguments: &[Value], result: &Value) {
-        for argument in arguments {
-            self.note_use(argument);
-        }
+    /// Marks the guarded texts in the arguments as secrets, and the result if a secret went into it.
+    pub(super) fn follow_secrets(&mut self, name: &str, arguments: &[Value], result: &Value) {
+        let used = scalars(arguments.iter().map(Value::plain).collect());
         let secrets = &mut self.context.secrets;
-        let is_secret =
-            |text: &String| secrets.iter().any(|it| !it.is_empty() && text.contains(it));
-        let is_derived = matches!(name, "env" | "expandenv")
-            || arguments
-                .iter()
-                .flat_map(scalars)
-                .any(|it| is_secret(&functions::printed(it)));
-        let texts = scalars(result).into_iter().filter_map(Value::as_str);
-        let texts = texts.filter(|it| {
+        for text in used.iter().filter_map(Json::as_str) {
+            secrets.extend(self.context.guarded.take(text));
+        }
+        let is_secret = |value: &Json| {
+            let text = value.as_str().map_or_else(|| value.to_string(), Into::into);
+            secrets.iter().any(|it| !it.is_empty() && text.contains(it))
+        };
+        let is_derived = matches!(name, "env" | "expandenv") || used.iter().any(is_secret);
+        let made = scalars(result.plain());
+        let texts = made.iter().filter_map(Json::as_str).filter(|it| {
             is_derived || functions::makes_secret(name) && it.len() >= SHORTEST_SECRET
         });
         secrets.extend(texts.map(|it| it.trim().trim_matches(['"', '\'']).to_owned()));
     }
-
-    /// Marks the guarded texts in a value as secrets, now that a template uses them.
-    pub(super) fn note_use(&mut self, value: &Value) {
-        for text in scalars(value).into_iter().filter_map(Value::as_str) {
-            self.context.secrets.extend(self.context.guarded.take(text));
-        }
-    }
-
-    pub(super) fn term(&mut self, term: &Term, dot: &Value, line: usize) -> Result<Value, Failure> {
-        let (base, path) = match term {
-            Term::Literal(value) => return Ok(value.clone()),
-            Term::Function(name) => return self.call(name, &[], None, dot, line),
-            Term::Field(base, path) => (base, path),
-        };
-        let base = match base {
-            Base::Dot => dot,
-            Base::Variable(name) => &*self.variable(name, line)?,
-            Base::Group(pipeline) => &self.pipeline(pipeline, dot)?,
-        };
-        let at = |path: &[String]| path.iter().try_fold(base, |value, key| value.get(key));
-        let found = at(path).cloned().or_else(|| {
-            let (last, before) = path.split_last()?;
-            of_url(at(before)?, last)
-        });
-        found.ok_or_else(|| Failure(line, format!("`.{}`, which has no value", path.join("."))))
-    }
 }
 
-/// A field or method of Go's `url.URL`, which is the type of talhelper's endpoint.
-fn of_url(url: &Value, name: &str) -> Option<Value> {
-    let (scheme, rest) = url.as_str()?.split_once("://")?;
-    let host = rest.split('/').next()?;
-    let port = host.rsplit_once(':').filter(|_| !host.ends_with(']'));
-    let (hostname, port) = port.unwrap_or((host, ""));
-    Some(Value::from(match name {
-        "String" => url.as_str()?,
-        "Scheme" => scheme,
-        "Host" => host,
-        "Hostname" => hostname.trim_matches(['[', ']']),
-        "Port" => port,
-        _ => return None,
-    }))
-}
-
-fn scalars(value: &Value) -> Vec<&Value> {
+fn scalars(value: Json) -> Vec<Json> {
     match value {
-        Value::Null => Vec::new(),
-        Value::Array(items) => items.iter().flat_map(scalars).collect(),
-        Value::Object(fields) => fields.values().flat_map(scalars).collect(),
+        Json::Null => Vec::new(),
+        Json::Array(items) => items.into_iter().flat_map(scalars).collect(),
+        Json::Object(fields) => fields.into_values().flat_map(scalars).collect(),
         _ => vec![value],
     }
 }

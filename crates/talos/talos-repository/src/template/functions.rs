@@ -1,23 +1,32 @@
 //! The functions of Go's templates and of sprig.
 //!
-//! Go's `call` is left out: it needs a function as a value, and neither tool gives templates one.
+//! [`call`] has the functions that depend on Go's types or keep references. All others work on plain
+//! JSON values, in [`compute`].
 
+mod addresses;
 mod certificates;
 mod collections;
 mod dates;
 mod format;
 mod layout;
 mod numbers;
+mod printf;
 mod random;
 mod secrets;
 mod texts;
 mod versions;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
-use serde_json::Value::{self, Array, Bool, Null, Number, Object, String as Text};
+use regex::Regex;
+use serde_json::Value::{self as Json, Array, Bool, Null, Number, Object, String as Text};
 
-pub(super) use format::printed;
+use super::Value;
+pub(crate) use dates::timestamp;
+pub(super) use format::{printed, text};
+pub(crate) use layout::nanoseconds;
 
 /// The beginning of the error of `fail`, which its message follows.
 pub(super) const FAILS: &str = "fail: ";
@@ -33,20 +42,14 @@ pub(super) fn makes_secret(name: &str) -> bool {
 }
 
 /// Whether the result of a call differs between runs.
-pub(super) fn is_changing(name: &str, arguments: &[Value]) -> bool {
+pub(super) fn is_changing(name: &str, arguments: &[Json]) -> bool {
     makes_secret(name)
         || matches!(name, "shuffle" | "uuidv4" | "getHostByName")
         || dates::uses_clock(name, arguments)
 }
 
-/// Whether Go holds the result of a function as `int64`, and not as `int`.
-pub(super) fn gives_int64(name: &str) -> bool {
-    let names = "int64 toDecimal add1 add sub mul div mod max biggest min";
-    names.split(' ').any(|it| it == name)
-}
-
 /// The result of a function that ignores a failure, unlike its twin with `must`.
-fn despite_failure(name: &str, arguments: &[Value]) -> Option<Value> {
+fn despite_failure(name: &str, arguments: &[Json]) -> Option<Json> {
     match (name, arguments) {
         ("toDate", [Text(_), Text(_)]) => Some(dates::ZERO.into()),
         ("dateModify" | "date_modify", [Text(_), date @ Text(_)]) => Some(date.clone()),
@@ -66,37 +69,110 @@ fn plain_name(name: &str) -> String {
     }
 }
 
-/// Whether a function also stores its result in its first argument.
-pub(super) fn changes_argument(name: &str) -> bool {
-    matches!(
-        plain_name(name).as_str(),
-        "set" | "unset" | "merge" | "mergeOverwrite"
-    )
-}
-
 /// Whether a function only picks or arranges values, so that it makes no new text from a secret.
 pub(super) fn only_selects(name: &str) -> bool {
     let names = "index get dig pluck pick omit set unset merge mergeOverwrite dict keys values deepCopy kindOf typeOf";
     names.split(' ').any(|it| it == plain_name(name))
 }
 
-/// Calls a function. An error is the construct that is not understood; it has no value in it.
-pub(super) fn call(
+/// Calls a function, or returns `None` if it belongs to [`compute`]. An error names the unsupported
+/// construct, and never contains an argument, which could be a secret.
+pub(super) fn call(name: &str, arguments: &[Value]) -> Result<Option<Value>, String> {
+    let name = &*plain_name(name);
+    match collections::extend(name, arguments)?.or_else(|| collections::call(name, arguments)) {
+        None => format::call(name, arguments),
+        found => Ok(found),
+    }
+}
+
+/// Calls a method that `methods.txt` cannot express.
+pub(super) fn method(value: &Value, name: &str, arguments: &[Value]) -> Option<Value> {
+    let arguments = Vec::from_iter(arguments.iter().map(Value::plain));
+    match (
+        value.kind.trim_start_matches('*'),
+        name,
+        arguments.as_slice(),
+    ) {
+        (_, "String", []) => format::described(value).map(Value::of),
+        ("time.Time", ..) => dates::method(value.as_str()?, name, &arguments),
+        ("time.Duration", "Truncate" | "Round", [unit]) => {
+            let (length, unit) = (value.as_i64()?, whole(unit)?.max(1));
+            let half = if name == "Round" {
+                unit / 2 * length.signum()
+            } else {
+                0
+            };
+            Some(Value::new(
+                value.kind,
+                length.checked_add(half)? / unit * unit,
+            ))
+        }
+        ("semver.Version", "Compare", [Text(other)]) => {
+            versions::compare(value.as_str()?, other).map(Value::of)
+        }
+        ("netip.Addr" | "netip.Prefix", ..) => addresses::method(value.as_str()?, name, &arguments),
+        _ => None,
+    }
+}
+
+/// The arguments for [`compute`].
+pub(super) fn plain_arguments(name: &str, arguments: &[Value]) -> Result<Vec<Json>, String> {
+    Ok(vec![Text(match (name, arguments) {
+        ("html" | "js" | "urlquery", _) => {
+            let shown = arguments.iter().map(|it| {
+                if it.is_unset() {
+                    Value::of("<no value>")
+                } else {
+                    it.clone()
+                }
+            });
+            format::print(&Vec::from_iter(shown))?
+        }
+        ("toDecimal", [value]) => text(value)?,
+        // These two read an `int64`, and take any other number for 0.
+        ("duration", [number]) if number.kind == "int64" => text(number)?,
+        ("durationRound", [number]) if number.kind == "int64" => text(number)? + "ns",
+        _ => return Ok(arguments.iter().map(Value::plain).collect()),
+    })])
+}
+
+/// Gives a result of [`compute`] the type that it has in Go.
+pub(super) fn typed(name: &str, result: Json) -> Value {
+    let kind = match &*plain_name(name) {
+        "int64" | "toDecimal" | "add1" | "add" | "sub" | "mul" | "div" | "mod" | "max"
+        | "biggest" | "min" => "int64",
+        "splitList" | "regexSplit" | "regexFindAll" => "[]string",
+        "until" | "untilStep" => "[]int",
+        "split" | "splitn" => "map[string]string",
+        "now" | "toDate" | "dateModify" | "date_modify" | "_date_modify" => "time.Time",
+        "semver" => "*semver.Version",
+        _ if name == "buildCustomCert" || name.starts_with("gen") && result.is_object() => {
+            let fields = ["Cert", "Key"].map(|it| (it, result[it].clone().into()));
+            return Value::record("sprig.certificate", fields, []);
+        }
+        _ => return result.into(),
+    };
+    Value::new(kind, result)
+}
+
+/// Calls a function that takes and returns plain values. Its errors are like those of [`call`].
+pub(super) fn compute(
     name: &str,
-    arguments: &[Value],
+    arguments: &[Json],
     environment: &BTreeMap<String, String>,
-) -> Result<Value, String> {
+) -> Result<Json, String> {
     let unknown = || format!("the function `{name}` with these arguments");
     let is_lenient = !name.starts_with("must");
     let name = &*plain_name(name);
     Ok(match (name, arguments) {
-        ("and" | "or", [.., last]) => last.clone(),
-        ("not" | "empty", [value]) => Bool(!is_true(value)),
         ("eq", [first, others @ ..]) if are_comparable(arguments) => Bool(others.contains(first)),
         ("ne", [first, second]) if are_comparable(arguments) => Bool(first != second),
         ("lt" | "le" | "gt" | "ge", [first, second]) => {
             let order = match (first, second) {
                 (Text(first), Text(second)) => Some(first.cmp(second)),
+                _ if first.is_i64() && second.is_i64() => {
+                    Some(first.as_i64().cmp(&second.as_i64()))
+                }
                 (Number(first), Number(second)) => first.as_f64().partial_cmp(&second.as_f64()),
                 _ => None,
             };
@@ -108,43 +184,20 @@ pub(super) fn call(
                 _ => order.is_ge(),
             })
         }
-        ("default", [default, value]) => if is_true(value) { value } else { default }.clone(),
-        ("ternary", [yes, no, Bool(condition)]) => if *condition { yes } else { no }.clone(),
-        ("len", [Array(items)]) => items.len().into(),
-        ("len", [Object(fields)]) => fields.len().into(),
-        ("len", [Text(text)]) => text.len().into(),
-        ("index", [value, keys @ ..]) => {
-            let found = keys
-                .iter()
-                .try_fold(value, |value, key| match (value, key) {
-                    (Object(fields), Text(key)) => Some(fields.get(key).unwrap_or(&Null)),
-                    (Array(items), Number(index)) => {
-                        items.get(usize::try_from(index.as_u64()?).ok()?)
-                    }
-                    _ => None,
-                });
-            found.ok_or_else(unknown)?.clone()
-        }
-        ("default", [default]) => default.clone(),
-        ("coalesce", values) => values
-            .iter()
-            .find(|it| is_true(it))
-            .cloned()
-            .unwrap_or_default(),
-        ("all", values) => Bool(values.iter().all(is_true)),
-        ("any", values) => Bool(values.iter().any(is_true)),
-        ("deepEqual", [one, other]) => Bool(one == other),
-        ("deepCopy", [value]) => value.clone(),
-        ("kindOf", [value]) => types(value)[0].into(),
-        ("typeOf", [value]) => types(value)[1].into(),
-        ("kindIs", [kind, value]) => Bool(kind == types(value)[0]),
-        ("typeIs" | "typeIsLike", [name, value]) => Bool(name == types(value)[1]),
         ("fail", [Text(message)]) => return Err(format!("{FAILS}{message}")),
+        ("call", _) => {
+            return Err(format!(
+                "{FAILS}`call` needs a function as a value, and neither talhelper nor topf provides one; \
+                 write the function or method without `call`"
+            ));
+        }
+        ("fromJson", [Text(json)]) if let Ok(json) = serde_json::from_str(json) => {
+            with_floats(json)
+        }
         ("env", [Text(name)]) => Text(environment.get(name).cloned().unwrap_or_default()),
         ("expandenv", [Text(text)]) => Text(texts::expand(text, environment).ok_or_else(unknown)?),
         _ => {
             let groups = [
-                format::call,
                 texts::call,
                 layout::call,
                 dates::call,
@@ -152,7 +205,6 @@ pub(super) fn call(
                 random::call,
                 certificates::call,
                 numbers::call,
-                collections::call,
                 versions::call,
             ];
             groups
@@ -164,28 +216,43 @@ pub(super) fn call(
     })
 }
 
-/// The kind and the type that a value has in Go.
-fn types(value: &Value) -> [&'static str; 2] {
-    match value {
-        Null => ["invalid", "<nil>"],
-        Bool(_) => ["bool"; 2],
-        Number(number) if number.is_f64() => ["float64"; 2],
-        Number(_) => ["int"; 2],
-        Text(_) => ["string"; 2],
-        Array(_) => ["slice", "[]interface {}"],
-        Object(_) => ["map", "map[string]interface {}"],
+/// Go reads every number in JSON as a float.
+fn with_floats(json: Json) -> Json {
+    match json {
+        Number(number) => number.as_f64().into(),
+        Array(items) => items.into_iter().map(with_floats).collect(),
+        Object(all) => (all.into_iter().map(|(key, it)| (key, with_floats(it)))).collect(),
+        _ => json,
     }
 }
 
+/// Compiles a regular expression once, because that takes much longer than matching it.
+fn compiled(pattern: &str) -> Option<Rc<Regex>> {
+    thread_local!(static CACHE: RefCell<BTreeMap<String, Option<Rc<Regex>>>> = RefCell::default());
+    let compile = || Regex::new(pattern).ok().map(Rc::new);
+    CACHE.with_borrow_mut(|cache| {
+        cache
+            .entry(pattern.to_owned())
+            .or_insert_with(compile)
+            .clone()
+    })
+}
+
+/// An integer argument, for which Go also takes a constant such as `1e3`.
+fn whole(value: &Json) -> Option<i64> {
+    let float = value.as_f64().filter(|it| it.fract() == 0.0);
+    value.as_i64().or(float.map(|it| it as i64))
+}
+
 /// A number of items or repetitions.
-fn count(value: &Value) -> Option<usize> {
-    usize::try_from(value.as_u64()?)
+fn count(value: &Json) -> Option<usize> {
+    usize::try_from(whole(value)?)
         .ok()
         .filter(|it| *it <= MAX_COUNT)
 }
 
 /// Go compares only values of one kind, and anything with `nil`.
-fn are_comparable(values: &[Value]) -> bool {
+fn are_comparable(values: &[Json]) -> bool {
     let mut kinds = values
         .iter()
         .filter(|value| !value.is_null())
@@ -194,28 +261,23 @@ fn are_comparable(values: &[Value]) -> bool {
     values.len() > 1 && kinds.all(|kind| Some(kind) == first)
 }
 
-/// False for the empty value of each type.
-pub(super) fn is_true(value: &Value) -> bool {
-    match value {
-        Null => false,
-        Bool(value) => *value,
-        Number(number) => number.as_f64() != Some(0.0),
-        Text(text) => !text.is_empty(),
-        Array(items) => !items.is_empty(),
-        Object(fields) => !fields.is_empty(),
-    }
-}
-
-/// The indices and items of a list, the keys and values of a mapping in the order of the keys, or the
+/// The indices and items of a list, the keys and values of a map in the order of the keys, or the
 /// numbers below a number.
 pub(super) fn entries(value: &Value) -> Result<Vec<(Value, Value)>, String> {
-    match (value, count(value)) {
-        (Array(items), _) => Ok((0_u64..).map(Value::from).zip(items.clone()).collect()),
-        (Object(fields), _) => {
-            let sorted = BTreeMap::from_iter(fields.clone()).into_iter();
-            Ok(sorted.map(|(key, value)| (Text(key), value)).collect())
-        }
-        (_, Some(count)) => Ok((0..count).map(|it| (it.into(), it.into())).collect()),
-        _ => Err("`range` over a scalar".to_owned()),
+    if let Some(all) = value.entries() {
+        return Ok(all
+            .into_iter()
+            .map(|(key, it)| (Value::of(key), it))
+            .collect());
     }
+    let items = match value.as_i64() {
+        _ if value.is_unset() => Some(Vec::new()),
+        Some(end) if end <= MAX_COUNT as i64 => {
+            Some((0..end).map(|it| Value::new(value.kind, it)).collect())
+        }
+        // The bytes of a key would be printed as numbers, which a plan does not hide.
+        _ => value.items().filter(|_| value.kind != "[]uint8"),
+    };
+    let items = items.ok_or_else(|| format!("`range` over this `{}`", value.kind))?;
+    Ok((0_u64..).map(Value::of).zip(items).collect())
 }

@@ -1,34 +1,37 @@
-//! What templates keep between the generations of one run.
+//! A cache for the results of random and time-dependent template functions.
 //!
-//! A configuration is generated several times: for the plan, before it is sent, and to check the result.
-//! Random values and times are therefore computed once, so that all of these are the same.
+//! One command generates a node's configuration several times: for the plan, before sending it, and to
+//! verify the result. The cache makes functions such as `randAlpha` and `now` return the same values
+//! each time, so the node receives what the plan showed.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
-/// The changing values of a repository's templates, and the warnings about these templates.
+/// The cached results and the template warnings of one repository.
 #[derive(Default)]
 pub(crate) struct Memory(Mutex<Kept>);
 
 #[derive(Default)]
 struct Kept {
-    /// By the entry of the node and the call, the results in the order of the calls.
+    /// The key is a node's index in `nodes` and a description of the call. A call in a loop has one
+    /// result per iteration.
     results: HashMap<(usize, String), Vec<Value>>,
     warnings: Vec<String>,
 }
 
-/// One generation's view of a [`Memory`].
+/// Access to the [`Memory`] while one configuration is generated.
 pub(crate) struct Recall<'a> {
     memory: &'a Memory,
+    /// The node's index in `nodes`.
     entry: usize,
-    /// How often this generation has made each call.
+    /// The number of times that each call has been made for this configuration.
     counts: HashMap<String, usize>,
 }
 
 impl Memory {
-    /// Begins a generation for an entry of `nodes`.
+    /// Starts a new configuration for the node with this index in `nodes`.
     pub(crate) fn recall(&self, entry: usize) -> Recall<'_> {
         Recall {
             memory: self,
@@ -37,7 +40,7 @@ impl Memory {
         }
     }
 
-    /// The warnings so far, oldest first.
+    /// Returns the warnings, oldest first.
     pub(crate) fn warnings(&self) -> Vec<String> {
         self.kept().warnings.clone()
     }
@@ -48,7 +51,7 @@ impl Memory {
 }
 
 impl Recall<'_> {
-    /// The result that this call had in an earlier generation, or else a new one.
+    /// Returns the cached result of a call. If there is none, computes it and caches it.
     pub(super) fn once(
         &mut self,
         call: String,
@@ -64,7 +67,8 @@ impl Recall<'_> {
         Ok(results[*count - 1].clone())
     }
 
-    pub(super) fn warn(&self, warning: String) {
+    /// Adds a warning, unless the same one was added before.
+    pub(crate) fn warn(&self, warning: String) {
         let mut kept = self.memory.kept();
         if !kept.warnings.contains(&warning) {
             kept.warnings.push(warning);

@@ -1,24 +1,25 @@
-//! Go templates, as far as patches use them.
+//! Go templates, with the [`functions`] of Go and sprig.
 //!
-//! All actions are understood, and the [`functions`] of Go and sprig. Anything else is an error, and so
-//! is a field that does not exist, as in topf.
+//! A template gives the text that it gives in Go, or an error that names the cause.
 
 mod call;
 mod functions;
 mod memory;
 mod parse;
 mod tokens;
+mod value;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use nico_talos_config::Origin;
-use serde_json::Value;
 
 use crate::error::Error;
 use crate::yaml::{self, Yaml};
+pub(crate) use functions::{nanoseconds, timestamp};
 pub(crate) use memory::Memory;
 use memory::Recall;
-use parse::{Block, Jump, MAX_DEPTH, Part, Pipeline, Term};
+use parse::{Block, Jump, MAX_DEPTH, Part, Pipeline};
+pub(crate) use value::{Value, element_type};
 
 /// The input of templates.
 pub(crate) struct Context<'a> {
@@ -30,7 +31,9 @@ pub(crate) struct Context<'a> {
     pub(crate) secrets: Vec<String>,
     /// Secret values in `data`. They are added to `secrets` when a template uses them.
     pub(crate) guarded: BTreeSet<String>,
-    memory: Recall<'a>,
+    /// Whether a missing key of a map is an error, as in topf. Otherwise its value is not set.
+    pub(crate) is_strict: bool,
+    pub(crate) memory: Recall<'a>,
 }
 
 impl<'a> Context<'a> {
@@ -45,6 +48,7 @@ impl<'a> Context<'a> {
             environment,
             secrets,
             guarded: BTreeSet::new(),
+            is_strict: false,
             memory,
         }
     }
@@ -106,7 +110,6 @@ pub(crate) fn expand(
     let mut run = Run {
         file: &start.file,
         variables: Vec::new(),
-        int64: Vec::new(),
         context,
         output: Expanded {
             text: String::new(),
@@ -126,8 +129,6 @@ struct Run<'a, 'b> {
     context: &'a mut Context<'b>,
     file: &'a str,
     variables: Vec<(String, Value)>,
-    /// The numbers that functions have returned as Go's `int64`.
-    int64: Vec<Value>,
     output: Expanded,
     is_line_blank: bool,
     definitions: BTreeMap<&'a str, &'a [Part]>,
@@ -181,14 +182,18 @@ impl<'a> Run<'a, '_> {
                 }
                 Part::Action(pipeline) if pipeline.variables.is_empty() => {
                     let value = self.pipeline(pipeline, dot)?;
-                    self.note_use(&value);
-                    if value.is_null() {
+                    let text =
+                        functions::printed(&value).map_err(|what| Failure(pipeline.line, what))?;
+                    // Bytes are printed as numbers, in which the secret would not be found.
+                    let made = Value::of((value.kind == "[]uint8").then_some(&*text));
+                    self.follow_secrets("", std::slice::from_ref(&value), &made);
+                    if matches!(&*text, "<no value>" | "<nil>") && value.is_nil() {
                         self.context.memory.warn(format!(
-                            "{}:{}: a value that is not set is printed as `<no value>`; set it, or use `default`",
+                            "{}:{}: a value that is not set is printed as `{text}`; set it, or use `default`",
                             self.file, pipeline.line
                         ));
                     }
-                    for text in functions::printed(&value).split_inclusive('\n') {
+                    for text in text.split_inclusive('\n') {
                         self.write(text, pipeline.line);
                     }
                 }
@@ -234,16 +239,22 @@ impl<'a> Run<'a, '_> {
         dot: &Value,
     ) -> Result<(), Failure> {
         let value = self.pipeline(pipeline, dot)?;
-        if block != Block::Range {
-            self.bind(pipeline, &[&value])?;
-        }
-        match block {
-            _ if !functions::is_true(&value) => self.parts(otherwise, dot),
-            Block::If => self.parts(body, dot),
-            Block::With => self.parts(body, &value),
+        let entries = match block {
             Block::Range => {
-                let entries = functions::entries(&value);
-                for (key, item) in entries.map_err(|what| Failure(pipeline.line, what))? {
+                functions::entries(&value).map_err(|what| Failure(pipeline.line, what))?
+            }
+            _ => Vec::new(),
+        };
+        self.bind(
+            pipeline,
+            &[&value, &value][usize::from(block != Block::Range)..],
+        )?;
+        match block {
+            Block::If if value.is_true() => self.parts(body, dot),
+            Block::With if value.is_true() => self.parts(body, &value),
+            _ if entries.is_empty() => self.parts(otherwise, dot),
+            _ => {
+                for (key, item) in entries {
                     self.bind(pipeline, &[&key, &item])?;
                     self.parts(body, &item)?;
                     if matches!(self.jump.take(), Some((Jump::Break, _))) {
@@ -281,21 +292,9 @@ impl<'a> Run<'a, '_> {
     }
 
     fn pipeline(&mut self, pipeline: &Pipeline, dot: &Value) -> Result<Value, Failure> {
-        let line = pipeline.line;
         let mut piped = None;
-        for command in &pipeline.commands {
-            piped = Some(match (command.as_slice(), piped) {
-                ([Term::Function(name), terms @ ..], piped) => {
-                    self.call(name, terms, piped, dot, line)?
-                }
-                ([term], None) => self.term(term, dot, line)?,
-                _ => {
-                    return Err(Failure(
-                        line,
-                        "arguments to something that is not a function".to_owned(),
-                    ));
-                }
-            });
+        for (first, terms) in pipeline.commands.iter().filter_map(|it| it.split_first()) {
+            piped = Some(self.command(first, terms, piped, dot, pipeline.line)?);
         }
         Ok(piped.unwrap_or_default())
     }

@@ -2,10 +2,8 @@
 
 use std::vec;
 
-use serde_json::Value;
-
-use super::Failure;
 use super::tokens::{self, Piece, Token};
+use super::{Failure, Value};
 
 /// The limit for blocks in blocks, and for parentheses in parentheses.
 pub(super) const MAX_DEPTH: usize = 64;
@@ -104,7 +102,7 @@ fn parts(pieces: &mut vec::IntoIter<Piece>, depth: usize) -> Result<(Vec<Part>, 
 
 fn name(tokens: &[Token], line: usize) -> Result<String, Failure> {
     match tokens.get(1) {
-        Some(Token::Literal(Value::String(name))) => Ok(name.clone()),
+        Some(Token::Literal(name)) if let Some(name) = name.as_str() => Ok(name.to_owned()),
         _ => Err(Failure(
             line,
             format!("`{}` without a name", keyword(tokens)),
@@ -174,7 +172,20 @@ fn block(
 }
 
 fn pipeline(tokens: &[Token], line: usize) -> Result<Pipeline, Failure> {
-    let (variables, sign, rest) = match tokens {
+    match commands(&mut tokens.iter(), line, 0)? {
+        (pipeline, None) => Ok(pipeline),
+        (_, Some(_)) => Err(Failure(line, "`)` without `(`".to_owned())),
+    }
+}
+
+/// The commands up to the end of the tokens, or up to a `)`, whose fields are returned.
+fn commands<'a>(
+    tokens: &mut std::slice::Iter<'a, Token>,
+    line: usize,
+    depth: usize,
+) -> Result<(Pipeline, Option<&'a str>), Failure> {
+    let failure = |what: &str| Failure(line, what.to_owned());
+    let (variables, sign, rest) = match tokens.as_slice() {
         [
             Token::Word(one),
             Token::Sign(sign @ (":=" | "=")),
@@ -187,30 +198,14 @@ fn pipeline(tokens: &[Token], line: usize) -> Result<Pipeline, Failure> {
             Token::Sign(sign @ (":=" | "=")),
             rest @ ..,
         ] => (vec![one.clone(), two.clone()], *sign, rest),
-        _ => (Vec::new(), "", tokens),
+        _ => (Vec::new(), "", tokens.as_slice()),
     };
-    match commands(&mut rest.iter(), line, 0)? {
-        (pipeline, None) => Ok(Pipeline {
-            variables,
-            is_assignment: sign == "=",
-            ..pipeline
-        }),
-        (_, Some(_)) => Err(Failure(line, "`)` without `(`".to_owned())),
-    }
-}
-
-/// The commands up to the end of the tokens, or up to a `)`, whose fields are returned.
-fn commands<'a>(
-    tokens: &mut std::slice::Iter<'a, Token>,
-    line: usize,
-    depth: usize,
-) -> Result<(Pipeline, Option<&'a str>), Failure> {
-    let failure = |what: &str| Failure(line, what.to_owned());
+    *tokens = rest.iter();
     let (mut all, mut command, mut closed) = (Vec::new(), Vec::new(), None);
     while let Some(token) = tokens.next() {
         match token {
             Token::Literal(value) => command.push(Term::Literal(value.clone())),
-            Token::Word(word) => command.push(term(word)),
+            Token::Word(word) => command.push(term(word, line)),
             Token::Sign("|") => all.push(std::mem::take(&mut command)),
             Token::Sign("(") if depth < MAX_DEPTH => {
                 let (inner, fields) = commands(tokens, line, depth + 1)?;
@@ -230,20 +225,30 @@ fn commands<'a>(
     }
     let pipeline = Pipeline {
         line,
-        variables: Vec::new(),
-        is_assignment: false,
+        variables,
+        is_assignment: sign == "=",
         commands: all,
     };
     Ok((pipeline, closed))
 }
 
-fn term(word: &str) -> Term {
+fn term(word: &str, line: usize) -> Term {
     match word.split_once('.').unwrap_or((word, "")) {
         ("", fields) => Term::Field(Base::Dot, path(fields)),
         (name, fields) if name.starts_with('$') => {
             Term::Field(Base::Variable(name.to_owned()), path(fields))
         }
-        _ => Term::Function(word.to_owned()),
+        (name, "") => Term::Function(name.to_owned()),
+        // `now.Year` is `(now).Year`.
+        (name, fields) => {
+            let call = Pipeline {
+                line,
+                variables: Vec::new(),
+                is_assignment: false,
+                commands: vec![vec![Term::Function(name.to_owned())]],
+            };
+            Term::Field(Base::Group(Box::new(call)), path(fields))
+        }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Splitting of a Go template into text and the tokens of its actions.
 
-use nico_talos_config::yaml::scalar;
-use serde_json::Value;
+use std::sync::LazyLock;
 
-use super::Failure;
+use regex::Regex;
+
+use super::{Failure, Value, functions};
 
 /// A stretch of a template, with the line at which it begins.
 pub(super) enum Piece {
@@ -23,6 +24,13 @@ pub(super) enum Token {
 }
 
 const SPACE: [char; 4] = [' ', '\t', '\r', '\n'];
+
+/// A number, with the second part of a complex one.
+static NUMBER: LazyLock<Regex> = LazyLock::new(|| {
+    let number = r"(?:0[xX][0-9a-fA-F_.]+(?:[pP][-+]?[0-9_]+)?|0[oObB][0-9_]+|\.?[0-9][0-9_.]*(?:[eE][-+]?[0-9_]+)?)";
+    Regex::new(&format!("^([-+]?{number})(?:([-+]{number})?(i))?"))
+        .expect("the expression is valid")
+});
 
 pub(super) fn split(template: &str, first_line: usize) -> Result<Vec<Piece>, Failure> {
     let (mut counted, mut line) = (0, first_line);
@@ -90,29 +98,122 @@ fn token(text: &str) -> Result<(Token, &str), String> {
         }
         Some('`') => {
             let (raw, rest) = text[1..].split_once('`').ok_or_else(unclosed)?;
-            Ok((Token::Literal(raw.into()), rest))
+            Ok((Token::Literal(Value::of(raw.replace('\r', ""))), rest))
         }
-        Some('"') => {
-            // The usual escapes of Go are those of JSON.
-            let mut strings = serde_json::Deserializer::from_str(text).into_iter::<Value>();
-            let string = strings.next().and_then(Result::ok);
-            let string = string.ok_or("an unterminated string or an uncommon escape sequence")?;
-            Ok((Token::Literal(string), &text[strings.byte_offset()..]))
+        Some(quote @ ('"' | '\'')) => {
+            let (codes, rest) = unquoted(&text[1..], quote)
+                .ok_or("an unterminated literal or an invalid escape sequence")?;
+            let value = match codes.as_slice() {
+                [(code, _)] if quote == '\'' => Value::of(u32::from(*code)),
+                _ if quote == '\'' => {
+                    return Err("a character literal without exactly one character".to_owned());
+                }
+                _ => {
+                    let bytes = codes.iter().flat_map(|&(code, is_byte)| match is_byte {
+                        true => vec![code as u8],
+                        false => code.to_string().into_bytes(),
+                    });
+                    Value::of(
+                        String::from_utf8(bytes.collect())
+                            .map_err(|_| "a string that is not UTF-8")?,
+                    )
+                }
+            };
+            Ok((Token::Literal(value), rest))
+        }
+        _ if let Some(found) = NUMBER.captures(text) => {
+            let part = |at| found.get(at).map_or(Some(0.0), |it| float(it.as_str()));
+            let value = match integer(&found[1]) {
+                _ if found.get(3).is_some() => {
+                    let order = if found.get(2).is_some() {
+                        [1, 2]
+                    } else {
+                        [2, 1]
+                    };
+                    let [real, imaginary] =
+                        order.map(|at| functions::text(&Value::of(part(at)?)).ok());
+                    let text = real
+                        .zip(imaginary)
+                        .map(|(real, it)| format!("({real}+{it}i)").replace("+-", "-"));
+                    text.map(|it| Value::new("complex128", it))
+                }
+                Some(number) => Some(Value::of(number)),
+                None => part(1)
+                    .filter(|_| found[1].contains(['.', 'e', 'E', 'p', 'P']))
+                    .map(Value::of),
+            };
+            let value = value.ok_or("a number that is invalid or too large")?;
+            Ok((Token::Literal(value), &text[found[0].len()..]))
         }
         Some(first) => {
-            let sign = usize::from(first == '-');
-            let (found, rest) = text.split_at(sign + word(&text[sign..]).0.len());
-            let number = scalar::number(found).and_then(|number| number.parse().ok());
-            let token = match (found, number) {
-                ("" | "-", _) => return Err(format!("the character `{first}`")),
-                (_, Some(number)) => Token::Literal(Value::Number(number)),
-                ("true" | "false", _) => Token::Literal((found == "true").into()),
-                ("nil", _) => Token::Literal(Value::Null),
+            let (found, rest) = word(text);
+            let token = match found {
+                "" => return Err(format!("the character `{first}`")),
+                "true" | "false" => Token::Literal(Value::of(found == "true")),
+                "nil" => Token::Literal(Value::default()),
                 _ => Token::Word(found.to_owned()),
             };
             Ok((token, rest))
         }
     }
+}
+
+/// The characters before `quote`, each with whether it stands for a single byte, and the text after it.
+fn unquoted(text: &str, quote: char) -> Option<(Vec<(char, bool)>, &str)> {
+    let (mut codes, mut letters) = (Vec::new(), text.chars());
+    loop {
+        let (letter, rest) = (letters.next().filter(|it| *it != '\n')?, letters.as_str());
+        if letter == quote {
+            return Some((codes, rest));
+        } else if letter != '\\' {
+            codes.push((letter, false));
+            continue;
+        }
+        let (digits, base) = match letters.next()? {
+            '0'..='3' => (0..3, 8),
+            'x' => (1..3, 16),
+            'u' => (1..5, 16),
+            'U' => (1..9, 16),
+            other => {
+                let control = "abtnvfr".find(other).map(|at| char::from(at as u8 + 7));
+                codes.push((
+                    control.or((other == quote || other == '\\').then_some(other))?,
+                    false,
+                ));
+                continue;
+            }
+        };
+        let code = u32::from_str_radix(rest.get(digits.clone())?, base).ok()?;
+        codes.push((char::from_u32(code)?, digits.end == 3));
+        letters = rest[digits.end..].chars();
+    }
+}
+
+/// An integer in any of Go's notations.
+pub(super) fn integer(text: &str) -> Option<i64> {
+    let text = text.replace('_', "").to_lowercase();
+    let (sign, number) = text.split_at(usize::from(text.starts_with(['-', '+'])));
+    let (base, digits) = match number.split_at_checked(2) {
+        Some(("0x", digits)) => (16, digits),
+        Some(("0o", digits)) => (8, digits),
+        Some(("0b", digits)) => (2, digits),
+        _ => (if number.starts_with('0') { 8 } else { 10 }, number),
+    };
+    i64::from_str_radix(&format!("{sign}{digits}"), base).ok()
+}
+
+/// A decimal or hexadecimal float.
+fn float(text: &str) -> Option<f64> {
+    let text = text.replace('_', "").to_lowercase();
+    let number = match text.split_once('p') {
+        None => text.parse().ok()?,
+        Some((digits, power)) => {
+            let places = digits.split_once('.').map_or(0, |it| it.1.len() as i32);
+            integer(&digits.replace('.', ""))? as f64
+                * 2_f64.powi(power.parse::<i32>().ok()?.checked_sub(4 * places)?)
+        }
+    };
+    Some(number).filter(|it: &f64| it.is_finite())
 }
 
 fn word(text: &str) -> (&str, &str) {

@@ -6,6 +6,7 @@
 mod programs;
 mod secrets;
 mod sources;
+mod values;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,13 +15,12 @@ use std::sync::Arc;
 use nico_talos_config::{
     Configuration, Input, Installer, Role, Schematic, Series, Version, generate,
 };
-use serde_json::json;
 
 use crate::error::Error;
 use crate::files::Files;
 use crate::node::{Cluster, Node};
 use crate::secrets_file::SecretsFile;
-use crate::template::{Context, Memory};
+use crate::template::{Context, Memory, Value as Typed};
 use crate::unknown;
 use crate::yaml::{self, Checked as _, Value, Yaml};
 use sources::{Source, documents, is_empty};
@@ -43,6 +43,8 @@ pub(crate) struct Topf {
     pub(crate) secrets: SecretsFile,
     pub(crate) memory: Memory,
     file: Yaml,
+    /// The text of `file`.
+    text: String,
     environment: BTreeMap<String, String>,
     /// The values of `file` that were encrypted.
     hidden: Vec<String>,
@@ -72,13 +74,15 @@ impl Topf {
             ("", "nodes") => Some(format!("{NODE_FIELDS} {SHARED}")),
             _ => None,
         };
-        unknown::remove(&mut file, &files.text(path)?, known, files);
-        Self::new(files, file, environment, &hidden).map_err(|error| error.without(&hidden))
+        let text = files.text(path)?;
+        unknown::remove(&mut file, &text, known, files);
+        Self::new(files, file, text, environment, &hidden).map_err(|error| error.without(&hidden))
     }
 
     fn new(
         files: &mut Files,
         file: Yaml,
+        text: String,
         environment: BTreeMap<String, String>,
         hidden: &[String],
     ) -> Result<Self, Error> {
@@ -91,6 +95,7 @@ impl Topf {
             secrets,
             memory: Memory::default(),
             file,
+            text,
             environment,
             hidden: hidden.to_vec(),
             entries,
@@ -180,7 +185,17 @@ impl Topf {
             self.hidden.clone(),
             self.memory.recall(index),
         );
+        context.is_strict = true;
+        let shared = |context: &Context<'_>| context.data.get("Data").map(|it| it.plain());
+        let before = shared(&context);
         let result = self.generate(entry, running, &mut context);
+        if self.entries.len() > 1 && shared(&context) != before {
+            context.memory.warn(format!(
+                "{}: a template changes `.Data`. NICO keeps the change to one node, but in topf it reaches \
+                 other nodes at random; change a `deepCopy` instead",
+                self.file.field("data").unwrap_or(&self.file).place()
+            ));
+        }
         let (mut configuration, schematic) =
             result.map_err(|error| error.without(&context.secrets))?;
         for secret in &context.secrets {
@@ -212,7 +227,7 @@ impl Topf {
             &id,
             version(&entry.fields, "talosVersion", self.cluster.talos)?,
         );
-        context.data["SchematicID"] = id.into();
+        context.data.set_field("SchematicID", Typed::of(id));
 
         let kubernetes = version(&entry.fields, "kubernetesVersion", self.cluster.kubernetes)?;
         let cluster = &self.cluster;
@@ -252,33 +267,6 @@ impl Topf {
             .fields
             .field(key)
             .map_or(&self.file, |_| &entry.fields)
-    }
-
-    /// The input of templates, with the names of topf's Go types.
-    fn data(&self, entry: &Entry, running: Version) -> Result<serde_json::Value, Error> {
-        let text =
-            |owner: &Yaml, key| Ok::<_, Error>(owner.text_of(key)?.unwrap_or_default().to_owned());
-        let data = |owner: &Yaml| owner.field("data").map_or_else(|| json!({}), Yaml::to_json);
-        let node = &entry.fields;
-        Ok(json!({
-            "ClusterName": self.cluster.name,
-            "ClusterEndpoint": self.cluster.endpoint,
-            "KubernetesVersion": text(&self.file, "kubernetesVersion")?,
-            "TalosVersion": text(&self.file, "talosVersion")?,
-            "Data": data(&self.file),
-            "Node": {
-                "Host": text(node, "host")?,
-                "IP": node.text_of("ip")?,
-                "Role": text(node, "role")?,
-                "Data": data(node),
-                "TalosVersion": text(node, "talosVersion")?,
-                "SchematicID": text(node, "schematicId")?,
-                "Factory": text(node, "factory")?,
-                "Platform": text(node, "platform")?,
-                "SecureBoot": node.flag("secureboot")?,
-                "RuntimeData": {"TalosVersion": running.to_string()},
-            },
-        }))
     }
 }
 

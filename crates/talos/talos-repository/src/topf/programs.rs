@@ -128,7 +128,8 @@ fn output(
     })?;
     if !output.status.success() {
         return Err(failed(format!(
-            "it ended with {}; run it yourself to see why",
+            "with the arguments `{}`, it ended with {}; run it yourself to see why",
+            arguments.join(" "),
             output.status
         )));
     }

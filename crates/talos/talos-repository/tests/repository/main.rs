@@ -12,4 +12,5 @@ mod search;
 mod secrets;
 mod sops;
 mod talhelper;
+mod templates;
 mod topf;

@@ -8,6 +8,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, DnValue,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType, SerialNumber,
 };
+use rsa::BoxedUint;
 use serde_json::Value::{self, Array, String as Text};
 use serde_json::json;
 use x509_parser::asn1_rs::Tag;
@@ -22,6 +23,18 @@ const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 const EC: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01";
 const P256: &[u8] = b"\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
 const P384: &[u8] = b"\x06\x05\x2b\x81\x04\x00\x22";
+
+/// A DSA group from `openssl genpkey -genparam`: p of 256 bytes, q of 32 and g of 256. The group is public,
+/// and keys can share it (FIPS 186-4, 4.3).
+const DSA_GROUP: &str = "\
+    qGr7qh3OFGpszhcPirCWe/eH/rxROo1w75cqjCLqOIqyo31c1yODUzn6uidoiIaM6r7xC5i3qwmqSILtPkx2zNSsP3iU\
+    9hkfN8zFZBxY11VfiFakLym4CwtOIriZH29kT47eif5HMYCS6XX9aLv/mqar4Gb35FWBkpo3dXnCScfIicRuRSA31x/O\
+    nXAbk/X74PMMEwQzfXv0JBwosiif9XafowHhky8OtSsN5f3xQBJYnApx/lva+ETNxHPSrVrvFXj4MY1Z642KydXrsSIg\
+    qAjlZ357J+g1s3PRUA14fNyHQbSzNhca/LYZ+uvyfvCeg8BxEw6RLGzHry8MbpQSQY9GmsZx9nsvvteHnuHFI14qyVB/\
+    UYVuh3HT++gKc4LNp+9htEuRfPj7SVkAWZhXEhg4yxZvQeNJAvtQ4JsuJI+ii0OmTEWSAV0slWtRd4RcAaIMQT9RYPxz\
+    En//75CWZoK90C65J31iUbxOMLudxK8bhaQOKl8t6rARI5iqmCZD8BhLCOGo7bdJGPXAcMQUaMKpgbU8MH1FIM01aB/O\
+    D+fsFyTyDksVA1npbUeR6tRs49M2i60HO046PNf4MLqBchg1WmhH20MrQSRcKO5AnC7ZAxsOnG+bp+ct72H0g+YVVujs\
+    sP7fLBOQOC6PYDXlVkQkRJjKpgbkVOBthFS8G29No7dFMGyiOsF7HZk9agcHWyMMsdyn5VxucGTEZ6bNJw==";
 
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     let (name, arguments, key) = match (name.strip_suffix("WithKey"), arguments) {
@@ -74,7 +87,39 @@ fn private_key(kind: &str) -> Option<String> {
         "" | "rsa" => rsa_key(4096).ok(),
         "ecdsa" => Some(PrivateKey::ecdsa().ok()?.pem),
         "ed25519" => Some(PrivateKey::ed25519().ok()?.pem.replace("ED25519 ", "")),
-        _ => None,
+        "dsa" => dsa_key(),
+        _ => Some(format!("Unknown type {kind}")),
+    }
+}
+
+/// A key in OpenSSL's traditional format: the version, p, q, g, the public key and the private key.
+fn dsa_key() -> Option<String> {
+    let group = BASE64_STANDARD.decode(DSA_GROUP).ok()?;
+    let (p, q, g) = (&group[..256], &group[256..288], &group[288..]);
+    let mut candidates = std::iter::repeat_with(rand::random::<[u8; 32]>);
+    let private = candidates.find(|it| *it != [0; 32] && &it[..] < q)?;
+    let [modulus, base, power] = [p, g, &private].map(BoxedUint::from_be_slice_vartime);
+    let public = base
+        .pow_mod(&power, &modulus.to_odd().into_option()?)
+        .to_be_bytes();
+    let numbers = [&[0], p, q, g, &public, &private].map(|bytes| {
+        let bytes = [&[0], bytes].concat();
+        let start = bytes
+            .windows(2)
+            .take_while(|it| it[0] == 0 && it[1] < 0x80)
+            .count();
+        tagged(2, &bytes[start..])
+    });
+    Some(pem("DSA PRIVATE KEY", &tagged(0x30, &numbers.concat())))
+}
+
+/// A value in DER.
+fn tagged(tag: u8, body: &[u8]) -> Vec<u8> {
+    match u16::try_from(body.len()).map(u16::to_be_bytes) {
+        Ok([0, length @ ..0x80]) => [&[tag, length][..], body].concat(),
+        Ok([0, length]) => [&[tag, 0x81, length][..], body].concat(),
+        Ok([high, low]) => [&[tag, 0x82, high, low][..], body].concat(),
+        Err(_) => Vec::new(),
     }
 }
 
@@ -129,12 +174,6 @@ fn subject(certificate: &str) -> Option<DistinguishedName> {
 /// A key in PKCS#8, or in PKCS#1 or SEC 1, which ring reads only within PKCS#8.
 fn key_pair(key: &str) -> Option<KeyPair> {
     let der = parse_x509_pem(key.as_bytes()).ok()?.1.contents;
-    let tagged = |tag: u8, body: &[u8]| match u16::try_from(body.len()).map(u16::to_be_bytes) {
-        Ok([0, length @ ..0x80]) => [&[tag, length][..], body].concat(),
-        Ok([0, length]) => [&[tag, 0x81, length][..], body].concat(),
-        Ok([high, low]) => [&[tag, 0x82, high, low][..], body].concat(),
-        Err(_) => Vec::new(),
-    };
     let wrapped = [RSA.to_vec(), [EC, P256].concat(), [EC, P384].concat()].map(|algorithm| {
         let fields = [tagged(2, &[0]), tagged(0x30, &algorithm), tagged(4, &der)];
         tagged(0x30, &fields.concat())

@@ -4,11 +4,13 @@ use std::sync::LazyLock;
 
 use jiff::fmt::strtime::{self, BrokenDownTime};
 use jiff::tz::{Offset, TimeZone};
-use jiff::{SignedDuration, Timestamp, Zoned, civil};
+use jiff::{SignedDuration, Span, Timestamp, Zoned, civil};
 use regex::Regex;
 use serde_json::Value::{self, String as Text};
 
-use super::layout::{duration, rounded, seconds};
+use super::layout::{duration, nanoseconds, rounded, seconds};
+use super::{compiled, whole};
+use crate::template::Value as Typed;
 
 /// Go's zero time.
 pub(super) const ZERO: &str = "0001-01-01 00:00:00 +0000 UTC";
@@ -71,7 +73,9 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     let age = |date: Timestamp| Timestamp::now().duration_since(date).as_secs_f64();
     Some(Text(match (name, arguments) {
         ("now", []) => printed(&Zoned::now())?,
-        ("ago", [date]) => duration(instant(date).map_or(0.0, age).round() as i64),
+        ("ago", [date]) => {
+            duration((instant(date).map_or(0.0, age).round() as i64).saturating_mul(1_000_000_000))
+        }
         ("durationRound", [Text(text)]) => rounded(match held(text) {
             Some(date) => age(date.timestamp()).abs(),
             None => seconds(text).unwrap_or(0.0),
@@ -86,12 +90,89 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
         ("toDate", [Text(layout), Text(text)]) => printed(&parsed(layout, text)?)?,
         ("unixEpoch", [Text(date)]) => held(date)?.timestamp().as_second().to_string(),
         ("dateModify" | "date_modify" | "_date_modify", [Text(change), Text(date)]) => {
-            let sign = if change.starts_with('-') { -1.0 } else { 1.0 };
-            let change = SignedDuration::try_from_secs_f64(sign * seconds(change)?).ok()?;
+            let change = SignedDuration::from_nanos(nanoseconds(change)?);
             printed(&held(date)?.checked_add(change).ok()?)?
         }
         _ => return None,
     }))
+}
+
+/// The methods of `time.Time` that `methods.txt` builds on.
+pub(super) fn method(date: &str, name: &str, arguments: &[Value]) -> Option<Typed> {
+    let time = held(date)?;
+    let moved = |by: i64| time.checked_add(SignedDuration::from_nanos(by)).ok();
+    let result = match (name, arguments) {
+        ("Format", [Text(layout)]) => return in_layout(layout, &time).map(Typed::of),
+        ("Weekday", []) => {
+            return Some(Typed::new(
+                "time.Weekday",
+                time.weekday().to_sunday_zero_offset(),
+            ));
+        }
+        ("Compare", [Text(other)]) => return Some(Typed::of(time.cmp(&held(other)?) as i8)),
+        ("Sub", [Text(other)]) => {
+            let length = time.duration_since(&held(other)?).as_nanos();
+            return Some(Typed::new(
+                "time.Duration",
+                length.clamp(i64::MIN.into(), i64::MAX.into()) as i64,
+            ));
+        }
+        ("UTC", []) => time.with_time_zone(TimeZone::UTC),
+        ("Local", []) => time.with_time_zone(TimeZone::system()),
+        ("Add", [length]) => moved(whole(length)?)?,
+        ("Truncate" | "Round", [unit]) => {
+            let unit = whole(unit)?.max(1);
+            let over = time
+                .duration_since(&held(ZERO)?)
+                .as_nanos()
+                .rem_euclid(unit.into()) as i64;
+            moved(if name == "Round" && over >= unit - over {
+                unit - over
+            } else {
+                -over
+            })?
+        }
+        // Go lets a day that the month does not have overflow into the next month.
+        ("AddDate", [years, months, days]) => {
+            let span = Span::new()
+                .try_months(whole(years)?.checked_mul(12)?.checked_add(whole(months)?)?)
+                .ok()?;
+            let days = Span::new()
+                .try_days(whole(days)?.checked_add(i64::from(time.day()) - 1)?)
+                .ok()?;
+            let day = time
+                .date()
+                .first_of_month()
+                .checked_add(span)
+                .ok()?
+                .checked_add(days)
+                .ok()?;
+            day.to_datetime(time.time())
+                .to_zoned(time.time_zone().clone())
+                .ok()?
+        }
+        _ => return None,
+    };
+    Some(Typed::new("time.Time", printed(&result)?))
+}
+
+/// The time that Go's YAML decoder makes of an unquoted text.
+pub(crate) fn timestamp(text: &str) -> Option<Typed> {
+    text.get(4..5).filter(|it| *it == "-")?;
+    let layouts = [
+        ("2006-1-2T15:4:5Z07:00", ""),
+        ("2006-1-2 15:4:5Z07", "Z"),
+        ("2006-1-2Z07", "Z"),
+    ];
+    let time = layouts
+        .iter()
+        .find_map(|(layout, zone)| parsed(layout, &(text.to_uppercase() + zone)))?;
+    Some(Typed::new("time.Time", printed(&time)?))
+}
+
+/// A date as Go writes it in JSON.
+pub(super) fn rfc3339(date: &str) -> Option<String> {
+    in_layout("2006-01-02T15:04:05.999999999Z07:00", &held(date)?)
 }
 
 fn parts(mut layout: &str) -> Vec<Part<'_>> {
@@ -132,14 +213,26 @@ fn formatted(layout: &str, date: &Value, zone: &str) -> Option<String> {
         "Local" => TimeZone::system(),
         _ => TimeZone::get(zone).unwrap_or(TimeZone::UTC),
     });
+    in_layout(layout, &time)
+}
+
+fn in_layout(layout: &str, time: &Zoned) -> Option<String> {
     let text = |part| match part {
         Part::Literal(text) => Some(text.to_owned()),
-        Part::Field(format, _) => strtime::format(format, &time).ok(),
+        Part::Field("%Z", _)
+            if time
+                .time_zone()
+                .to_fixed_offset()
+                .is_ok_and(|it| it != Offset::UTC) =>
+        {
+            strtime::format("%z", time).ok()
+        }
+        Part::Field(format, _) => strtime::format(format, time).ok(),
         Part::Offset(form) if form.starts_with('Z') && time.offset() == Offset::UTC => {
             Some("Z".to_owned())
         }
         Part::Offset(form) => {
-            let mut full = strtime::format("%::z", &time).ok()?;
+            let mut full = strtime::format("%::z", time).ok()?;
             full.retain(|letter| letter != ':' || form.contains(':'));
             full.get(..form.len()).map(str::to_owned)
         }
@@ -163,8 +256,8 @@ fn parsed(layout: &str, text: &str) -> Option<Zoned> {
         Part::Offset(form) => format!("(Z|[-+][0-9:]{{{}}})", form.len() - 1),
         Part::Fraction(_) => "((?:[.,][0-9]+)?)".to_owned(),
     });
-    let found = Regex::new(&format!("^{}$", String::from_iter(patterns)));
-    let found = found.ok()?.captures(text)?;
+    let found = compiled(&format!("^{}$", String::from_iter(patterns)))?;
+    let found = found.captures(text)?;
     // Without its zone and fraction, the date is rewritten into a form that jiff reads.
     let (mut format, mut fields) = (String::new(), String::new());
     let (mut zone, mut fraction) = (None, 0.0);

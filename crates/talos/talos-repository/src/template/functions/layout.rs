@@ -1,9 +1,9 @@
 //! Functions that escape, wrap or shorten a text, and those for durations.
 
-use regex::Regex;
 use serde_json::Value::{self, Object, String as Text};
 
-use super::count;
+use super::printf::is_printable;
+use super::{compiled, count};
 
 /// The units of `durationRound`, in seconds.
 const ROUNDED: [(&str, u32); 6] = [
@@ -27,15 +27,11 @@ const UNITS: [(&str, f64); 7] = [
 ];
 
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
-    let text = || match super::format::call("print", arguments) {
-        Some(Text(text)) => Some(text),
-        _ => None,
-    };
     Some(Text(match (name, arguments) {
         ("hello", []) => "Hello!".to_owned(),
-        ("html", _) => text()?.chars().map(html).collect(),
-        ("js", _) => text()?.chars().map(js).collect(),
-        ("urlquery", _) => percent_encoded(&text()?, " ").replace(' ', "+"),
+        ("html", [Text(text)]) => text.chars().map(html).collect(),
+        ("js", [Text(text)]) => text.chars().map(js).collect(),
+        ("urlquery", [Text(text)]) => percent_encoded(text, " ").replace(' ', "+"),
         ("urlJoin", [parts @ Object(_)]) => url(parts),
         ("wrap", [width, Text(text)]) => wrap(text, count(width)?, "\n", false)?,
         ("wrapWith", [width, Text(end), Text(text)]) => wrap(
@@ -48,7 +44,8 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
             abbreviated(text, count(left)?, count(width)?)?
         }
         ("duration", [value]) => {
-            duration(value.as_str().and_then(|it| it.parse().ok()).unwrap_or(0))
+            let seconds = value.as_str().and_then(|it| it.parse::<i64>().ok());
+            duration(seconds.unwrap_or(0).wrapping_mul(1_000_000_000))
         }
         _ => return None,
     }))
@@ -66,8 +63,7 @@ fn html(letter: char) -> String {
 }
 
 fn js(letter: char) -> String {
-    let is_hidden =
-        (letter.is_control() || letter.is_whitespace()) && !matches!(letter, ' ' | '\x7f');
+    let is_hidden = !is_printable(letter) && letter != '\x7f';
     match letter {
         '\\' | '\'' | '"' => format!("\\{letter}"),
         _ if is_hidden || "<>&=".contains(letter) => format!("\\u{:04X}", u32::from(letter)),
@@ -158,19 +154,33 @@ pub(super) fn rounded(seconds: f64) -> String {
     })
 }
 
-pub(super) fn duration(seconds: i64) -> String {
-    let (sign, all) = (if seconds < 0 { "-" } else { "" }, seconds.unsigned_abs());
-    match (all / 3600, all / 60 % 60, all % 60) {
-        (0, 0, seconds) => format!("{sign}{seconds}s"),
-        (0, minutes, seconds) => format!("{sign}{minutes}m{seconds}s"),
-        (hours, minutes, seconds) => format!("{sign}{hours}h{minutes}m{seconds}s"),
+/// Go's `Duration.String`.
+pub(super) fn duration(nanoseconds: i64) -> String {
+    let (sign, all) = (
+        if nanoseconds < 0 { "-" } else { "" },
+        nanoseconds.unsigned_abs(),
+    );
+    let (minutes, rest) = (all / 60_000_000_000, (all % 60_000_000_000) as f64);
+    match (all, minutes) {
+        (1..1000, _) => format!("{sign}{rest}ns"),
+        (1000..1_000_000, _) => format!("{sign}{}µs", rest / 1e3),
+        (1_000_000..1_000_000_000, _) => format!("{sign}{}ms", rest / 1e6),
+        (_, 0) => format!("{sign}{}s", rest / 1e9),
+        (_, ..60) => format!("{sign}{minutes}m{}s", rest / 1e9),
+        _ => format!("{sign}{}h{}m{}s", minutes / 60, minutes % 60, rest / 1e9),
     }
+}
+
+/// Go's `time.ParseDuration`.
+pub(crate) fn nanoseconds(text: &str) -> Option<i64> {
+    let sign = if text.starts_with('-') { -1e9 } else { 1e9 };
+    Some((seconds(text)? * sign).round() as i64)
 }
 
 /// The length of a duration such as `1h30m`, without its sign.
 pub(super) fn seconds(text: &str) -> Option<f64> {
     let text = text.strip_prefix(['-', '+']).unwrap_or(text);
-    let part = Regex::new("([0-9.]*)([^0-9.]*)").ok()?;
+    let part = compiled("([0-9.]*)([^0-9.]*)")?;
     let lengths = part.captures_iter(text).map(|found| {
         let (_, size) = UNITS.iter().find(|(unit, _)| *unit == &found[2])?;
         Some(found[1].parse::<f64>().ok()? * size)

@@ -1,8 +1,9 @@
 //! Sprig's functions for numbers. They convert their arguments, and take 0 for what is no number.
 
-use serde_json::Value::{self, Bool, Number, String as Text};
+use serde_json::Value::{self, Bool, String as Text};
 
 use super::MAX_COUNT;
+use crate::template::tokens;
 
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     let integers = Vec::from_iter(arguments.iter().map(integer));
@@ -11,7 +12,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     Some(match (name, integers.as_slice()) {
         ("int" | "int64", &[number]) => number.into(),
         ("atoi", [_]) => arguments[0].as_str()?.parse::<i64>().unwrap_or(0).into(),
-        ("toDecimal", [_]) => i64::from_str_radix(&super::format::text(&arguments[0]), 8)
+        ("toDecimal", [_]) => i64::from_str_radix(arguments[0].as_str()?, 8)
             .unwrap_or(0)
             .into(),
         ("add1", [number]) => number.wrapping_add(1).into(),
@@ -30,39 +31,70 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
         ("float64", [_]) => floats().next()?.into(),
         ("floor", [_]) => floats().next()?.floor().into(),
         ("ceil", [_]) => floats().next()?.ceil().into(),
-        ("round", &[_, digits]) => {
-            let scale = 10_f64.powi(i32::try_from(digits).ok()?);
-            decimal((floats().next()? * scale).round() / scale)?
+        ("round", &[_, digits, ..]) => {
+            let scale = 10_f64.powi(i8::try_from(digits).ok()?.into());
+            let scaled = floats().next()? * scale;
+            let rounds_up = scaled.fract() >= floats().nth(2).unwrap_or(0.5);
+            (if rounds_up {
+                scaled.ceil()
+            } else {
+                scaled.floor()
+            } / scale)
+                .into()
         }
         ("maxf", _) => floats().reduce(f64::max)?.into(),
         ("minf", _) => floats().reduce(f64::min)?.into(),
-        ("add1f", [_]) => decimal(floats().next()? + 1.0)?,
-        ("addf", _) => decimal(floats().sum())?,
-        ("mulf", _) => decimal(floats().product())?,
-        ("subf", _) => decimal(floats().reduce(|one, other| one - other)?)?,
-        ("divf", _) => Number(serde_json::Number::from_f64(
-            floats().reduce(|one, other| one / other)?,
-        )?),
+        ("add1f", [_]) => decimal("addf", floats().chain([1.0]))?,
+        ("addf", _) => decimal(name, floats().chain([0.0]))?,
+        ("subf" | "mulf" | "divf", _) => decimal(name, floats())?,
         _ => return None,
     })
 }
 
-/// Sprig calculates in decimal, where 0.1 + 0.2 is 0.3.
-fn decimal(number: f64) -> Option<Value> {
-    serde_json::Number::from_f64(format!("{number:.14e}").parse().ok()?).map(Number)
+/// Sprig calculates in decimal, where 0.1 + 0.2 is 0.3, and rounds a quotient to 16 places.
+fn decimal(name: &str, numbers: impl Iterator<Item = f64>) -> Option<Value> {
+    // A number is held as its digits and the power of ten that goes with them.
+    let mut numbers = numbers.map(|number| {
+        let text = format!("{number:e}");
+        let (digits, power) = text.split_once('e')?;
+        let places = digits.split_once('.').map_or(0, |it| it.1.len() as i32);
+        Some((
+            digits.replace('.', "").parse::<i128>().ok()?,
+            power.parse::<i32>().ok()? - places,
+        ))
+    });
+    let scaled = |digits: i128, by: i32| digits.checked_mul(10_i128.checked_pow(by.max(0) as u32)?);
+    let first = numbers.next()??;
+    let (digits, power) = numbers.try_fold(first, |(one, own), next| {
+        let (other, its) = next?;
+        Some(match name {
+            "mulf" => (one.checked_mul(other)?, own + its),
+            "divf" => {
+                let doubled = scaled(one.checked_mul(2)?, own - its + 16)?
+                    .checked_div(scaled(other, its - own - 16)?)?;
+                ((doubled + doubled.signum()) / 2, -16)
+            }
+            _ => {
+                let other = if name == "subf" { -other } else { other };
+                (
+                    scaled(one, own - its)?.checked_add(scaled(other, its - own)?)?,
+                    own.min(its),
+                )
+            }
+        })
+    })?;
+    Some(format!("{digits}e{power}").parse::<f64>().ok()?.into())
 }
 
-fn integer(value: &Value) -> i64 {
+pub(super) fn integer(value: &Value) -> i64 {
     let Text(text) = value else {
         return value.as_i64().unwrap_or(float(value) as i64);
     };
     // Go reads the prefixes of its literals, so "010" is 8.
-    let (digits, base) = match (text.strip_prefix("0x"), text.strip_prefix('0')) {
-        (Some(digits), _) => (digits, 16),
-        (_, Some(digits)) => (digits.trim_start_matches('o'), 8),
-        _ => (text.strip_suffix(".0").unwrap_or(text), 10),
-    };
-    i64::from_str_radix(digits, base).unwrap_or(0)
+    let whole = text
+        .split_once('.')
+        .filter(|(_, zeros)| !zeros.is_empty() && zeros.bytes().all(|it| it == b'0'));
+    tokens::integer(whole.map_or(text.as_str(), |it| it.0)).unwrap_or(0)
 }
 
 fn float(value: &Value) -> f64 {

@@ -8,7 +8,7 @@ use ring::digest;
 use serde_json::Value::{self, Bool, String as Text};
 use serde_json::json;
 
-use super::count;
+use super::{compiled, count};
 
 const BASE32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
@@ -23,7 +23,7 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
         ("splitn", [Text(at), limit, Text(text)]) => numbered(split(at, self::limit(limit)?, text)),
         ("urlParse", [Text(url)]) => url_parts(url)?,
         (_, [Text(pattern), Text(text), rest @ ..]) if name.starts_with("regex") => {
-            regular(name, &Regex::new(pattern).ok()?, text, rest)?
+            regular(name, &*compiled(pattern)?, text, rest)?
         }
         (_, [Text(text)]) => Text(of_one(name, text)?),
         _ => Text(of_several(name, arguments)?),
@@ -57,14 +57,31 @@ fn of_one(name: &str, text: &str) -> Option<String> {
                 }
             })
             .collect(),
-        "snakecase" => words(text)?.join("_"),
-        "kebabcase" => words(text)?.join("-"),
-        "camelcase" => first_letters(
-            &words(text)?.join(" "),
-            char::is_whitespace,
-            str::to_uppercase,
-        )
-        .replace(' ', ""),
+        "snakecase" => joined(text, "_")?,
+        "kebabcase" => joined(text, "-")?,
+        // Sprig repeats the last separator of a text without words.
+        "camelcase" if text.trim_matches(['-', '_', ' ']).is_empty() => {
+            text.chars().chain(text.chars().last()).collect()
+        }
+        "camelcase" => {
+            let word = compiled(r"(^[-_\s]*|[-_\s])(?:(\p{Lu})(\p{Lu}*)|([^-_\s]))")?;
+            let capitalized = |found: &Captures<'_>| {
+                let part = |at| found.get(at).map_or("", |it| it.as_str());
+                let lead = if found.get_match().start() == 0 {
+                    part(1)
+                } else {
+                    ""
+                };
+                [
+                    lead,
+                    part(2),
+                    &part(3).to_lowercase(),
+                    &part(4).to_uppercase(),
+                ]
+                .concat()
+            };
+            word.replace_all(text, capitalized).into_owned()
+        }
         "regexQuoteMeta" => (text.chars())
             .flat_map(|it| {
                 r"\.+*?()|[]{}^$"
@@ -179,6 +196,7 @@ fn regular(name: &str, pattern: &Regex, text: &str, rest: &[Value]) -> Option<Va
     Some(match (name, rest) {
         ("regexMatch", []) => Bool(pattern.is_match(text)),
         ("regexFind", []) => pattern.find(text).map_or("", |it| it.as_str()).into(),
+        ("regexFindAll", [most]) if limit(most)? == 0 || !pattern.is_match(text) => Value::Null,
         ("regexFindAll", [most]) => pattern
             .find_iter(text)
             .take(limit(most)?)
@@ -193,7 +211,7 @@ fn regular(name: &str, pattern: &Regex, text: &str, rest: &[Value]) -> Option<Va
 
 /// Go's `os.ExpandEnv`.
 pub(super) fn expand(text: &str, environment: &BTreeMap<String, String>) -> Option<String> {
-    let variable = Regex::new(r"\$(?:\{([^}]+)\}|([0-9]|[A-Za-z0-9_]+))").ok()?;
+    let variable = compiled(r"\$(?:\{([^}]+)\}|([0-9]|[A-Za-z0-9_]+))")?;
     let value = |found: &Captures<'_>| {
         let name = found.get(1).or(found.get(2)).map_or("", |it| it.as_str());
         environment.get(name).cloned().unwrap_or_default()
@@ -201,7 +219,7 @@ pub(super) fn expand(text: &str, environment: &BTreeMap<String, String>) -> Opti
     Some(variable.replace_all(text, value).into_owned())
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
+fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -234,11 +252,36 @@ fn first_letters(text: &str, separates: fn(char) -> bool, change: fn(&str) -> St
     text.split_inclusive(separates).map(changed).collect()
 }
 
-/// The words of a name in lower case. None for digits and punctuation, for which sprig has rules of its own.
-fn words(text: &str) -> Option<Vec<String>> {
-    let word = Regex::new("[A-Z]?[a-z]+|[A-Z]+$").ok()?;
-    let words = Vec::from_iter(word.find_iter(text).map(|it| it.as_str().to_lowercase()));
-    (words.concat().len() == text.replace(['_', '-', ' '], "").len()).then_some(words)
+/// A name in lower case, with `between` between its words. The rules are those of huandu/xstrings.
+fn joined(text: &str, between: &str) -> Option<String> {
+    let classes = r"([-_\s])|(\p{P}+)|(\p{Lu}\p{Ll}+)|(\p{Lu})|(\p{Ll}+)|(\p{N}+)|[^\s\p{P}\p{Lu}\p{Ll}\p{N}]+";
+    let classes = compiled(classes)?;
+    // One letter for each group of the expression: `_` separator, `.` punctuation, `W` capitalized word,
+    // `U` uppercase letter, `l` lowercase letters, `0` digits. `?` is any other text.
+    let words = Vec::from_iter(classes.captures_iter(text).map(|found| {
+        let class = (1..)
+            .zip("_.WUl0".chars())
+            .find(|it| found.get(it.0).is_some());
+        (class.map_or('?', |it| it.1), found.get_match().as_str())
+    }));
+    let (mut result, mut previous, mut follows_digits) = (String::new(), '_', false);
+    for (at, &(class, word)) in words.iter().enumerate() {
+        let is_attached = match (previous, class) {
+            ('_' | '.', _) | (_, '_' | '.') | ('U', 'U') => true,
+            (_, 'l' | '0') if follows_digits => true,
+            (_, '0') => words.get(at + 1).is_none_or(|it| it.0 != 'l'),
+            _ => false,
+        };
+        result += if is_attached { "" } else { between };
+        result += &if class == '_' {
+            between.to_owned()
+        } else {
+            word.to_lowercase()
+        };
+        follows_digits = class == '0' || class == 'l' && follows_digits;
+        previous = class;
+    }
+    Some(result)
 }
 
 /// Turns digits of `from` bits into digits of `to` bits. With `pads`, the rest is filled with zeros.
@@ -273,13 +316,31 @@ fn clean(path: &str) -> String {
     }
 }
 
-/// The parts of a URL with a host. None if it has escapes, which Go would decode.
+/// The parts of a URL, as Go's `url.Parse` finds them.
 fn url_parts(url: &str) -> Option<Value> {
-    let pattern = r"^([a-z][a-z0-9+.-]*)://(?:([^@/?#%]*)@)?((?:\[([^\]]*)\]|([^:/?#%]*))(?::\d*)?)(/[^?#%]*)?(?:\?([^#]*))?(?:#([^%]*))?$";
-    let found = Regex::new(pattern).ok()?.captures(url)?;
+    let host = r"(?:\[([^\]]*)\]|([^:/?#%\s]*))(?::[0-9]*)?";
+    let pattern = format!(
+        r"^(?:([A-Za-z][A-Za-z0-9+.-]*):)?(?://(?:([^@/?#]*)@)?({host})(/[^?#]*)?|(/?(?:[^/?#][^?#]*)?))(?:\?([^#]*))?(?:#(.*))?$"
+    );
+    let found = compiled(&pattern)?.captures(url)?;
     let part = |index| found.get(index).map_or("", |it| it.as_str());
+    let decoded = |text: &str| {
+        let mut pieces = text.split('%');
+        let mut bytes = pieces.next()?.as_bytes().to_vec();
+        for piece in pieces {
+            bytes.push(u8::from_str_radix(piece.get(..2)?, 16).ok()?);
+            bytes.extend(piece[2..].bytes());
+        }
+        String::from_utf8(bytes).ok()
+    };
+    let is_opaque = !part(1).is_empty() && !part(7).starts_with('/');
+    let (opaque, path) = if is_opaque {
+        (part(7), "")
+    } else {
+        ("", part(7))
+    };
     Some(json!({
-        "scheme": part(1), "userinfo": part(2), "host": part(3), "hostname": format!("{}{}", part(4), part(5)),
-        "path": part(6), "query": part(7), "fragment": part(8), "opaque": "",
+        "scheme": part(1).to_lowercase(), "userinfo": part(2), "host": part(3), "hostname": format!("{}{}", part(4), part(5)),
+        "path": decoded(&[part(6), path].concat())?, "query": part(8), "fragment": decoded(part(9))?, "opaque": opaque,
     }))
 }

@@ -1,21 +1,16 @@
 //! `semver` and `semverCompare`, by the rules of Masterminds/semver. They differ from Cargo's: a
 //! version without an operator is exact, and one pre-release in a range admits all others.
 
-use regex::Regex;
 use semver::{Prerelease, Version};
 use serde_json::Value::{self, String as Text};
-use serde_json::json;
+
+use super::compiled;
 
 pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
     match (name, arguments) {
-        ("semver", [Text(text)]) => {
-            let (version, _) = parse(text)?;
-            Some(json!({
-                "Major": version.major, "Minor": version.minor, "Patch": version.patch,
-                "Prerelease": version.pre.as_str(), "Metadata": text.split_once('+').map_or("", |it| it.1),
-                "Original": text, "String": version.to_string(),
-            }))
-        }
+        ("semver", [Text(text)]) => parse(text)
+            .filter(|(_, given)| *given > 0)
+            .map(|_| text.as_str().into()),
         ("semverCompare", [Text(ranges), Text(text)]) => {
             let (version, _) = parse(text).filter(|(_, given)| *given > 0)?;
             let results = ranges.split("||").map(|range| is_in(range, &version));
@@ -23,6 +18,17 @@ pub(super) fn call(name: &str, arguments: &[Value]) -> Option<Value> {
         }
         _ => None,
     }
+}
+
+/// A version with all three numbers, and without `v`.
+pub(super) fn normalized(text: &str) -> Option<String> {
+    let metadata = text.find('+').map_or("", |at| &text[at..]);
+    Some(format!("{}{metadata}", parse(text)?.0))
+}
+
+/// -1, 0 or 1.
+pub(super) fn compare(one: &str, other: &str) -> Option<i8> {
+    Some(parse(one)?.0.cmp(&parse(other)?.0) as i8)
 }
 
 /// A version, and how many of its three numbers are given. The others are missing, `x` or `*`, and are 0.
@@ -44,10 +50,8 @@ fn parse(text: &str) -> Option<(Version, usize)> {
 
 /// Whether a version meets all conditions of a range, which commas or spaces separate.
 fn is_in(range: &str, version: &Version) -> Option<bool> {
-    let range = Regex::new(r"(\S+)\s+-\s+(\S+)")
-        .ok()?
-        .replace_all(range, ">=$1 <=$2");
-    let condition = Regex::new(r"([=!<>~^]*)\s*([^\s,=!<>~^]+)").ok()?;
+    let range = compiled(r"(\S+)\s+-\s+(\S+)")?.replace_all(range, ">=$1 <=$2");
+    let condition = compiled(r"([=!<>~^]*)\s*([^\s,=!<>~^]+)")?;
     let (mut is_met, mut has_pre_release) = (None, false);
     for found in condition.captures_iter(&range) {
         let (bound, given) = parse(&found[2])?;

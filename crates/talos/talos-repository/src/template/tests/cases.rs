@@ -1,37 +1,7 @@
-use serde_json::json;
-
-use super::*;
-use crate::yaml::Checked as _;
-
-fn run(template: &str) -> Result<(Expanded, Vec<String>), String> {
-    run_with(&Memory::default(), 0, template)
-}
-
-fn run_with(
-    memory: &Memory,
-    entry: usize,
-    template: &str,
-) -> Result<(Expanded, Vec<String>), String> {
-    let data = json!({
-        "Name": "k8s-1", "Mtu": 1500, "Off": false, "None": [], "List": ["a", "b"],
-        "Map": {"z": 1, "a": "<"}, "Password": "hunter2",
-    });
-    let environment = [("TOKEN".to_owned(), "t0ken".to_owned())].into();
-    let mut context = Context::new(
-        data,
-        &environment,
-        vec!["hunter2".to_owned()],
-        memory.recall(entry),
-    );
-    let expanded = expand(template, &Origin::new("a.tpl", 1), &mut context);
-    Ok((
-        expanded.map_err(|error| error.to_string())?,
-        context.secrets,
-    ))
-}
+//! Templates, and their output in Go.
 
 /// Also run through helm, which has Go's engine and sprig, where it is installed.
-const CASES: &[(&str, &str)] = &[
+pub(super) const CASES: &[(&str, &str)] = &[
     ("{{ .Name }}/{{.Mtu}} {{ $.Off }}", "k8s-1/1500 false"),
     (
         "a \n {{- 1 -}} \n b {{-1}}{{/* }} */}}{{- /* c */ -}} c",
@@ -175,187 +145,36 @@ const CASES: &[(&str, &str)] = &[
         r#"{{ $ca := genPrivateKey "ecdsa" | genCAWithKey "a" 1 }}{{ $ca = buildCustomCert (b64enc $ca.Cert) (b64enc $ca.Key) }}{{ $own := genPrivateKey "ed25519" | genSignedCertWithKey "b" nil (list "c") 1 $ca }}{{ trunc 27 $own.Cert }} {{ trunc 27 $own.Key }}"#,
         "-----BEGIN CERTIFICATE----- -----BEGIN PRIVATE KEY-----",
     ),
+    (
+        r#"{{ $a := dict }}{{ $b := $a }}{{ $l := list $a }}{{ $_ := set $b "x" 1 }}{{ range $l }}{{ $_ := set . "y" 2 }}{{ end }}{{ block "put" dict "to" $a }}{{ $_ := set .to "z" 3 }}{{ end }}{{ $c := deepCopy $a }}{{ $_ = unset (first $l) "x" }}{{ $a }} {{ $c }}"#,
+        r#"map[y:2 z:3] map[x:1 y:2 z:3]"#,
+    ),
+    (
+        r#"{{ $in := dict "a" 1 }}{{ $m := merge (dict) (dict "in" $in "n" nil) (dict "in" (dict "b" 2)) }}{{ $in }} {{ $m }} {{ $_ := set (pick $m "in").in "c" 3 }}{{ $_ = mergeOverwrite $m (dict "in" (dict "a" 0)) }}{{ $in }} {{ $s := splitList "," "b,a" }}{{ $_ = sortAlpha $s }}{{ $s }}"#,
+        r#"map[a:1 b:2] map[in:map[a:1 b:2]] map[a:0 b:2 c:3] [a b]"#,
+    ),
+    (
+        r#"{{ 'a' }} {{ '\n' }} {{ 'é' }} {{ "\x41\101\u00e9\xc3\xa9" }} {{ 0x1F }} {{ 0b11 }} {{ 0o17 }} {{ 017 }} {{ 1_000 }} {{ +1 }} {{ -.5 }} {{ 1e6 }} {{ 0x1.8p-1 }} {{ 1-2i }} {{ if ($x := 2.) }}{{ typeOf $x }}{{ end }}"#,
+        r#"97 10 233 AAéé 31 3 15 15 1000 1 -0.5 1e+06 0.75 (1-2i) float64"#,
+    ),
+    (
+        r#"{{ printf "%+d|% d|%#x|%#o|%O|%#b|%.3d|%c|%q|%#U|%*d|%[1]T" 1 2 255 8 8 2 7 65 10 233 -3 4 }} {{ printf "%e|%.3G|%#g|%+08.2f|%x|%b" 1.5 1e-7 1.5 1.5 1.5 1.5 }}"#,
+        r#"+1| 2|0xff|010|0o10|0b10|007|A|'\n'|U+00E9 'é'|4  |int 1.500000e+00|1E-07|1.50000|+0001.50|0x1.8p+00|6755399441055744p-52"#,
+    ),
+    (
+        r#"{{ printf "% X|%+q|%#q|%q|%#v|%03d" "ab" "é\a" "a" .List .Map (until 2) }} {{ printf "%d %s" "a" }} {{ printf "" 1 }}"#,
+        r#"61 62|"\u00e9\a"|`a`|["a" "b"]|map[string]interface {}{"a":"<", "z":1}|[000 001] %!d(string=a) %!s(MISSING) %!(EXTRA int=1)"#,
+    ),
+    (
+        r#"{{ $t := toDate "2006-01-02T15:04Z07" "2024-01-31T10:30+02" }}{{ $t.Format "15:04 -07" }} {{ $t.UTC.Hour }} {{ $t.Month }} {{ printf "%02d" $t.Month }} {{ $t.Weekday }} {{ $t.Unix }} {{ $u := $t.AddDate 0 1 0 }}{{ toJson $u }} {{ $u.Sub $t }} {{ ($u.Sub $t).Hours }} {{ $t.Before now.UTC }} {{ ($t.Truncate 3600e9).Minute }}"#,
+        r#"10:30 +02 8 January 01 Wednesday 1706689800 "2024-03-02T10:30:00+02:00" 744h0m0s 744 true 0"#,
+    ),
+    (
+        r#"{{ $v := semver "v1.14-rc.1+b" }}{{ $v }} {{ $v.Original }} {{ $v.Prerelease }} {{ $v.Metadata }} {{ $v.IncPatch }} {{ $v.IncMinor }} {{ semver "1.14.0" | $v.LessThan }} {{ $v.Compare (semver "1.2.3") }} {{ $v.SetPrerelease "" }}"#,
+        r#"1.14.0-rc.1+b v1.14-rc.1+b rc.1 b 1.14.0 1.15.0 true 1 1.14.0+b"#,
+    ),
+    (
+        r#"{{ range list "k8s-1" "HTTPServer" "Bld4Floor3rd" "http2xx" "_a.b  c" }}{{ snakecase . }} {{ camelcase . }} {{ end }}{{ divf 2 3 }} {{ round -1.26 1 }} {{ has 1 (list (add 0 1)) }} {{ (urlParse "/a%20b").path }} {{ toJson (list 2.0 (rest list)) }}"#,
+        r#"k_8s_1 K8s1 http_server Httpserver bld4_floor_3rd Bld4Floor3rd http_2xx Http2xx _a.b__c _A.b C 0.6666666666666667 -1.3 false /a b [2,null]"#,
+    ),
 ];
-
-#[test]
-fn templates_give_what_go_gives() {
-    for (template, expected) in CASES {
-        assert_eq!(run(template).unwrap().0.text, *expected, "{template}");
-    }
-}
-
-/// Not among the cases, because helm has a `fromJson` of its own.
-#[test]
-fn only_the_function_with_must_fails_on_invalid_json() {
-    assert_eq!(run("{{ fromJson `{` | empty }}").unwrap().0.text, "true");
-    assert!(run("{{ mustFromJson `{` }}").is_err());
-}
-
-#[test]
-fn go_agrees_with_the_expected_texts() {
-    let chart = tempfile::tempdir().unwrap();
-    let mut template = "{{ with .Values }}".to_owned();
-    for (index, (case, _)) in CASES.iter().enumerate() {
-        let definition = format!("{{{{ define \"{index}\" }}}}{case}{{{{ end }}}}");
-        template =
-            format!("{definition}{template}\nc{index}: {{{{ include \"{index}\" . | toJson }}}}");
-    }
-    std::fs::create_dir(chart.path().join("templates")).unwrap();
-    for (file, text) in [
-        ("Chart.yaml", "{apiVersion: v2, name: a, version: 1.0.0}"),
-        (
-            "values.yaml",
-            "{Name: k8s-1, 'Off': false, None: [], List: [a, b], Map: {a: <}}",
-        ),
-        ("templates/a.yaml", &(template + "{{ end }}")),
-    ] {
-        std::fs::write(chart.path().join(file), text).unwrap();
-    }
-    let mut helm = std::process::Command::new("helm");
-    // Numbers in a file would be floats to helm.
-    helm.args(["template", "--set", "Mtu=1500,Map.z=1"])
-        .arg(chart.path());
-    let Ok(output) = helm.output() else {
-        return eprintln!("SKIPPED, nothing was tested: helm is not installed");
-    };
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-    let printed = yaml::parse(&String::from_utf8(output.stdout).unwrap(), "").unwrap();
-    for (index, (case, expected)) in CASES.iter().enumerate() {
-        assert_eq!(
-            printed[0].to_json()[format!("c{index}")],
-            *expected,
-            "{case}"
-        );
-    }
-}
-
-#[test]
-fn anything_else_is_refused_with_its_line() {
-    for (template, expected) in [
-        ("{{ mustToDate `2006` `x` }}", "the function `mustToDate`"),
-        ("{{ randInt 1 1 }}", "the function `randInt`"),
-        (
-            "{{ buildCustomCert `YQ==` `YQ==` }}",
-            "the function `buildCustomCert`",
-        ),
-        ("{{ .Map.typo }}", "`.Map.typo`, which has no value"),
-        ("{{ template \"a\" }}", "the undefined template"),
-        (
-            "{{ define `a` }}{{ template `a` }}{{ end }}{{ template `a` }}",
-            "deeply nested",
-        ),
-        ("{{ break }}", "outside of `range`"),
-        (
-            "{{ semverCompare `>= 1` `latest` }}",
-            "the function `semverCompare`",
-        ),
-        ("{{ eq .Mtu \"1500\" }}", "the function `eq`"),
-        ("{{ printf \"%d\" `a` }}", "the function `printf`"),
-        ("{{ if .Off }}\n", "`if` without `end`"),
-        ("{{ end }}", "outside of a block"),
-        ("{{ .Name", "`{{` without `}}`"),
-        ("{{ (.Name }}", "`(` without `)`"),
-        ("{{ $a }}", "the undeclared variable `$a`"),
-        ("{{ }}", "an empty command"),
-        ("{{ 'é' }}", "the character `'`"),
-        (&"{{ if 1 }}".repeat(100), "deeply nested"),
-    ] {
-        let error = run(&format!("a:\n{template}")).err().unwrap();
-        assert!(error.starts_with("a.tpl:2: "), "{error}");
-        assert!(
-            error.contains(expected) && error.contains("--rendered DIR"),
-            "{error}"
-        );
-    }
-}
-
-#[test]
-fn values_have_the_lines_of_the_template() {
-    let template =
-        "{{- if .Off }}\nx: 1\n{{- end }}\na:\n{{- range .List }}\n  - {{ . }}\n{{- end }}\nb: 2\n";
-    let (expanded, _) = run(template).unwrap();
-    let document = expanded.parse(&expanded.text, "a.tpl").unwrap().remove(0);
-    let lines: Vec<_> = document
-        .list("a")
-        .unwrap()
-        .iter()
-        .map(|item| item.place().line)
-        .collect();
-    assert_eq!(lines, [6, 6]);
-    assert_eq!(document.get("b").unwrap().place().line, 8);
-}
-
-#[test]
-fn what_is_made_of_a_secret_is_secret() {
-    let (_, secrets) = run("{{ b64enc .Password }} {{ env \"TOKEN\" }} {{ upper .Name }}").unwrap();
-    assert_eq!(secrets, ["hunter2", "aHVudGVyMg==", "t0ken"]);
-}
-
-#[test]
-fn a_template_that_is_cut_short_gives_text_or_an_error_with_its_line() {
-    // With one memory, the slow hashes and keys are computed once.
-    let memory = Memory::default();
-    for (template, _) in CASES {
-        for (end, _) in template.char_indices() {
-            for tail in ["", "é}}", " }}"] {
-                if let Err(error) = run_with(&memory, 0, &format!("{}{tail}", &template[..end])) {
-                    assert!(error.starts_with("a.tpl:"), "{error}");
-                }
-            }
-        }
-    }
-}
-
-#[test]
-fn changing_values_are_computed_once_for_each_node_and_warned_about() {
-    let template = "{{ range 2 }}{{ randAlpha 20 }} {{ end }}\n{{ now }}\n{{ index .Map `x` }}";
-    let memory = Memory::default();
-    let text = |memory, entry| run_with(memory, entry, template).unwrap().0.text;
-    let (first, secrets) = run_with(&memory, 0, template).unwrap();
-    assert_eq!(text(&memory, 0), first.text);
-    assert_ne!(text(&memory, 1)[..20], first.text[..20]);
-    assert_ne!(first.text[..20], first.text[21..41]);
-    assert_eq!(secrets[1..], [&first.text[..20], &first.text[21..41]]);
-    assert!(first.text.ends_with("\n<no value>"));
-    let warnings = memory.warnings();
-    let expected = [
-        "1: the result of `randAlpha` can",
-        "2: the result of `now` can",
-        "3: a value that is not set",
-    ];
-    assert_eq!(warnings.len(), expected.len());
-    for (warning, expected) in warnings.iter().zip(expected) {
-        assert!(
-            warning.starts_with(&format!("a.tpl:{expected}")),
-            "{warning}"
-        );
-    }
-}
-
-#[test]
-fn a_signed_certificate_names_its_authority_and_its_addresses() {
-    let template = r#"{{ $ca := genPrivateKey "ecdsa" | genCAWithKey "root" 2 }}{{ $ca.Cert }}
-{{- (genPrivateKey "ecdsa" | genSignedCertWithKey "own" (list "192.0.2.1") (list "a.example") 3 $ca).Cert }}"#;
-    let text = run(template).unwrap().0.text;
-    let blocks = Vec::from_iter(x509_parser::pem::Pem::iter_from_buffer(text.as_bytes()).flatten());
-    let [authority, own] = [0, 1].map(|at| blocks[at].parse_x509().unwrap());
-    assert!(authority.is_ca() && !own.is_ca());
-    assert_eq!(own.issuer().as_raw(), authority.subject().as_raw());
-    let life = own.validity();
-    assert_eq!(
-        life.not_after.timestamp() - life.not_before.timestamp(),
-        3 * 86_400
-    );
-    let names = format!(
-        "{:?}",
-        own.subject_alternative_name().unwrap().unwrap().value
-    );
-    assert!(
-        names.contains("a.example") && names.contains("[192, 0, 2, 1]"),
-        "{names}"
-    );
-}
