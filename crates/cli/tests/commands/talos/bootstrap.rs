@@ -305,6 +305,53 @@ async fn a_worker_that_is_off_waits_and_running_nodes_keep_their_configuration_a
 }
 
 #[tokio::test]
+async fn the_secrets_provider_of_topf_stores_new_secrets_before_a_node_gets_them() {
+    let lab = Lab::with(Options::empty("1.13", 1, 0)).await;
+    lab.use_topf("v1.13.9", "machine: {install: {disk: /dev/sda}}");
+    let file = "secretsPath: talsecret.yaml";
+    lab.edit("talos/topf.yaml", file, "secretsProvider: ./provider");
+    let script = r#"#!/bin/sh
+case "$*" in
+"secrets get sandbox") [ ! -e store/bundle ] || cat store/bundle ;;
+"secrets put sandbox") cat >>store/bundle ;;
+*) exit 1 ;;
+esac
+"#;
+    // Another process writes the program, because a file that is open for writing cannot be run.
+    lab.write("talos/script", script);
+    let mut install = Command::new("install");
+    install.args([lab.path("talos/script"), lab.path("talos/provider")]);
+    assert!(install.status().unwrap().success());
+
+    (bootstrap(&lab, "--until talos --yes").await).has(1, &["secrets put sandbox"]);
+    lab.assert_is_untouched();
+
+    fs::create_dir(lab.path("talos/store")).unwrap();
+    let first = bootstrap(&lab, "--until talos --yes").await;
+    first.has(0, &["created, and stored with ./provider", "1 etcd member"]);
+    let stored = fs::read_to_string(lab.path("talos/store/bundle")).unwrap();
+    let token = stored
+        .lines()
+        .find_map(|it| it.split_once("bootstraptoken: "));
+    let token = token.unwrap().1.trim_matches('"');
+    assert!(
+        lab.talos
+            .node("cp-1")
+            .configuration
+            .unwrap()
+            .contains(token)
+    );
+    first.lacks(token);
+
+    (bootstrap(&lab, "--until talos").await).has(0, &["./provider provides them"]);
+    assert_eq!(
+        fs::read_to_string(lab.path("talos/store/bundle")).unwrap(),
+        stored
+    );
+    assert!(!lab.path("talos/secrets.yaml").exists());
+}
+
+#[tokio::test]
 async fn a_repository_without_its_template_gets_its_cluster_back_from_a_snapshot() {
     let lab = Lab::new("1.12", 1, 0).await;
     lab.want_talos("v1.13.9");
