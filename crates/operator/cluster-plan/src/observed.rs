@@ -413,9 +413,11 @@ impl Observed {
         !self.configurations.is_empty() || self.has_responded()
     }
 
-    /// Whether this cluster has ever created a configuration for a machine.
+    /// Whether this cluster has ever created a configuration for a machine. After a restore, the
+    /// kubeconfig may be the only evidence.
     pub fn has_started(&self) -> bool {
         !self.configurations.is_empty()
+            || self.has_responded()
             || self
                 .cluster
                 .status

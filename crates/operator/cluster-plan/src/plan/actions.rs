@@ -433,8 +433,20 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
             .and_then(|etcd| etcd.peer_of(machine));
         peer.is_some_and(|peer| peer.id.is_some())
     };
+    // A restore can leave a working control plane node without a configuration. Deleting its Node may remove
+    // an etcd member that NICO cannot see, so such nodes leave one at a time, while all others work.
+    let is_serving = |machine: &&MachineName| {
+        let view = inventory.get(machine);
+        view.claim == Some(Role::ControlPlane) && view.node.is_some_and(|node| node.ready)
+    };
+    let mut members = assessment.members.iter();
+    let is_replaced = assessment.selection.control_plane.is_complete()
+        && members.all(|it| it.role == Role::Worker || it.is_alive());
     let all = assessment.selection.releases.iter();
-    all.filter(|it| !has_member(it)).flat_map(release).collect()
+    let (serving, others): (Vec<_>, Vec<_>) =
+        all.filter(|it| !has_member(it)).partition(is_serving);
+    let next = serving.into_iter().take(usize::from(is_replaced));
+    others.into_iter().chain(next).flat_map(release).collect()
 }
 
 /// Whether the workload cluster may have Nodes although they cannot be listed right now. Claims are

@@ -287,8 +287,11 @@ fn examine(
                 examined.problem = Some(problem);
                 BTreeSet::new()
             });
+            let mut unmatched = precedence::running_without_claim(inventory, role);
+            unmatched.retain(|name| !matching.contains(name));
             let mut candidates: Vec<MachineName> = matching
                 .into_iter()
+                .chain(unmatched)
                 .filter(|name| !reserved.contains(name))
                 .filter(|name| !examined.members.contains(name) && !examined.leaving.contains(name))
                 .collect();

@@ -7,6 +7,7 @@ use nico_api::{Machine, labels};
 
 use crate::naming;
 use crate::observed::{Claim, Observed, OtherCluster, claimant_uid};
+use crate::plan::identity::node_of;
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
 
@@ -63,9 +64,28 @@ fn is_free_for(inventory: &Inventory<'_>, other: &OtherCluster, name: &MachineNa
     })
 }
 
+/// The control plane nodes that still run, although a restore has voided their claims and lost their
+/// configurations. They are claimed again even if they no longer match the selector, so that they are replaced
+/// in an orderly way, and not forgotten together with their etcd members.
+pub(super) fn running_without_claim(inventory: &Inventory<'_>, role: Role) -> Vec<MachineName> {
+    let observed = inventory.observed;
+    let Some(nodes) = inventory.nodes.filter(|_| role == Role::ControlPlane) else {
+        return vec![];
+    };
+    let machines = observed.machines.iter();
+    machines
+        .filter(|(name, it)| {
+            observed.had_role(it, role) && inventory.get(name).configuration.is_none()
+        })
+        .filter(|(name, _)| node_of(observed, nodes, name).is_some_and(|node| node.ready))
+        .map(|(name, _)| name.clone())
+        .collect()
+}
+
 /// The other cluster that is about to claim `machine` again. A cluster that is restored from a backup gets a
 /// new uid, which voids its claims although its machines keep running. Such a claim counts until the cluster
-/// has enough machines for that role, or no longer requests this one.
+/// has enough machines for that role, or no longer requests this one. A selector cannot withdraw the request
+/// for a control plane node: see [`running_without_claim`].
 pub(super) fn restored_claimant<'a>(
     observed: &'a Observed,
     machine: &Machine,
@@ -80,7 +100,8 @@ pub(super) fn restored_claimant<'a>(
         Role::Worker => &other.data_plane,
     };
     let is_short = count_claims(observed, other, role) < plane.size();
-    (is_short && is_requested(plane, machine)).then_some(other)
+    let may_be_kept = role == Role::ControlPlane && plane.named_machines().is_none();
+    (is_short && (may_be_kept || is_requested(plane, machine))).then_some(other)
 }
 
 /// Whether the cluster that has claimed `machine` will release it: that cluster is younger than this

@@ -4,7 +4,8 @@ use nico_api::kubernetes_cluster::conditions as kind;
 use nico_api::labels::RESTORED;
 
 use super::{action_names, condition, home};
-use crate::fixtures::{World, reachable};
+use crate::action::Action;
+use crate::fixtures::{World, named, reachable};
 use crate::observed::{Node, OwnedSecret, Workload};
 use kube::ResourceExt;
 
@@ -67,5 +68,22 @@ fn no_new_token_is_generated_for_machines_that_have_one() {
         (&*truth, &*reason),
         ("False", "SecretNotFound"),
         "{message}"
+    );
+}
+
+#[test]
+fn a_running_control_plane_node_is_not_released_before_its_replacements_work() {
+    let mut world = without_configurations();
+    world.observed.cluster.spec.control_plane = named(&["cp-01", "cp-02", "cp-04"]);
+    let actions = world.plan().actions;
+    let is_removal = |it: &Action| matches!(it, Action::DeleteNode { .. } | Action::Release { .. });
+    assert!(!actions.iter().any(is_removal), "{actions:?}");
+
+    world.observed.cluster.spec.control_plane = named(&["cp-01"]);
+    let actions = world.plan().actions;
+    assert_eq!(
+        actions.iter().filter(|it| is_removal(it)).count(),
+        2,
+        "one at a time: {actions:?}"
     );
 }
