@@ -284,15 +284,23 @@ impl<'a> ClusterState<'a> {
 
     /// The machines of a role that are down and only appear to be new: they have a Node, but their
     /// configuration was lost, for example in a restore of the management cluster.
-    pub(super) fn down_and_unconfigured(&self, role: Role) -> impl Iterator<Item = &MachineState> {
+    pub(super) fn down_and_unconfigured(
+        &self,
+        role: Role,
+        change: Change,
+    ) -> impl Iterator<Item = &MachineState> {
         let joining = self.nodes.iter().filter(|it| it.stage == Stage::Joining);
-        // A machine whose join is blocked by version skew waits for the updates of the other nodes. Counting
-        // it as down would block those updates, and cause a deadlock.
-        let may_join = joining::version_skew(self).is_none();
+        let counts_all = self.waits_for_joins(change);
         let counted = joining
-            .filter(move |it| may_join || !it.machine.host.is_available || !it.has_yet_to_join());
+            .filter(move |it| counts_all || !it.machine.host.is_available || !it.has_yet_to_join());
         (counted.map(|it| it.machine).chain(self.input.excluded))
             .filter(move |it| it.role == role && matches!(it.node, NodeState::NotReady(_)))
+    }
+
+    /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew
+    /// waits for the updates of the other nodes, so blocking those updates would cause a deadlock.
+    pub(super) fn waits_for_joins(&self, change: Change) -> bool {
+        change != Change::Update || joining::version_skew(self).is_none()
     }
 
     /// Whether the machine's etcd member is being removed.

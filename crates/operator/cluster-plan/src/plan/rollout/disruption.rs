@@ -47,8 +47,9 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .into_iter()
                 .chain(earlier_installation(cluster, machine))
                 .chain(outage::nothing_to_join(cluster.input, machine))
+                .chain(outage::unverified_commit(cluster.input, machine))
                 .chain(other_reconfigurations(cluster, machine).filter(|_| machine.is_alive()))
-                .chain(restart(cluster, machine))
+                .chain(restart(cluster, machine, Change::Update))
                 .collect()
         }
         Disruption::Reconfigure(machine) => reconfiguration(cluster, machine),
@@ -65,7 +66,9 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
             let updating = unless_empty(names(updating), after(Change::Update));
             let waits = departing.into_iter().chain(updating);
             let waits = waits.chain(other_reconfigurations(cluster, machine));
-            waits.chain(restart(cluster, machine)).collect()
+            waits
+                .chain(restart(cluster, machine, Change::Reboot))
+                .collect()
         }
         Disruption::Remove(leaving) => removal(cluster, leaving),
     }
@@ -82,7 +85,7 @@ fn reconfiguration(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bl
                 && cluster.input.peer_of(node.machine).is_none()
         })
     };
-    let mut blockers = restart(cluster, machine);
+    let mut blockers = restart(cluster, machine, Change::Update);
     blockers.retain(
         |it| !matches!(it, Blocker::ControlPlaneUnhealthy(names) if names.iter().all(is_outside)),
     );
@@ -98,17 +101,17 @@ fn other_reconfigurations(cluster: &ClusterState<'_>, machine: &MachineState) ->
 }
 
 /// The blockers of an update or a reboot, after which the node is expected to return.
-fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+fn restart(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -> Vec<Blocker> {
     let mut blockers = vec![];
     let own = cluster.nodes.iter().find(|node| node.is(machine));
     if own.is_some_and(|node| node.active == Some(Change::Reboot)) {
         blockers.push(after(Change::Reboot)(vec![machine.machine.clone()]));
     }
-    if machine.is_alive() || has_recovered_unseen(machine) {
+    if machine.is_alive() || has_recovered_unseen(machine) || is_unknown_worker(machine) {
         blockers.extend(cluster.input.uncertainty());
     }
     if machine.role == Role::Worker {
-        blockers.extend(worker_budget(cluster, machine));
+        blockers.extend(worker_budget(cluster, machine, change));
         return blockers;
     }
     let others = || cluster.others(Role::ControlPlane, machine);
@@ -123,7 +126,7 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
         |node: &&RolloutNode<'_>| !yields(node) && !needs_other_control_planes(cluster, node);
     blockers.extend(others().filter(is_blocking).find_map(active_change));
     match machine.is_alive() {
-        true => blockers.extend(healthy_control_plane(cluster, machine)),
+        true => blockers.extend(healthy_control_plane(cluster, machine, change)),
         false => blockers.extend(unhealthy_control_plane(cluster, machine)),
     }
     blockers
@@ -137,6 +140,13 @@ fn has_recovered_unseen(machine: &MachineState) -> bool {
         Role::Worker => machine.host.service == Service::Running,
     };
     runs && !machine.is_fresh && machine.annotations.changing_since.is_none()
+}
+
+/// Whether a worker only appears to be down, because a restore during an outage has lost every record of it.
+fn is_unknown_worker(machine: &MachineState) -> bool {
+    machine.role == Role::Worker
+        && machine.configuration == ConfigurationState::Absent
+        && matches!(machine.node, NodeState::Unknown { .. })
 }
 
 /// Blocks the activation on a reinstalled host while its old Node or etcd member exists. The cluster
@@ -163,7 +173,11 @@ pub(super) fn earlier_installation(
 /// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
 /// count against this budget, whatever the cause. Joining machines do not count, because they have never
 /// served. If `machine` itself is down, only restarts in progress count.
-fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+fn worker_budget(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Option<Blocker> {
     let others = || {
         let others = cluster.others(Role::Worker, machine);
         others.filter(|node| node.stage != Stage::Joining)
@@ -178,7 +192,7 @@ fn worker_budget(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<B
     };
     let mut down = names(others().filter(is_unavailable));
     let down_and_unconfigured = cluster
-        .down_and_unconfigured(Role::Worker)
+        .down_and_unconfigured(Role::Worker, change)
         .filter(|_| machine.is_alive());
     down.extend(down_and_unconfigured.map(|it| it.machine.clone()));
     (down.len() >= limit).then_some(Blocker::MaxUnavailable { down, limit })
@@ -210,12 +224,7 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
     }
     match (&node.machine.host.etcd, input.etcd) {
         (LocalEtcd::Running(_), Some(etcd)) => {
-            // If too many hosts are unreachable for a quorum, updating the others cannot restore it.
-            let unreachable = input.machines.iter().filter(|it| it.host.error.is_some());
-            let lost = unreachable.filter(|it| input.peer_of(it).is_some_and(|it| !it.is_learner));
-            let voters = etcd.quorum().voters;
-            let healthy = voters - lost.count();
-            Quorum { voters, healthy }.holds()
+            outage::can_regain_quorum(input, etcd)
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }
@@ -225,16 +234,19 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
 }
 
 /// A healthy control plane node goes down only while all others, and their etcd members, are healthy.
-fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+fn healthy_control_plane(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Vec<Blocker> {
     let input = cluster.input;
-    let may_join = joining::version_skew(cluster).is_none();
-    let others = cluster.others(Role::ControlPlane, machine);
-    let mut unhealthy = names(
-        others
-            .filter(|node| node.active.is_none() && !node.machine.is_alive())
-            .filter(|node| may_join || !node.has_yet_to_join()),
-    );
-    for down_and_unconfigured in cluster.down_and_unconfigured(Role::ControlPlane) {
+    let waits_for_joins = cluster.waits_for_joins(change);
+    let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
+        .others(Role::ControlPlane, machine)
+        .filter(|node| node.active.is_none() && (waits_for_joins || !node.has_yet_to_join()))
+        .partition(|node| node.machine.is_alive());
+    let mut unhealthy = names(down);
+    for down_and_unconfigured in cluster.down_and_unconfigured(Role::ControlPlane, change) {
         if !unhealthy.contains(&down_and_unconfigured.machine) {
             unhealthy.push(down_and_unconfigured.machine.clone());
         }
@@ -244,6 +256,11 @@ fn healthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> 
         unhealthy.clone(),
         Blocker::ControlPlaneUnhealthy,
     ));
+    // A Node can be Ready before the first activation has restarted it, or has been rolled back.
+    let joining = alive
+        .into_iter()
+        .filter(|node| node.stage == Stage::Joining);
+    blockers.extend(unless_empty(names(joining), after(Change::Join)));
     blockers.extend(input.api_not_ready());
     let is_explained = |peer: &Peer| {
         let is_restarting = |node: &&RolloutNode<'_>| node.active.is_some() && !node.is_draining();

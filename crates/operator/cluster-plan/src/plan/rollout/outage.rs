@@ -4,9 +4,12 @@
 //! needs a running cluster to join. Its activation would fail, and stop the rollout before the fix reaches
 //! the voters.
 
+use nico_api::kubernetes_cluster::Change;
 use nico_distribution::{ApiServer, LocalEtcd};
+use nico_etcd::Quorum;
 
 use crate::observed::Workload;
+use crate::plan::etcd::Membership;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -43,4 +46,43 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
         && !machine.disk.initializes
         && input.machines.iter().any(may_have_data);
     (has_to_join && is_down(input)).then_some(Blocker::NothingToJoin)
+}
+
+/// Whether the voters that NICO can update, together with the others that still run, make a quorum.
+pub(super) fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
+    let reachable = input.machines.iter().filter(|it| it.host.error.is_none());
+    let others = input
+        .leaving
+        .iter()
+        .map(|it| &it.machine)
+        .chain(input.excluded);
+    let running = others.filter(|it| matches!(it.host.etcd, LocalEtcd::Running(_)));
+    let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
+    let quorum = Quorum {
+        healthy: reachable.chain(running).filter(votes).count(),
+        ..etcd.quorum()
+    };
+    quorum.holds()
+}
+
+/// Blocks the update of a member that only lacks a quorum, while no quorum is possible and another control
+/// plane node runs the commit without having passed its health check. That commit may have caused the outage.
+pub(super) fn unverified_commit(
+    input: &RolloutInput<'_>,
+    machine: &MachineState,
+) -> Option<Blocker> {
+    let etcd = input.etcd.filter(|etcd| etcd.is_leaderless)?;
+    let is_intact = matches!(machine.host.etcd, LocalEtcd::Running(_)) && !machine.runs_commit;
+    if !is_intact || !is_down(input) || can_regain_quorum(input, etcd) {
+        return None;
+    }
+    let other = input.machines.iter().find(|it| {
+        let is_unverified =
+            it.annotations.changing_since.is_some() && !it.annotations.health_check.has_passed();
+        it.role == Role::ControlPlane && it.runs_commit && is_unverified
+    })?;
+    Some(Blocker::AnotherChangeFirst(
+        Change::Update,
+        vec![other.machine.clone()],
+    ))
 }

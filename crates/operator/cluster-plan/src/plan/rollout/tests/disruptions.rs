@@ -182,3 +182,18 @@ fn a_worker_whose_node_is_down_uses_the_budget_while_its_configuration_is_recrea
     let case = Case::of(&["cp-01 current ready", "w-01 staged ready", "w-02 none down"]);
     assert_eq!(case.moves(), ["create w-02"]);
 }
+
+#[test]
+fn a_control_plane_node_with_a_ready_node_blocks_the_others_until_its_join_is_confirmed() {
+    let with_third = |third| Case::of(&["cp-01 staged ready", "cp-02 staged ready", third]);
+    assert_eq!(
+        with_third("cp-03 current ready").moves(),
+        ["activate cp-01"]
+    );
+    let mut case = with_third("cp-03 new ready");
+    for member in &mut case.members {
+        member.runs_commit = true;
+    }
+    assert_eq!(case.moves(), NOTHING);
+    assert_eq!(case.reasons(), [BlockerReason::AnotherChangeFirst]);
+}

@@ -53,7 +53,7 @@ fn no_healthy_node_is_disrupted_while_the_cluster_is_unreachable() {
 
 #[test]
 fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum() {
-    let moves = |local: LocalEtcd, unreachable: usize| {
+    let case = |local: LocalEtcd, unreachable: usize| {
         let members = [
             ("cp-01", Unhealthy),
             ("cp-02", Unhealthy),
@@ -80,12 +80,21 @@ fn a_fix_reaches_the_next_control_plane_node_while_the_first_waits_for_a_quorum(
         for member in case.members.iter_mut().rev().take(unreachable) {
             member.host.error = Some("no route to host".to_owned());
         }
-        case.moves()
+        case
     };
+    let moves = |local, unreachable| case(local, unreachable).moves();
     let running = || LocalEtcd::Running(nico_etcd::Report::default());
     assert_eq!(moves(running(), 0), ["activate cp-02"]);
     assert_eq!(moves(running(), 2), NOTHING, "no quorum is possible");
     assert_eq!(moves(LocalEtcd::Down(String::new()), 0), NOTHING);
+
+    let mut with_deleted_machine = case(running(), 1);
+    with_deleted_machine.peers().push(Peer::default());
+    assert_eq!(
+        with_deleted_machine.moves(),
+        NOTHING,
+        "two of four are no quorum"
+    );
 }
 
 /// Three control plane nodes with a staged fix, and no working API server. `cp-01` failed before the others.
@@ -136,5 +145,36 @@ fn a_node_without_data_waits_for_a_cluster_to_join_unless_all_data_is_lost() {
         assert_eq!(case.moves(), expected, "{others:?}");
         let is_explained = case.waits_for().contains("it has no etcd data");
         assert_eq!(is_explained, expected.is_empty(), "{}", case.waits_for());
+    }
+}
+
+#[test]
+fn an_unverified_commit_does_not_reach_the_last_member_but_a_new_one_does() {
+    for (is_same_commit, expected) in [(true, &[][..]), (false, &["activate cp-03"])] {
+        let mut case = stopped_control_plane(Unhealthy, LocalEtcd::Unknown);
+        case.etcd.as_mut().unwrap().is_leaderless = true;
+        for lost in &mut case.members[..2] {
+            lost.host = Host {
+                error: Some("no route to host".to_owned()),
+                ..Host::default()
+            };
+        }
+        case.members[0].runs_commit = is_same_commit;
+        case.members[0].annotations.changing_since = Some(at(NOW - 100));
+        case.members[2].host.etcd = LocalEtcd::Running(nico_etcd::Report::default());
+        assert_eq!(case.moves(), expected);
+    }
+}
+
+#[test]
+fn a_worker_of_which_nothing_is_known_is_not_rebooted_during_an_outage() {
+    for (line, expected) in [
+        ("w-01 none down", &[][..]),
+        ("w-01 current down", &["reboot w-01"]),
+    ] {
+        let mut case = Case::of(&["cp-01 current ready", line]).unreachable();
+        case.members[1].node = NodeState::Unknown { was_ready: false };
+        case.members[1].operations.push(Operation::default());
+        assert_eq!(case.moves(), expected);
     }
 }
