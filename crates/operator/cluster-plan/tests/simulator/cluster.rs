@@ -119,7 +119,7 @@ impl Cluster {
             operator: Operator::default(),
             is_gone: false,
             is_partitioned: false,
-            etcd: Etcd::default(),
+            etcd: Etcd::of_cluster(number),
             decisions: BTreeMap::new(),
             reachable_since: None,
             unnoticed: BTreeSet::new(),

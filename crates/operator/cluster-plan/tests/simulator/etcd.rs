@@ -30,6 +30,14 @@ pub(crate) struct Member {
 }
 
 impl Etcd {
+    /// Real member IDs are hashes, so no two clusters share one.
+    pub(crate) fn of_cluster(number: usize) -> Self {
+        Self {
+            last_id: u64::try_from(number).unwrap() << 16,
+            ..Self::default()
+        }
+    }
+
     /// Starts a new etcd cluster with one voter, and returns the ID of that member.
     pub(crate) fn initialize(&mut self, machine: &MachineName, now: i64) -> u64 {
         self.members.clear();

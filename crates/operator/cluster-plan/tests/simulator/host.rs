@@ -174,7 +174,7 @@ impl Host {
             || (is_checked && self.is_broken(Component::ApiServer, i64::MAX))
     }
 
-    fn is_broken(&self, which: Component, now: i64) -> bool {
+    pub(crate) fn is_broken(&self, which: Component, now: i64) -> bool {
         match self.system.as_ref().map(|system| system.commit.quality) {
             Some(Quality::Breaks {
                 component,

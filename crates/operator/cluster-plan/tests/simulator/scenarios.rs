@@ -1,6 +1,7 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
 use nico_api::kubernetes_cluster::Phase;
+use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 
 use crate::coverage::Situation;
@@ -271,6 +272,45 @@ fn a_cluster_that_is_short_of_machines_takes_none_from_a_restored_one() {
         let status = world.clusters[1].object.status.as_ref().unwrap();
         assert_eq!(status.phase, Some(Phase::Ready), "{}", world.recent_log());
     }
+}
+
+#[test]
+fn a_restored_cluster_keeps_control_plane_nodes_that_no_longer_match() {
+    let restore = Event::Restore { with_owners: true };
+    let odd = Event::Select(0, Plane::Control, Choice::Odd);
+    let even = Event::Select(0, Plane::Control, Choice::Even);
+    for (size, events) in [
+        // The selector changes after the claim, and before the configuration is recreated.
+        (
+            1,
+            vec![restore.clone(), Event::Operate(0), Event::Operate(0), odd],
+        ),
+        (3, vec![even, restore]),
+    ] {
+        let mut setup = Setup::one_cluster(Unknown, size, 0);
+        setup.spare = 1;
+        let mut world = world_after(&setup, &events);
+        world.recover_and_converge().unwrap();
+        let status = world.clusters[0].object.status.as_ref().unwrap();
+        let all = ["m-000", "m-001", "m-002"];
+        let mut selected = status.selected_control_plane_machines.clone();
+        selected.sort();
+        assert_eq!(selected, all[..size]);
+    }
+}
+
+#[test]
+fn a_reboot_after_a_restore_counts_the_workers_that_are_down() {
+    let events = [
+        Event::Restore { with_owners: true },
+        Event::Strand(2),
+        Event::Request(1, OperationType::Reboot),
+    ];
+    play(
+        &Setup::one_cluster(Kubeadm, 1, 2),
+        &events,
+        Situation::WorkerRebooted,
+    );
 }
 
 #[test]

@@ -10,6 +10,7 @@ use nico_cluster_plan::plan::configuration::is_same_revision;
 use nico_cluster_plan::role::Role;
 
 use crate::cluster::Cluster;
+use crate::events::{Component, Distribution};
 use crate::host::Drift;
 use crate::world::World;
 
@@ -53,6 +54,9 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     if cluster.has_responded() && !cluster.etcd.is_majority(stays) && !world.is_reachable(number) {
         // A user deleted the Machines of so many members that the etcd data is lost. NICO's actions on
         // the other members are still checked after every step.
+        return Ok(());
+    }
+    if has_hidden_outage(world, number) {
         return Ok(());
     }
     let is_short = condition(kind::MACHINES_SELECTED).is_some_and(|(truth, ..)| truth == "False");
@@ -130,6 +134,21 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Whether a revision has broken every API server of an unknown distribution outside of an update. NICO
+/// cannot tell this from a partition, and leaves the nodes alone.
+fn has_hidden_outage(world: &World, number: usize) -> bool {
+    let cluster = &world.clusters[number];
+    let is_hidden = |voter: &MachineName| {
+        let annotations = cluster.configuration_of(voter).map(RolloutAnnotations::of);
+        world.hosts[voter].is_broken(Component::ApiServer, world.now)
+            && annotations.is_some_and(|it| it.changing_since.is_none())
+    };
+    cluster.shape.distribution == Distribution::Unknown
+        && cluster.has_responded()
+        && cluster.etcd.voters().next().is_some()
+        && cluster.etcd.voters().all(is_hidden)
 }
 
 /// No etcd member is left behind, and every control plane node is a voter with a working API server.

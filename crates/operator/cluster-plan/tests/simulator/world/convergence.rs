@@ -126,7 +126,8 @@ impl World {
     }
 
     /// Simulates a user who removes the etcd members of deleted Machines, once the status reports that
-    /// they belong to no machine. NICO never removes such a member.
+    /// they belong to no machine. NICO never removes such a member. With an unknown distribution, NICO also
+    /// cannot see the member of a Machine that was recreated and has become a worker.
     fn remove_forgotten_members(&mut self) {
         for cluster in &mut self.clusters {
             let status = cluster.object.status.iter().flat_map(|status| &status.etcd);
@@ -140,7 +141,11 @@ impl World {
                 .filter(|(machine, member)| match is_visible {
                     true => unowned.contains(&&format!("{:x}", member.id)),
                     false => {
-                        cluster.configuration_of(machine).is_none() && !cluster.selects(machine)
+                        let host = &self.hosts[*machine];
+                        let is_worker = host.system.is_some() && !host.is_control_plane();
+                        is_worker
+                            || cluster.configuration_of(machine).is_none()
+                                && !cluster.selects(machine)
                     }
                 })
                 .map(|(machine, _)| machine.clone())
@@ -186,10 +191,7 @@ impl World {
     fn delete_rejected_nodes(&mut self) {
         for cluster in &mut self.clusters {
             let mut conditions = cluster.object.status.iter().flat_map(|it| &it.conditions);
-            if !conditions.any(|it| {
-                it.reason == ClusterReason::NodeFailed.as_str()
-                    && it.message.contains("delete the Node")
-            }) {
+            if !conditions.any(|it| it.message.contains("delete the Node")) {
                 continue;
             }
             let before = cluster.nodes.len();

@@ -2,9 +2,11 @@
 
 use nico_api::names::MachineName;
 use nico_cluster_plan::observed::claimant_uid;
+use nico_cluster_plan::role::Role;
 
 use super::World;
 use crate::cluster::NodeObject;
+use crate::configuration::role_of;
 use crate::events::Distribution;
 use crate::host::Data;
 
@@ -160,6 +162,15 @@ impl World {
                 return;
             }
             self.add_learner(number, machine);
+            // The host of a deleted Machine keeps its old system until it activates the one for its new role.
+            let cluster = &mut self.clusters[number];
+            let is_worker = cluster.configuration_of(machine).map(role_of) == Some(Role::Worker);
+            cluster
+                .etcd
+                .members
+                .get_mut(machine)
+                .unwrap()
+                .lost_its_machine = is_worker;
             if distribution == Distribution::Unknown {
                 // This member is visible only through its Node, so the two appear together.
                 self.clusters[number].etcd.promote(machine, self.now);

@@ -84,7 +84,11 @@ impl World {
         let Some(object) = self.machines.get(&machine) else {
             return Ok(Some((Reason::MachineNotFound, false)));
         };
-        if is_stalled(configuration) {
+        let is_orphan = self.clusters[number]
+            .orphans
+            .contains(&configuration.name_any());
+        let awaits_adoption = is_orphan && configuration.status.is_none();
+        if awaits_adoption || is_stalled(configuration) {
             return Ok(None);
         }
         let (cluster, host) = (&self.clusters[number], &self.hosts[&machine]);
