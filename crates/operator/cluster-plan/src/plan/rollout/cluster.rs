@@ -210,6 +210,8 @@ pub(super) struct ClusterState<'a> {
     pub(super) nodes: Vec<RolloutNode<'a>>,
     /// The machines whose removal this plan advances.
     removals: Vec<MachineName>,
+    /// The machines whose first activation this plan starts.
+    pub(super) admitted: Vec<MachineName>,
 }
 
 impl<'a> ClusterState<'a> {
@@ -249,6 +251,7 @@ impl<'a> ClusterState<'a> {
             input,
             nodes: input.machines.iter().map(node).collect(),
             removals: vec![],
+            admitted: vec![],
         }
     }
 

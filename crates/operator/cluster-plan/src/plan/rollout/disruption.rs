@@ -57,6 +57,10 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
         // Otherwise nothing restarts.
         Disruption::RollBack(machine) => match machine.configuration {
             ConfigurationState::Applied => Vec::from_iter(quorum_at_risk(cluster, machine)),
+            // The revision was activated, and only a new join target is pending.
+            ConfigurationState::Behind(ref it) if machine.runs_commit && !it.error.is_failure() => {
+                Vec::from_iter(quorum_at_risk(cluster, machine))
+            }
             _ => vec![],
         },
         Disruption::Reboot(machine) => {
@@ -304,7 +308,22 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
         LocalEtcd::Unknown => machine.observed_node.is_none(),
         LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
     };
-    rejoins.then(|| joining::admission(cluster, view, machine))?
+    if !rejoins {
+        return None;
+    }
+    // etcd accepts one new member at a time, and does not list a joining machine right away.
+    let is_joining = |node: &&RolloutNode<'_>| {
+        let is_activating =
+            node.stage == Stage::Joining && joining::is_joining(input, node.machine);
+        cluster.admitted.contains(&node.machine.machine)
+            || is_activating && node.machine.host.is_available
+    };
+    let others = names(
+        cluster
+            .others(Role::ControlPlane, machine)
+            .filter(is_joining),
+    );
+    unless_empty(others, after(Change::Join)).or_else(|| joining::admission(cluster, view, machine))
 }
 
 /// Blocks the restart of a control plane node if etcd would lose its quorum. If the member list is

@@ -50,6 +50,12 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
             _ => next(&planner.cluster, machine),
         };
         planner.block(machine, Change::Join, blocker);
+        if matches!(
+            step,
+            Some(Move::Create | Move::Join | Move::ReplaceFirstRevision)
+        ) {
+            planner.cluster.admitted.push(machine.machine.clone());
+        }
         if let Some(step) = step {
             planner.push(machine, step);
         }
@@ -323,7 +329,7 @@ fn is_about_to_join(machine: &MachineState) -> bool {
 
 /// Whether a control plane node has been admitted and is not a voter yet. One that has failed or is
 /// unreachable does not block the others.
-fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+pub(super) fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     match &machine.configuration {
         ConfigurationState::New(progress) => {
             !machine.is_on_hold && progress.error == ApplyError::None

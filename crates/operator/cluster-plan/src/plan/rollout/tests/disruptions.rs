@@ -197,3 +197,34 @@ fn a_control_plane_node_with_a_ready_node_blocks_the_others_until_its_join_is_co
     assert_eq!(case.moves(), NOTHING);
     assert_eq!(case.reasons(), [BlockerReason::AnotherChangeFirst]);
 }
+
+#[test]
+fn a_reinstalled_control_plane_node_does_not_rejoin_while_another_one_joins() {
+    for (third, expected) in [
+        ("cp-03 current ready", &["activate cp-02"][..]),
+        ("cp-03 new-staged down", &["join cp-03"]),
+        ("cp-03 new down", &[]),
+    ] {
+        let mut case = Case::of(&["cp-01 current ready", "cp-02 staged down", third])
+            .observed(Distribution::K3s, &[("cp-01", Healthy)]);
+        case.members[1].host.etcd = LocalEtcd::NoData;
+        assert_eq!(case.moves(), expected, "{third}");
+    }
+}
+
+#[test]
+fn a_new_join_target_does_not_exempt_a_rollback_from_the_quorum_check() {
+    for (is_activated, expected) in [(true, &[][..]), (false, &["roll back cp-01"])] {
+        let members = [("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Unhealthy)];
+        let lines = [
+            "cp-01 changing down",
+            "cp-02 staged ready",
+            "cp-03 staged down",
+        ];
+        let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
+        case.strategy.on_failure = FailurePolicy::RollBackNode;
+        case.members[0].annotations.changing_since = Some(at(0));
+        case.members[0].runs_commit = is_activated;
+        assert_eq!(case.moves(), expected);
+    }
+}
