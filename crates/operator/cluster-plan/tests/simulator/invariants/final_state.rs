@@ -51,9 +51,14 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         let mut selected = status.selected_control_plane_machines.iter();
         selected.any(|name| name == machine.as_str())
     };
-    if cluster.has_responded() && !cluster.etcd.is_majority(stays) && !world.is_reachable(number) {
-        // A user deleted the Machines of so many members that the etcd data is lost. NICO's actions on
-        // the other members are still checked after every step.
+    let has_forgotten_member = cluster.etcd.members.values().any(|it| it.lost_its_machine);
+    let remains = |machine: &MachineName| {
+        stays(machine) && (!has_forgotten_member || world.has_member_data(number, machine))
+    };
+    if cluster.has_responded() && !cluster.etcd.is_majority(remains) && !world.is_reachable(number)
+    {
+        // A user deleted the Machines of so many members, or deleted some and reinstalled others, that the
+        // etcd data is lost. NICO's actions on the other members are still checked after every step.
         return Ok(());
     }
     if has_hidden_outage(world, number) {

@@ -129,7 +129,13 @@ impl World {
     /// they belong to no machine. NICO never removes such a member. With an unknown distribution, NICO also
     /// cannot see the member of a Machine that was recreated and has become a worker.
     fn remove_forgotten_members(&mut self) {
-        for cluster in &mut self.clusters {
+        for number in 0..self.clusters.len() {
+            let has_data = |voter: &MachineName| self.has_member_data(number, voter);
+            if !self.clusters[number].etcd.is_majority(has_data) {
+                // The quorum is lost for good, and etcd cannot change its members without one.
+                continue;
+            }
+            let cluster = &mut self.clusters[number];
             let status = cluster.object.status.iter().flat_map(|status| &status.etcd);
             let listed = status.flat_map(|etcd| &etcd.members);
             let unowned = listed.filter(|member| member.machine.is_none());
@@ -153,6 +159,11 @@ impl World {
             for machine in forgotten {
                 cluster.etcd.members.remove(&machine);
                 cluster.nodes.remove(&machine);
+                if !is_visible && cluster.selects(&machine) {
+                    // A join may have failed because of that member, so the user starts another rollout.
+                    self.commits.push(self.commits[cluster.head]);
+                    cluster.head = self.commits.len() - 1;
+                }
             }
         }
     }
