@@ -27,8 +27,9 @@ use crate::writes::{CrashPoint, Side, Writes};
 /// other tests.
 const TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Number of concurrent runs. A run spends most of its time waiting.
-const CONCURRENT_RUNS: usize = 8;
+/// Number of concurrent runs. A run polls until it ends, so more runs than the cores can serve only add
+/// CPU time.
+const CONCURRENT_RUNS: usize = 4;
 
 /// Distance between the writes that are tested as crash points.
 const EVERY: u64 = 7;
