@@ -9,13 +9,13 @@ use serde_saphyr::{MessageFormatter, UserMessageFormatter};
 
 use crate::duration;
 use crate::finding::{Finding, Severity};
-use crate::graph::Key;
+use crate::graph::{CONFIG_FILE, Key};
 use crate::rules::{self, Rule};
 use crate::settings::{Conventions, PathConvention, Settings, Tier};
 use crate::source::Sources;
 
 /// The name of the file.
-pub const FILE: &str = ".nico.yaml";
+pub const FILE: &str = CONFIG_FILE;
 
 /// A configuration.
 #[derive(Clone, Debug, Default)]

@@ -1,12 +1,14 @@
 //! The layout that `.nico.yaml` declares, for repositories whose manifests do not show it.
 //!
-//! It is read from the loaded files, so that each commit of a diff has its own. [`config`](crate::config) validates it.
+//! It is read from the loaded files, so that each commit of a diff has its own. The module `config` validates it.
 
-use crate::config::FILE;
 use crate::kustomize::join;
 use crate::load::Repository;
 use crate::source::Location;
 use crate::yaml::Node;
+
+/// The name of the configuration file.
+pub(crate) const CONFIG_FILE: &str = ".nico.yaml";
 
 /// The fields `clusters` and `sources`.
 #[derive(Debug, Default)]
@@ -19,7 +21,7 @@ pub(super) struct Layout {
 
 impl Layout {
     pub(super) fn of(repository: &Repository) -> Self {
-        let file = repository.sources.find(FILE);
+        let file = repository.sources.find(CONFIG_FILE);
         let Some(document) = file.and_then(|file| repository.documents_of(file).first()) else {
             return Self::default();
         };

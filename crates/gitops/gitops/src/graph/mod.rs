@@ -11,6 +11,7 @@ mod discover;
 mod dormant;
 mod follow;
 mod gaps;
+mod kinds;
 mod layout;
 mod order;
 mod origins;
@@ -20,6 +21,7 @@ mod sync;
 
 pub use clusters::Clusters;
 pub(crate) use dormant::is_archived;
+pub(crate) use layout::CONFIG_FILE;
 pub use order::Ahead;
 pub use origins::flux_paths;
 pub(crate) use paths::folders_above;
@@ -73,48 +75,9 @@ pub struct Graph {
     bootstrapped: BTreeSet<String>,
     index: HashMap<Id, (Key, usize)>,
     /// Objects by kind; computed on first use, as is the next field.
-    kinds: OnceLock<Kinds>,
+    kinds: OnceLock<kinds::Kinds>,
     /// Dependants by the Kustomization that they depend on.
     dependants: OnceLock<BTreeMap<Key, BTreeSet<Key>>>,
-}
-
-/// Positions of the objects of each `GROUP/KIND`.
-#[derive(Debug, Default)]
-struct Kinds {
-    keys: Vec<Key>,
-    places: HashMap<String, Vec<Place>>,
-}
-
-/// The position of an object.
-#[derive(Clone, Copy, Debug)]
-enum Place {
-    /// Index of its Kustomization, and its index among the objects of that.
-    Applied(usize, usize),
-    /// Index among the objects that no Kustomization applies.
-    Rest(usize),
-}
-
-impl Kinds {
-    fn of(graph: &Graph) -> Self {
-        let mut kinds = Self {
-            keys: graph.kustomizations.keys().cloned().collect(),
-            ..Self::default()
-        };
-        for (by, kustomization) in graph.kustomizations.values().enumerate() {
-            for (index, object) in kustomization.objects.iter().enumerate() {
-                kinds.add(object, Place::Applied(by, index));
-            }
-        }
-        for (index, object) in graph.rest.iter().enumerate() {
-            kinds.add(object, Place::Rest(index));
-        }
-        kinds
-    }
-
-    fn add(&mut self, object: &Object, place: Place) {
-        let kind = format!("{}/{}", object.group(), object.kind());
-        self.places.entry(kind).or_default().push(place);
-    }
 }
 
 /// A Flux Kustomization.
@@ -187,24 +150,6 @@ impl Graph {
     pub fn checked_objects(&self) -> impl Iterator<Item = &Object> {
         let kustomizations = self.kustomizations.values().map(|known| &known.object);
         self.all_objects().chain(kustomizations)
-    }
-
-    /// The objects of a kind, applied by a Kustomization or not.
-    pub fn of_kind<'a>(
-        &'a self,
-        group: &str,
-        kind: &str,
-    ) -> impl Iterator<Item = &'a Object> + use<'a> {
-        let kinds = self.kinds.get_or_init(|| Kinds::of(self));
-        let places = kinds.places.get(&format!("{group}/{kind}"));
-        let places = places.map_or(&[][..], Vec::as_slice).iter();
-        places.filter_map(|place| match *place {
-            Place::Applied(by, index) => {
-                let kustomization = self.kustomizations.get(&kinds.keys[by])?;
-                kustomization.objects.get(index)
-            }
-            Place::Rest(index) => self.rest.get(index),
-        })
     }
 
     /// The applied object of that kind and name.

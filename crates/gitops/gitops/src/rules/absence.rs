@@ -219,9 +219,8 @@ impl Context<'_> {
     /// True if an object has nearly this name. Names that differ in their numbers are different on purpose.
     fn is_misspelled(&self, wanted: &Wanted<'_>) -> bool {
         let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
-        let objects = self.graph.of_kind(wanted.group, wanted.kind);
-        let beside =
-            objects.filter(|it| wanted.namespace.is_empty() || it.namespace() == wanted.namespace);
+        let graph = self.graph;
+        let beside = graph.in_namespace(wanted.group, wanted.kind, wanted.namespace);
         let installed =
             (wanted.kind == "Namespace" || wanted.is_of_flux()).then_some("flux-system");
         let mut names = beside.map(Object::name).chain(installed);
@@ -248,16 +247,15 @@ impl Context<'_> {
             .of_kind("kyverno.io", "ClusterPolicy")
             .next()
             .is_some();
-        let mut objects = graph.of_kind(wanted.group, wanted.kind);
-        let is_root = |key: &Key| wanted.kind == "Kustomization" && key.1 == wanted.name;
-        graph.kustomizations.keys().any(is_root)
+        let mut objects = graph.with_name(wanted.group, wanted.kind, wanted.name);
+        let is_root = |key: &Key| key.1 == wanted.name;
+        wanted.kind == "Kustomization" && graph.kustomizations.keys().any(is_root)
             || graph
                 .root_sources
                 .iter()
                 .any(|it| it.kind == wanted.kind && it.name == wanted.name)
             || objects.any(|object| {
-                object.name() == wanted.name
-                    && graph.applied.contains(&object.node.at.file)
+                graph.applied.contains(&object.node.at.file)
                     && (wanted.is_of_flux() || !is_copied(object) && !has_policies)
             })
     }
