@@ -163,14 +163,15 @@ pub fn bombs() -> Vec<Case> {
         .anywhere(),
         numbered(
             "components that multiply",
-            40,
+            // Each is also built on its own, up to the limit. Without it, the last would take in a billion.
+            30,
             |number| match number {
                 0 => COMPONENT.to_owned(),
                 _ => format!("{COMPONENT}components: [../k{0}, ../k{0}]\n", number - 1),
             },
             ("LOD002", "a build takes in more than"),
         )
-        .used_by("components: [k39]\n")
+        .used_by("components: [k29]\n")
         .anywhere(),
         numbered(
             "everything takes in everything",
@@ -181,9 +182,9 @@ pub fn bombs() -> Vec<Case> {
         .anywhere(),
         numbered(
             "every component takes in every component",
-            // Without the limit, one build would take in more than a billion.
-            14,
-            |number| format!("{COMPONENT}components: [{}]\n", all_others(number, 14)),
+            // Without the limit, one build would take in a hundred million.
+            12,
+            |number| format!("{COMPONENT}components: [{}]\n", all_others(number, 12)),
             ("LOD002", "a build takes in more than"),
         )
         .used_by("components: [k0]\n")
@@ -212,8 +213,8 @@ pub fn bombs() -> Vec<Case> {
                     "kustomization.yaml",
                     "resources:\n- one.yaml\n- two.yaml\n".to_owned(),
                 ),
-                ("one.yaml", many(60_000)),
-                ("two.yaml", many(60_000).replace("name: a", "name: b")),
+                ("one.yaml", many(50_001)),
+                ("two.yaml", many(50_000).replace("name: a", "name: b")),
             ],
             ("LOD002 kustomization.yaml:3", "a build makes more than"),
         ),

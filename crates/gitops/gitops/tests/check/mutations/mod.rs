@@ -1,13 +1,14 @@
 //! Mutation tests of the rules: each violates its rule at random places of a correct repository, and the finding
 //! must be there every time. The original repository has no findings.
 //!
-//! `NICO_MUTATIONS` sets the number of mutations for each rule; the default is 200, which takes a core a minute.
+//! `NICO_MUTATIONS` sets the number of mutations for each rule; the default is 200. A mutation that repeats an
+//! earlier one of the same tree byte for byte is not checked again.
 
 mod patterns;
 mod table;
 mod tree;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::env;
 use std::path::Path;
 
@@ -51,6 +52,7 @@ fn findings(repository: &Repository, rules: &[&'static Rule]) -> BTreeSet<String
 }
 
 /// A changed file, and the possible locations of the finding.
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Broken<'tree> {
     path: &'tree str,
     text: String,
@@ -132,10 +134,15 @@ fn try_rule(rule: &'static Rule, wanted: usize) {
         let repository = Repository::from_files(tree.iter().map(|(path, text)| raw(path, text)));
         let found = findings(&repository, &rules::all());
         assert_eq!(found, BTreeSet::new(), "nothing is broken yet");
+        let mut tried = HashSet::new();
         for _ in 0..A_TREE.min(wanted - done) {
             let mutation = mutations[done % mutations.len()];
+            done += 1;
             let broken = mutate(&tree, mutation, &mut random)
                 .unwrap_or_else(|| panic!("{}: nothing to break by {:?}", rule.id, mutation.find));
+            if !tried.insert(broken.clone()) {
+                continue;
+            }
             let repository = repository.with(raw(broken.path, &broken.text));
             let found = findings(&repository, &[rule]);
             let places = broken.places;
@@ -145,7 +152,6 @@ fn try_rule(rule: &'static Rule, wanted: usize) {
                 rule.id,
                 mutation.find,
             );
-            done += 1;
         }
     }
 }
