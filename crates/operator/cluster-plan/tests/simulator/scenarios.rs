@@ -281,10 +281,7 @@ fn a_restored_cluster_keeps_control_plane_nodes_that_no_longer_match() {
     let even = Event::Select(0, Plane::Control, Choice::Even);
     for (size, events) in [
         // The selector changes after the claim, and before the configuration is recreated.
-        (
-            1,
-            vec![restore.clone(), Event::Operate(0), Event::Operate(0), odd],
-        ),
+        (1, vec![restore, Event::Operate(0), Event::Operate(0), odd]),
         (3, vec![even, restore]),
     ] {
         let mut setup = Setup::one_cluster(Unknown, size, 0);

@@ -130,9 +130,13 @@ impl World {
     /// cannot see the member of a Machine that was recreated and has become a worker.
     fn remove_forgotten_members(&mut self) {
         for number in 0..self.clusters.len() {
-            let has_data = |voter: &MachineName| self.has_member_data(number, voter);
-            if !self.clusters[number].etcd.is_majority(has_data) {
-                // The quorum is lost for good, and etcd cannot change its members without one.
+            let etcd = &self.clusters[number].etcd;
+            let (intact, lost): (Vec<&MachineName>, Vec<_>) = etcd
+                .voters()
+                .filter(|voter| !etcd.members[*voter].lost_its_machine)
+                .partition(|voter| self.has_member_data(number, voter));
+            if !lost.is_empty() && intact.len() <= lost.len() {
+                // The other members would have no quorum.
                 continue;
             }
             let cluster = &mut self.clusters[number];
