@@ -1,6 +1,6 @@
 //! Indexes of the objects of a cluster by kind, name and namespace. Each is built on first use.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::OnceLock;
 
 use crate::kustomize::Object;
@@ -18,11 +18,10 @@ pub(super) struct Kinds {
 #[derive(Debug, Default)]
 struct Places {
     all: Vec<Place>,
-    by_name: Index,
-    by_namespace: Index,
+    by_name: OnceLock<HashMap<String, Vec<Place>>>,
+    /// The names in each namespace. The empty one has all of them.
+    names: OnceLock<HashMap<String, BTreeSet<String>>>,
 }
-
-type Index = OnceLock<HashMap<String, Vec<Place>>>;
 
 /// The position of an object in a graph.
 #[derive(Clone, Copy, Debug)]
@@ -73,25 +72,23 @@ impl Graph {
         name: &str,
     ) -> impl Iterator<Item = &'a Object> + use<'a> {
         self.at_all(self.places(group, kind).and_then(|places| {
-            let index = || self.indexed(&places.all, Object::name);
+            let index = || self.places_by_name(&places.all);
             places.by_name.get_or_init(index).get(name)
         }))
     }
 
-    /// The objects of a kind in a namespace; all of them if that is empty.
-    pub(crate) fn in_namespace<'a>(
+    /// The distinct names of the objects of a kind in a namespace, or in the whole cluster if that is empty.
+    pub(crate) fn names<'a>(
         &'a self,
         group: &str,
         kind: &str,
         namespace: &str,
-    ) -> impl Iterator<Item = &'a Object> + use<'a> {
-        self.at_all(self.places(group, kind).and_then(|places| {
-            if namespace.is_empty() {
-                return Some(&places.all);
-            }
-            let index = || self.indexed(&places.all, Object::namespace);
-            places.by_namespace.get_or_init(index).get(namespace)
-        }))
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let names = self.places(group, kind).and_then(|places| {
+            let index = || self.names_by_namespace(&places.all);
+            places.names.get_or_init(index).get(namespace)
+        });
+        names.into_iter().flatten().map(String::as_str)
     }
 
     fn kinds(&self) -> &Kinds {
@@ -102,11 +99,25 @@ impl Graph {
         self.kinds().places.get(&format!("{group}/{kind}"))
     }
 
-    fn indexed(&self, places: &[Place], key: fn(&Object) -> &str) -> HashMap<String, Vec<Place>> {
+    fn names_by_namespace(&self, places: &[Place]) -> HashMap<String, BTreeSet<String>> {
+        let mut index: HashMap<_, BTreeSet<_>> = HashMap::new();
+        for object in places.iter().filter_map(|place| self.at(*place)) {
+            for namespace in ["", object.namespace()] {
+                let names = index.entry(namespace.to_owned()).or_default();
+                names.insert(object.name().to_owned());
+            }
+        }
+        index
+    }
+
+    fn places_by_name(&self, places: &[Place]) -> HashMap<String, Vec<Place>> {
         let mut index: HashMap<_, Vec<_>> = HashMap::new();
         for &place in places {
             if let Some(object) = self.at(place) {
-                index.entry(key(object).to_owned()).or_default().push(place);
+                index
+                    .entry(object.name().to_owned())
+                    .or_default()
+                    .push(place);
             }
         }
         index

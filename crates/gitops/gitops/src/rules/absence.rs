@@ -220,10 +220,10 @@ impl Context<'_> {
     fn is_misspelled(&self, wanted: &Wanted<'_>) -> bool {
         let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
         let graph = self.graph;
-        let beside = graph.in_namespace(wanted.group, wanted.kind, wanted.namespace);
+        let beside = graph.names(wanted.group, wanted.kind, wanted.namespace);
         let installed =
             (wanted.kind == "Namespace" || wanted.is_of_flux()).then_some("flux-system");
-        let mut names = beside.map(Object::name).chain(installed);
+        let mut names = beside.chain(installed);
         wanted.name.len() > 3
             && names.any(|name| {
                 nearest(wanted.name, [name].into_iter()).is_some()
