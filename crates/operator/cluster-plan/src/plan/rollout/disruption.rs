@@ -232,7 +232,14 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
                 && etcd.is_leaderless
                 && input.workload.is_long_unreachable(input.now)
         }
-        (LocalEtcd::Unknown, _) => is_applied && node.machine.host.api_server == ApiServer::Unknown,
+        (LocalEtcd::Unknown, _) => {
+            // If a majority was healthy when last seen, repairing the others cannot end the outage.
+            let all = || cluster.of_role(Role::ControlPlane);
+            let healthy = all().filter(|it| it.machine.is_alive()).count();
+            is_applied
+                && node.machine.host.api_server == ApiServer::Unknown
+                && healthy <= all().count() / 2
+        }
         _ => false,
     }
 }

@@ -178,3 +178,21 @@ fn a_worker_of_which_nothing_is_known_is_not_rebooted_during_an_outage() {
         assert_eq!(case.moves(), expected);
     }
 }
+
+#[test]
+fn a_second_node_gets_an_unverified_commit_only_if_the_quorum_may_need_it() {
+    for (third, expected) in [
+        ("cp-03 staged ready", &[][..]),
+        ("cp-03 staged down", &["activate cp-02"]),
+    ] {
+        let lines = [
+            "cp-01 activated down",
+            "cp-02 staged down",
+            third,
+            "cp-04 staged ready",
+            "cp-05 staged ready",
+        ];
+        let case = Case::of(&lines).unreachable();
+        assert_eq!(case.moves(), expected, "{third}");
+    }
+}
