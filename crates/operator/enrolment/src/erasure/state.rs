@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kube::api::DynamicObject;
 use kube::core::{Selector, SelectorExt};
 use kube::{Resource, ResourceExt};
-use nico_api::kubernetes_cluster::Plane;
+use nico_api::kubernetes_cluster::{InstallMode, Plane};
 use nico_api::machine::Disk;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration, labels};
 use nico_cluster_plan::naming;
@@ -90,14 +90,25 @@ impl State {
 
     fn of_cluster(&self, cluster: &KubernetesCluster) -> Vec<Erasure> {
         let spec = &cluster.spec;
+        let own = naming::label_value(&cluster.name_any());
         let planes = [spec.control_plane.clone(), spec.data_plane()];
         let control_plane = self.candidates(cluster, &planes[0], &[]);
         let workers = self.candidates(cluster, &planes[1], &control_plane);
         let members = Arc::new([control_plane, workers]);
         let mut erasures = Vec::new();
         for (plane, machines) in planes.iter().zip(members.iter()) {
-            for machine in machines.iter().filter(|it| !self.is_configured(it)) {
+            for machine in machines {
+                let configurations = || self.configurations_of(machine);
+                if configurations().any(|it| it.labels().get(labels::CLUSTER) == Some(&own)) {
+                    continue;
+                }
+                let is_in_use = is_of_another(machine, &own) || configurations().next().is_some();
                 let condition = match installation::decide(spec.install_mode, machine, None) {
+                    // Once it is released, such a machine runs NixOS, which only this mode erases.
+                    Installation::Full if is_in_use && spec.install_mode == InstallMode::Always => {
+                        Some("as soon as it is no longer in use")
+                    }
+                    _ if is_in_use => continue,
                     Installation::Full if machines.len() > plane.size() => {
                         Some("if the cluster selects it")
                     }
@@ -131,17 +142,20 @@ impl State {
         };
         let (mut members, free): (Vec<_>, Vec<_>) = (self.machines.iter())
             .filter(|it| is_requested(it) && !it.is_pending() && !taken.contains(it))
-            .filter(|it| it.label(labels::CLUSTER).is_none_or(|name| name == own))
+            .filter(|it| {
+                cluster.spec.install_mode == InstallMode::Always || !is_of_another(it, &own)
+            })
             .cloned()
-            .partition(|it| it.label(labels::CLUSTER).is_some());
+            .partition(|it| it.label(labels::CLUSTER) == Some(own.as_str()));
         if members.len() < plane.size() {
             members.extend(free);
         }
         members
     }
 
-    fn is_configured(&self, machine: &Machine) -> bool {
-        (self.configurations.iter()).any(|it| it.spec.machine_ref.name == machine.name_any())
+    fn configurations_of(&self, machine: &Machine) -> impl Iterator<Item = &NixosConfiguration> {
+        let name = machine.name_any();
+        (self.configurations.iter()).filter(move |it| it.spec.machine_ref.name == name)
     }
 
     fn of_configuration(&self, configuration: &NixosConfiguration) -> Option<Erasure> {
@@ -159,6 +173,13 @@ impl State {
             condition: None,
         })
     }
+}
+
+/// Returns whether a cluster other than `cluster` has claimed the machine.
+fn is_of_another(machine: &Machine, cluster: &str) -> bool {
+    machine
+        .label(labels::CLUSTER)
+        .is_some_and(|name| name != cluster)
 }
 
 fn is<K: Resource<DynamicType = ()>>(object: &DynamicObject) -> bool {
@@ -298,7 +319,7 @@ mod tests {
         for (mode, plane, expected) in [
             ("Auto", &named, &["new-1"][..]),
             ("Never", &named, &[]),
-            ("Always", &named, &["new-1", "nixos", "debian"]),
+            ("Always", &named, &["new-1", "taken?", "nixos", "debian"]),
             ("Auto", &pool(2), &["new-1", "new-2"]),
             ("Auto", &pool(1), &["new-1?", "new-2?"]),
         ] {
