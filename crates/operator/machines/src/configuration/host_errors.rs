@@ -63,14 +63,14 @@ pub(super) fn advice(reason: ConfigurationReason) -> Option<&'static str> {
         ConfigurationReason::HostDiskFull => Some(
             "free up disk space on the machine, for example with `nix-collect-garbage \
              --delete-older-than 30d` as root (`df -h` shows the usage); NICO continues \
-             when there is more space",
+             when there is more space, but a rollout that has failed needs `nico reconcile CLUSTER`",
         ),
         ConfigurationReason::BootPartitionFull => Some(
             "push a lower boot.loader.systemd-boot.configurationLimit or \
              boot.loader.grub.configurationLimit, or run `nix-env -p /nix/var/nix/profiles/system \
              --delete-generations +2 && /nix/var/nix/profiles/system/bin/switch-to-configuration \
              boot` as root on the machine to keep only the last two boot entries; NICO continues \
-             when there is more space",
+             when there is more space, but a rollout that has failed needs `nico reconcile CLUSTER`",
         ),
         ConfigurationReason::HostReadOnly => Some(
             "use `findmnt -t notmpfs` and `dmesg` on the machine to find out why the file \

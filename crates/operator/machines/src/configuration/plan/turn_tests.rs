@@ -148,21 +148,26 @@ fn an_outdated_join_token_is_replaced_only_in_a_turn_and_stays_reported_until_th
 
 #[test]
 fn a_failed_activation_is_staged_again_but_not_retried() {
-    let mut node = node(&[(CHANGING_SINCE, "1970-01-01T00:01:00Z")]);
-    set_hold(&mut node, false, 'b');
-    let mut attempt = planned(&node, 200).progress;
-    attempt.start(desired_of(&node), at(200), 0, at(200));
-    attempt.enter(Step::Activate, at(201));
-    let rolled_back = Failure {
-        reason: ConfigurationReason::RolledBack,
-        is_rolled_back: true,
-        ..failure(Category::Transient)
-    };
-    attempt.fail(&rolled_back, at(202));
-    node.configuration.status = Some(attempt.status().clone());
-    assert_eq!(settle(&mut node, 100_000), "RolledBack");
-    set_hold(&mut node, true, 'b');
-    assert!(planned(&node, 100_001).desired.request.hold);
+    for (reason, is_rolled_back) in [
+        (ConfigurationReason::RolledBack, true),
+        (ConfigurationReason::BootPartitionFull, false),
+    ] {
+        let mut node = node(&[(CHANGING_SINCE, "1970-01-01T00:01:00Z")]);
+        set_hold(&mut node, false, 'b');
+        let mut attempt = planned(&node, 200).progress;
+        attempt.start(desired_of(&node), at(200), 0, at(200));
+        attempt.enter(Step::Activate, at(201));
+        let failure = Failure {
+            reason,
+            is_rolled_back,
+            ..failure(Category::Transient)
+        };
+        attempt.fail(&failure, at(202));
+        node.configuration.status = Some(attempt.status().clone());
+        assert_eq!(settle(&mut node, 100_000), reason.as_str());
+        set_hold(&mut node, true, 'b');
+        assert!(planned(&node, 100_001).desired.request.hold);
+    }
 }
 
 #[test]

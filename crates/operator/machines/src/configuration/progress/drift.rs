@@ -68,7 +68,13 @@ impl Progress {
         let reason = activated.and_then(|it| Reason::parse(&it.reason));
         matches!(
             reason,
-            Some(Reason::ActivationFailed | Reason::NotConfirmed)
+            Some(
+                Reason::ActivationFailed
+                    | Reason::NotConfirmed
+                    | Reason::HostDiskFull
+                    | Reason::BootPartitionFull
+                    | Reason::HostReadOnly
+            )
         )
     }
 }
