@@ -80,7 +80,8 @@ pub const RESET_HOST_KEY: &str = "nio.homystack.com/reset-host-key";
 pub const RECONCILE_AT: &str = "nio.homystack.com/reconcile-at";
 
 /// Annotation with the value `true` on a KubernetesCluster: has the same effect as `spec.paused`.
-/// `nico pause` sets it if a manifest says `paused: false`, which would undo a change to the spec.
+/// `nico pause` sets it if a manifest says `paused: false`, which would undo a change to the spec. A paused
+/// cluster sets it on each NixosConfiguration that has never been applied.
 pub const PAUSED: &str = "nico.homystack.com/paused";
 
 /// Annotation with the value `true` on a Machine: has the same effect as `spec.maintenance`.

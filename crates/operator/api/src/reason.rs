@@ -93,6 +93,7 @@ reasons! {
         MachineNotFound = "The referenced Machine does not exist.",
         MachineInUse = "The Machine is in use by another NixosConfiguration.",
         MachineInMaintenance = "The Machine is in maintenance mode, so NICO does not change it.",
+        ClusterPaused = "The machine's cluster is paused, so its first installation or activation does not start.",
         DuplicateHost = "Another Machine refers to the same host, so NICO does not change this one.",
         MachineNotReachable = "NICO cannot open an SSH session to the machine.",
         SecretNotFound = "A referenced Secret or Secret key does not exist.",

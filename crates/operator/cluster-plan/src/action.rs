@@ -101,6 +101,16 @@ pub enum Action {
         /// The value of the annotation.
         request: String,
     },
+    /// Sets or removes the `paused` annotation of a NixosConfiguration. A configuration that has never been
+    /// applied needs no turn, so only this annotation keeps it from changing its machine.
+    PauseConfiguration {
+        /// The machine.
+        machine: MachineName,
+        /// Name of the NixosConfiguration.
+        name: String,
+        /// Whether the annotation is set.
+        paused: bool,
+    },
     /// Cordons a Node of the workload cluster and annotates it as being drained.
     DrainNode {
         /// The machine.
@@ -408,6 +418,20 @@ impl Action {
                 format!("retry NixosConfiguration {name}"),
                 "it is stalled, and the cluster's reconcile-at annotation requests a retry"
                     .to_owned(),
+            ),
+            Self::PauseConfiguration {
+                machine,
+                name,
+                paused: true,
+            } => step(
+                Some(machine),
+                format!("pause NixosConfiguration {name}"),
+                "the cluster is paused, and the machine has not been configured yet".to_owned(),
+            ),
+            Self::PauseConfiguration { machine, name, .. } => step(
+                Some(machine),
+                format!("resume NixosConfiguration {name}"),
+                "the cluster was resumed, or the machine has been configured".to_owned(),
             ),
             Self::DrainNode {
                 machine,

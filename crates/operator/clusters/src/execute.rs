@@ -129,7 +129,14 @@ impl<'a> Executor<'a> {
             | Action::CompleteUpdate(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.apply(configuration).await,
-            Action::RetryConfiguration { name, request, .. } => self.retry(name, request).await,
+            Action::RetryConfiguration { name, request, .. } => {
+                self.annotate_configuration(name, labels::RECONCILE_AT, Some(request))
+                    .await
+            }
+            Action::PauseConfiguration { name, paused, .. } => {
+                self.annotate_configuration(name, labels::PAUSED, paused.then_some("true"))
+                    .await
+            }
             Action::DrainNode {
                 node,
                 since,
@@ -460,8 +467,14 @@ impl<'a> Executor<'a> {
             .map_err(failed_to(format!("apply NixosConfiguration {name}")))
     }
 
-    async fn retry(&self, name: &str, request: &str) -> Result<(), ExecuteError> {
-        let patch = json!({"metadata": {"annotations": {labels::RECONCILE_AT: request}}});
+    /// Sets an annotation, or removes it if `value` is `None`.
+    async fn annotate_configuration(
+        &self,
+        name: &str,
+        key: &str,
+        value: Option<&str>,
+    ) -> Result<(), ExecuteError> {
+        let patch = json!({"metadata": {"annotations": {key: value}}});
         self.api::<NixosConfiguration>()
             .patch_metadata(name, &parameters(), &Patch::Merge(patch))
             .await

@@ -52,7 +52,8 @@ pub(super) fn of(
         role: *role,
         version: version(name),
     });
-    let mut actions = secret_actions::set_owners(observed);
+    let mut actions = pauses(observed);
+    actions.extend(secret_actions::set_owners(observed));
     actions.extend(releases(inventory, assessment));
     actions.extend(claims);
     let may_start = selection.control_plane.is_complete() || observed.has_started();
@@ -64,6 +65,26 @@ pub(super) fn of(
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions
+}
+
+/// Passes the cluster's pause on to the configurations that have never been applied.
+fn pauses(observed: &Observed) -> Vec<Action> {
+    let pause = |configuration: &NixosConfiguration| {
+        let paused = observed.cluster.is_paused() && !has_run(configuration);
+        if paused == configuration.annotations().contains_key(labels::PAUSED) {
+            return None;
+        }
+        Some(Action::PauseConfiguration {
+            machine: configuration.spec.machine_ref.name.parse().ok()?,
+            name: configuration.name_any(),
+            paused,
+        })
+    };
+    let configurations = observed.configurations.values();
+    configurations
+        .filter(|it| it.metadata.deletion_timestamp.is_none())
+        .filter_map(pause)
+        .collect()
 }
 
 /// Whether a machine has run a configuration that was restored without its status. This is not a

@@ -357,6 +357,29 @@ fn nothing_is_changed_while_the_cluster_is_paused() {
 }
 
 #[test]
+fn a_pause_reaches_the_configurations_that_have_never_been_applied() {
+    let mut world = World::of_one_control_plane_and_one_worker();
+    world.step();
+    world.step();
+    world.apply("cp-01");
+    let pauses = |world: &World| {
+        let mut names = action_names(world);
+        names.retain(|it| it.contains("NixosConfiguration"));
+        names
+    };
+    assert_eq!(pauses(&world), [""; 0]);
+
+    world.observed.cluster.spec.paused = true;
+    assert_eq!(pauses(&world), ["pause NixosConfiguration home-w-01"]);
+    let annotations = world.configuration("w-01").annotations_mut();
+    annotations.insert(labels::PAUSED.to_owned(), "true".to_owned());
+    assert_eq!(pauses(&world), [""; 0]);
+
+    world.observed.cluster.spec.paused = false;
+    assert_eq!(pauses(&world), ["resume NixosConfiguration home-w-01"]);
+}
+
+#[test]
 fn a_machine_that_may_not_be_wiped_is_left_alone_and_reported() {
     let mut world = home();
     world.change("cp-02", |machine| {

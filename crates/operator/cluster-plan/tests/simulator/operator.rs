@@ -204,6 +204,15 @@ impl World {
                     found.metadata.deletion_timestamp = Some(time);
                 }
             }
+            Action::PauseConfiguration { name, paused, .. } => {
+                if let Some(found) = self.clusters[number].configurations.get_mut(name) {
+                    let annotations = found.annotations_mut();
+                    match paused {
+                        true => annotations.insert(labels::PAUSED.to_owned(), "true".to_owned()),
+                        false => annotations.remove(labels::PAUSED),
+                    };
+                }
+            }
             Action::DeleteNode { machine, .. } => {
                 let cluster = &mut self.clusters[number];
                 let node = cluster.nodes.remove(machine);
@@ -306,10 +315,11 @@ impl World {
         let mut stored = configuration.clone();
         let generation = existing.and_then(|existing| existing.metadata.generation);
         let is_same = existing.is_some_and(|existing| existing.spec == stored.spec);
-        let restored = existing.and_then(|it| it.annotations().get(labels::RESTORED));
-        if let Some(restored) = restored.cloned() {
-            let annotations = stored.annotations_mut();
-            annotations.insert(labels::RESTORED.to_owned(), restored);
+        for key in [labels::RESTORED, labels::PAUSED] {
+            if let Some(value) = existing.and_then(|it| it.annotations().get(key)) {
+                let annotations = stored.annotations_mut();
+                annotations.insert(key.to_owned(), value.clone());
+            }
         }
         stored.metadata.generation = Some(generation.unwrap_or(0) + i64::from(!is_same));
         stored.metadata.deletion_timestamp =

@@ -23,7 +23,7 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::NixosConfiguration;
-use nico_api::labels::{CLUSTER, CONFIGURATION_CONTROLLER, RESTORED};
+use nico_api::labels::{CLUSTER, CONFIGURATION_CONTROLLER, PAUSED, RESTORED};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{StagedSystem, Step};
 use nico_process::Redactor;
@@ -283,14 +283,15 @@ impl Run<'_> {
         Ok(self.write().await?)
     }
 
-    /// Cancels the attempt when the spec changes or, unless this is a removal, when the object is
-    /// deleted. The watch runs until the handle is dropped.
+    /// Cancels the attempt when the spec changes, when it is paused or, unless this is a removal, when the
+    /// object is deleted. The watch runs until the handle is dropped.
     fn cancel_when_outdated(&self) -> AbortOnDropHandle<()> {
         let client = self.reconciler.context.client.clone();
         let namespace = self.configuration.namespace().unwrap_or_default();
         let name = self.configuration.name_any();
         let generation = self.configuration.metadata.generation;
         let is_install = self.attempt.desired.request.purpose == Purpose::Install;
+        let can_be_paused = self.attempt.can_be_paused;
         let stop = self.stop.clone();
         AbortOnDropHandle::new(tokio::spawn(async move {
             let api: Api<PartialObjectMeta<NixosConfiguration>> =
@@ -298,7 +299,9 @@ impl Run<'_> {
             let is_out_of_date = |seen: Option<&PartialObjectMeta<NixosConfiguration>>| {
                 seen.is_some_and(|seen| {
                     let is_deleted = seen.metadata.deletion_timestamp.is_some();
-                    seen.metadata.generation > generation && !is_deleted || is_deleted && is_install
+                    seen.metadata.generation > generation && !is_deleted
+                        || is_deleted && is_install
+                        || can_be_paused && seen.annotations().contains_key(PAUSED)
                 })
             };
             // If the watch fails, the attempt continues, and the next reconcile handles the change.

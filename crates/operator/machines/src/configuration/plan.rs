@@ -9,6 +9,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use nico_api::condition;
+use nico_api::labels::PAUSED;
 use nico_api::nixos_configuration::conditions::{ACTIVATED, STALLED};
 use nico_api::nixos_configuration::{Attempt, Outcome, Step};
 use nico_api::reason::ConfigurationReason;
@@ -92,6 +93,8 @@ pub(super) struct Apply {
     pub(super) failures: u32,
     /// The step that the attempt had reached when the previous operator process was killed.
     pub(super) resumed_from: Option<Step>,
+    /// Whether the attempt is canceled if the machine's cluster is paused.
+    pub(super) can_be_paused: bool,
     /// The changes that the machine's cluster allows.
     permission: Permission,
 }
@@ -303,6 +306,18 @@ fn attempt(
             NextAttempt::In(wait) => return Plan::idle(Some(wait)),
             NextAttempt::AfterChange => return Plan::idle(Some(jittered_interval(policy))),
         };
+    let can_be_paused = turn::can_be_paused(&observed.configuration, resumed_from);
+    if can_be_paused && observed.configuration.annotations().contains_key(PAUSED) {
+        let blocker = Blocker {
+            step: None,
+            reason: ConfigurationReason::ClusterPaused,
+            message: "the cluster is paused; the machine is configured after `nico resume`"
+                .to_owned(),
+            category: Category::Waiting,
+            retry_in: None,
+        };
+        return blocked(observed, Purpose::Install, &blocker, policy, now);
+    }
     let mut actions = Vec::new();
     if observed.holder != Holder::This {
         actions.push(Action::Claim(machine.clone()));
@@ -318,6 +333,7 @@ fn attempt(
         started_at,
         failures,
         resumed_from,
+        can_be_paused,
     })));
     Plan {
         actions,

@@ -194,6 +194,25 @@ fn a_machine_in_maintenance_is_not_changed_and_stays_ready() {
 }
 
 #[test]
+fn a_pause_stops_a_first_configuration_unless_its_activation_has_started() {
+    let paused = |mut observed: Observed| {
+        let configuration = &mut observed.configuration;
+        (configuration.labels_mut()).insert(CLUSTER.to_owned(), "home".to_owned());
+        (configuration.annotations_mut()).insert(PAUSED.to_owned(), "true".to_owned());
+        observed
+    };
+    let interrupted = |step| paused(attempted(|progress, _| progress.enter(step, at(101))));
+    for observed in [
+        paused(observed()),
+        interrupted(Step::Build),
+        paused(failed(Step::Activate, Category::Transient)),
+    ] {
+        assert_eq!(reported(&observed, 10_000).0, "ClusterPaused");
+    }
+    assert_eq!(actions(&interrupted(Step::Activate), 200), ["apply"]);
+}
+
+#[test]
 fn a_blocker_is_reported_and_nothing_is_applied() {
     let mut observed = observed();
     observed.desired = Some(Err(Blocker {

@@ -450,7 +450,7 @@ async fn a_mistake_in_the_flake_is_found_before_the_installation_starts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installation_beyond_the_limit_waits_and_says_so() {
+async fn an_installation_beyond_the_limit_waits_and_can_still_be_paused() {
     let Some(mut lab) = Lab::start().await else {
         return;
     };
@@ -466,14 +466,32 @@ async fn an_installation_beyond_the_limit_waits_and_says_so() {
     lab.reached("before-disk").await;
     let spec = json!({"fullInstall": true});
     lab.cluster.configuration("second", "n", spec).await;
-    let waiting = eventually(&lab.cluster.configurations(), "second", |it| {
+    let configurations = lab.cluster.configurations();
+    let waiting = eventually(&configurations, "second", |it| {
         it.status.is_some() && message(it, READY).contains("waiting for another full installation")
     })
     .await;
     assert_eq!(waiting.status.unwrap().full_install_started_time, None);
     assert_eq!(lab.runs(), 1);
 
+    let set_paused = async |paused: Option<&str>| {
+        let metadata = json!({"annotations": {nico_api::labels::PAUSED: paused}});
+        let patch = kube::api::Patch::Merge(json!({"metadata": metadata}));
+        let parameters = kube::api::PatchParams::default();
+        configurations
+            .patch("second", &parameters, &patch)
+            .await
+            .unwrap();
+    };
+    set_paused(Some("true")).await;
+    eventually(&configurations, "second", |it| {
+        message(it, READY).contains("the cluster is paused")
+    })
+    .await;
     std::fs::remove_file(lab.file("hold")).unwrap();
     lab.reboot_when_asked().await;
+    assert_eq!(lab.runs(), 1);
+
+    set_paused(None).await;
     assert!(support::eventually_true(|| lab.runs() == 2).await);
 }

@@ -197,6 +197,7 @@ impl Configuration {
             Reason::Staged,
             Reason::Removing,
             Reason::MachineInMaintenance,
+            Reason::ClusterPaused,
         ];
         let ready = condition(&self.status.conditions, "Ready");
         !self.is_given_up() && ready.is_some_and(|ready| ready.has_reason(REASONS))

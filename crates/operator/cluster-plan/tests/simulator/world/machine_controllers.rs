@@ -2,7 +2,7 @@
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
-use nico_api::labels::FAILED_ROLLOUT;
+use nico_api::labels::{FAILED_ROLLOUT, PAUSED};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::reason::ConfigurationReason as Reason;
@@ -135,6 +135,9 @@ impl World {
                 kubernetes_version: Some(format!("1.{}.0", commit.minor)),
             });
             return Ok(Some((Reason::Staged, false)));
+        }
+        if !is_node && configuration.annotations().contains_key(PAUSED) {
+            return Ok(Some((Reason::ClusterPaused, false)));
         }
         let is_expected = has_turn(configuration) && host.drift == Drift::None;
         if is_node && !runs_it && !is_expected && !is_repair {

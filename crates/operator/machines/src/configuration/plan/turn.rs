@@ -72,6 +72,18 @@ pub(super) fn is_running_node(configuration: &NixosConfiguration) -> bool {
         && has_run
 }
 
+/// Returns whether the `paused` annotation stops an attempt. It does not stop staging, a removal, or an activation
+/// that has started. A running node needs no annotation, because a paused cluster grants it no turn.
+pub(super) fn can_be_paused(
+    configuration: &NixosConfiguration,
+    resumed_from: Option<Step>,
+) -> bool {
+    configuration.metadata.deletion_timestamp.is_none()
+        && !configuration.spec.hold
+        && !is_running_node(configuration)
+        && resumed_from < Some(Step::Activate)
+}
+
 /// Returns whether a cluster's configuration was restored from a backup without its status and its
 /// owner. Only the cluster can tell whether the machine has run it, and records that on adopting it.
 pub(super) fn awaits_adoption(configuration: &NixosConfiguration) -> bool {
