@@ -6,12 +6,14 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::Args;
 use kube::api::DynamicObject;
-use kube::{Api, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 use nico_api::{GitSync, KubernetesCluster};
 use nico_enrolment::init::MANIFESTS;
 use nico_enrolment::preflight::{self, Finding, Source};
 use nico_enrolment::{Fleet, manifests};
 use nico_runtime::server_status::ServerStatus;
+use nico_sync::manifests::{File, duplicate_key, files_in};
+use nico_terminal::text::printable;
 use nico_terminal::tree::{Line, Span, Tone};
 
 use crate::NOT_THERE_YET;
@@ -55,12 +57,16 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     } = arguments.connection.open().await?;
     // Without the right to list Git syncs, the other checks are still useful.
     let syncs = nico_sync::list(&client, None).await.ok();
+    let is_synced = syncs.as_ref().is_some_and(|it| !it.is_empty());
+    let duplicates = duplicate_keys(&arguments, is_synced);
     let (objects, clusters) = match &arguments.cluster {
         Some(name) => {
             let api = Api::namespaced(client.clone(), &namespace);
             (Vec::new(), vec![api.get(name).await?])
         }
-        None => in_files(&arguments, syncs.as_ref().is_some_and(|it| !it.is_empty()))
+        // A duplicate key hides fields or whole objects, so the other checks would be misleading.
+        None if !duplicates.is_empty() => (Vec::new(), Vec::new()),
+        None => in_files(&arguments, is_synced)
             .context("cannot find the cluster; use --filename or --cluster")?,
     };
     let is_server = ServerStatus::fetch(&client).await.has_installer.is_some();
@@ -82,20 +88,27 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
         findings.push(finding);
     };
-    let invalid = preflight::check_manifests(&client, &namespace, &objects).await;
-    invalid.into_iter().for_each(&mut tell);
-    for cluster in &clusters {
-        let namespace = cluster
-            .namespace()
-            .filter(|it| !it.is_empty())
-            .unwrap_or(namespace.clone());
-        let fleet = Fleet::open(client.clone(), &namespace, "nico-cli").await?;
-        if let Some(syncs) = syncs.as_ref().filter(|_| is_server && !objects.is_empty()) {
-            let syncs = syncs
-                .iter()
-                .filter(|it| it.namespace().as_ref() == Some(&namespace));
-            let sync = crate::init::sync_of(cluster, syncs);
-            check_sync(&fleet, directory, cluster, sync)
+    duplicates.into_iter().for_each(&mut tell);
+    let syncs = syncs.filter(|_| is_server && !objects.is_empty());
+    let sync_of =
+        |cluster: &KubernetesCluster| find_sync(&arguments, syncs.as_deref()?, cluster, &namespace);
+    let cluster_syncs = Vec::from_iter(clusters.iter().map(sync_of));
+    // A sync replaces the whole spec, so the dry run of `nico apply` does not predict its result.
+    let is_applied =
+        |sync: &Option<&GitSync>| sync.is_some_and(|it| reads_same_files(&arguments, it));
+    if !cluster_syncs.iter().all(is_applied) {
+        let invalid = preflight::check_manifests(&client, &namespace, &objects).await;
+        invalid.into_iter().for_each(&mut tell);
+    }
+    for (cluster, sync) in clusters.iter().zip(cluster_syncs) {
+        let fleet = Fleet::open(
+            client.clone(),
+            namespace_of(cluster, &namespace),
+            "nico-cli",
+        )
+        .await?;
+        if syncs.is_some() {
+            check_sync(&client, &fleet, &arguments, cluster, sync)
                 .await
                 .into_iter()
                 .for_each(&mut tell);
@@ -111,10 +124,72 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     )
 }
 
+fn namespace_of<'a>(cluster: &'a KubernetesCluster, default: &'a str) -> &'a str {
+    let own = cluster.metadata.namespace.as_deref();
+    own.filter(|it| !it.is_empty()).unwrap_or(default)
+}
+
+/// Returns the Git sync that reads the manifest of `cluster`. `namespace` is the default namespace.
+fn find_sync<'a>(
+    arguments: &Arguments,
+    syncs: &'a [GitSync],
+    cluster: &KubernetesCluster,
+    namespace: &str,
+) -> Option<&'a GitSync> {
+    let is_in =
+        |sync: &GitSync, namespace: &str| sync.metadata.namespace.as_deref() == Some(namespace);
+    let own = namespace_of(cluster, namespace);
+    crate::init::sync_of(cluster, syncs.iter().filter(|it| is_in(it, own))).or_else(|| {
+        // This sync reads the manifest too, and rejects its namespace.
+        syncs.iter().find(|it| {
+            is_in(it, namespace)
+                && reads_same_files(arguments, it)
+                && cluster.spec.git_repo.as_ref() == Some(&it.spec.git_repo)
+        })
+    })
+}
+
+/// Whether `sync` applies the directory from which this command reads the manifests.
+fn reads_same_files(arguments: &Arguments, sync: &GitSync) -> bool {
+    arguments.filename.is_none()
+        && Path::new(".").join(&sync.spec.path) == Path::new(".").join(MANIFESTS)
+}
+
+/// Returns a failure for each manifest with a duplicate key. [`in_files`] reports files that cannot be read.
+fn duplicate_keys(arguments: &Arguments, is_synced: bool) -> Vec<Finding> {
+    let (files, depth) = match (&arguments.cluster, &arguments.filename) {
+        (Some(_), _) => return Vec::new(),
+        (None, None) => (
+            files_in(&arguments.folder, MANIFESTS),
+            if is_synced { usize::MAX } else { 1 },
+        ),
+        // A pipe can be read only once.
+        (None, Some(path)) if path.is_file() => {
+            let file = |content| {
+                vec![File {
+                    path: path.display().to_string(),
+                    content,
+                }]
+            };
+            (std::fs::read(path).map(file), usize::MAX)
+        }
+        (None, Some(path)) => (files_in(path, ""), 0),
+    };
+    let files = files.unwrap_or_default();
+    let read = files
+        .iter()
+        .filter(|it| it.path.matches('/').count() <= depth);
+    let errors = read.filter_map(duplicate_key);
+    errors
+        .map(|it| Finding::Failed(printable(&it.to_string())))
+        .collect()
+}
+
 /// Checks that a push applies the manifests of `cluster`, and that its Git sync accepts them.
 async fn check_sync(
+    client: &Client,
     fleet: &Fleet,
-    directory: &Path,
+    arguments: &Arguments,
     cluster: &KubernetesCluster,
     sync: Option<&GitSync>,
 ) -> Vec<Finding> {
@@ -126,19 +201,25 @@ async fn check_sync(
         ))];
     };
     let (name, path) = (sync.name_any(), &sync.spec.path);
-    let files = nico_sync::manifests::files_in(directory, path);
-    let mut findings = match files.map(|it| nico_sync::manifests::read(&it, None)) {
-        Ok(Ok(_)) if sync.spec.suspend => vec![Finding::Warning(format!(
-            "Git sync {name} is suspended, so a push changes nothing; run `nico sync resume`"
-        ))],
-        Ok(Ok(_)) => vec![Finding::Passed(format!(
-            "Git sync {name} applies {path} after a push"
-        ))],
-        Ok(Err(errors)) => Vec::from_iter(errors.iter().map(|it| Finding::Failed(it.to_string()))),
-        Err(error) => vec![Finding::Warning(format!(
-            "cannot read {path}, which Git sync {name} applies: {error}"
-        ))],
-    };
+    let (directory, mut findings) = (&arguments.folder, Vec::new());
+    match nico_sync::validate(client, sync, directory).await {
+        Ok(errors) if errors.is_empty() => {
+            if reads_same_files(arguments, sync) {
+                findings.push(Finding::Passed("the manifests are valid".to_owned()));
+            }
+            findings.push(match sync.spec.suspend {
+                true => Finding::Warning(format!(
+                    "Git sync {name} is suspended, so a push changes nothing; run `nico sync resume`"
+                )),
+                false => Finding::Passed(format!("Git sync {name} applies {path} after a push")),
+            });
+        }
+        Ok(errors) => findings.extend(errors.iter().map(|it| Finding::Failed(printable(it)))),
+        Err(error) => findings.push(Finding::Warning(format!(
+            "cannot validate the manifests: {}",
+            printable(&error.to_string())
+        ))),
+    }
     let source = Source::of_sync(sync);
     if Source::of(cluster).as_ref() != Some(&source) {
         findings.extend(preflight::check_remote(fleet, directory, &source, &[]).await);

@@ -64,7 +64,8 @@ pub(crate) fn moving_field(spec: &Value, is_synced: bool) -> Option<&'static str
         .map(|_| "spec.onRemoveFlake")
 }
 
-fn reference(spec: &Value) -> Option<&str> {
+/// Returns the branch or tag that a spec follows, or `None` for the default branch.
+pub(crate) fn reference(spec: &Value) -> Option<&str> {
     let is_configuration = !spec["machineRef"].is_null();
     spec["ref"]
         .as_str()

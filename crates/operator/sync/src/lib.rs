@@ -5,17 +5,20 @@
 //!
 //! | Module | Job |
 //! |---|---|
-//! | [`manifests`] | parses and decrypts the files of a directory |
+//! | [`manifests`], `duplicates` | parses and decrypts the files of a directory |
 //! | `admission`, `flake_source` | decide which objects a commit may contain, and which of them run its flake; no I/O |
 //! | `patch`, `erasure` | compute the write for one object, and the disks that a commit erases; no I/O |
-//! | `repository`, `observe`, `observed` | read Git and the API, and dry-run the writes |
+//! | `repository`, `observe`, `observed`, `dry_run` | read Git and the API, and dry-run the writes |
 //! | `plan` | decides the writes, the status and the Events; no I/O |
 //! | `execute`, `controller`, `metrics` | perform the plan, and run the control loop |
 //! | `client` | the operations behind `nico sync` |
+//! | `validation` | runs the same checks on a working tree, for `nico preflight` |
 
 mod admission;
 mod client;
 mod controller;
+mod dry_run;
+mod duplicates;
 mod erasure;
 mod execute;
 mod flake_source;
@@ -27,6 +30,7 @@ mod observed;
 mod patch;
 mod plan;
 mod repository;
+mod validation;
 
 pub use client::secrets::{recipients, webhook_token};
 pub use client::{
@@ -34,3 +38,4 @@ pub use client::{
 };
 pub use controller::{Settings, run};
 pub use metrics::{DESCRIPTIONS, Metrics};
+pub use validation::validate;

@@ -10,6 +10,9 @@ use nico_sops::Keys;
 use nico_yaml::{Error, Manifest, Node, Origin};
 use serde_json::Value;
 
+use crate::duplicates;
+pub use crate::duplicates::duplicate_key;
+
 /// The maximum total size of the manifests of one commit.
 pub const MAX_BYTES: usize = 16 << 20;
 
@@ -38,7 +41,17 @@ pub fn is_manifest(path: &str) -> bool {
     ["yaml", "yml", "json"].iter().any(is_known) && !is_hidden(path)
 }
 
-pub(crate) fn is_hidden(path: &str) -> bool {
+/// Returns the error for a symbolic link or submodule that may stand for manifests. `path` is from the root of the
+/// repository, and `directory` is the normalized manifest directory.
+pub(crate) fn link_error(path: &str, directory: &str) -> Option<String> {
+    let relative = path.strip_prefix(directory)?.trim_start_matches('/');
+    let name = relative.rsplit('/').next().unwrap_or_default();
+    (!is_hidden(relative) && (is_manifest(relative) || !name.contains('.'))).then(|| {
+        format!("{path}: symbolic links and submodules are not followed; put the manifests themselves here")
+    })
+}
+
+fn is_hidden(path: &str) -> bool {
     path.split('/').any(|part| part.starts_with('.'))
 }
 
@@ -52,7 +65,12 @@ pub(crate) fn normalize(path: &str) -> String {
 /// # Errors
 /// If a file or directory cannot be read.
 pub fn files_in(root: &Path, path: &str) -> io::Result<Vec<File>> {
-    let (mut directories, mut files) = (vec![normalize(path)], Vec::new());
+    files_and_links_in(root, path).map(|(files, _)| files)
+}
+
+/// Like [`files_in`], and also returns the paths of symbolic links.
+pub(crate) fn files_and_links_in(root: &Path, path: &str) -> io::Result<(Vec<File>, Vec<String>)> {
+    let (mut directories, mut files, mut links) = (vec![normalize(path)], Vec::new(), Vec::new());
     while let Some(directory) = directories.pop() {
         let entries = match fs::read_dir(root.join(&directory)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -72,11 +90,14 @@ pub fn files_in(root: &Path, path: &str) -> io::Result<Vec<File>> {
                     path,
                     content: fs::read(entry.path())?,
                 });
+            } else if kind.is_symlink() {
+                links.push(path);
             }
         }
     }
     files.sort_by(|one, other| one.path.cmp(&other.path));
-    Ok(files)
+    links.sort();
+    Ok((files, links))
 }
 
 /// Returns the objects in `files`, with Secrets decrypted. Without `keys`, encrypted Secrets are omitted.
@@ -107,6 +128,7 @@ fn read_file(file: &File, keys: Option<&Keys>) -> Result<Vec<Manifest>, Error> {
         return Err(Error::new(Some(&Origin::new(&file.path, 1)), message));
     }
     let mut manifests = nico_yaml::read_manifests(&file.content, &file.path)?;
+    duplicates::check(file)?;
     let mut is_encrypted = false;
     for manifest in &mut manifests {
         is_encrypted |= check_encryption(file, manifest)?;

@@ -1,8 +1,6 @@
 //! Reads the repository and the API, and checks a commit completely without changing anything.
 
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::ListParams;
-use kube::core::Status;
 use kube::{Client, ResourceExt};
 use nico_api::GitSync;
 use nico_api::git_sync::AcceptedCommit;
@@ -11,15 +9,15 @@ use nico_api::reason::SyncReason;
 use nico_api::references::LocalReference;
 use nico_git::{Credentials, SigningKey};
 use nico_sops::Keys;
-use serde_json::{Value, json};
 
-use crate::admission::{Rules, Violation};
+use crate::admission::Rules;
 use crate::controller::Settings;
+use crate::dry_run::{self, DryRun};
 use crate::flake_source::{self, Defaults};
-use crate::object::{self, Key, Kind, Objects};
-use crate::observed::{Change, Checked, Observed};
+use crate::object::{Key, Kind, Objects};
+use crate::observed::{Checked, Observed};
 use crate::repository::{Failure, LOOKUP_TIMEOUT, Snapshots, Source};
-use crate::{client, erasure, execute, manifests, patch};
+use crate::{client, erasure, manifests};
 
 pub(crate) struct Observer {
     pub(crate) client: Client,
@@ -50,7 +48,9 @@ impl Observer {
     /// Checks the latest commit. If it cannot be applied, also checks the one that was accepted before.
     async fn check_latest(&self, observed: &mut Observed) -> Result<Checked, Failure> {
         let sync = &observed.sync;
-        let live = &*observed.live.insert(self.list(sync).await?);
+        let live = &*observed
+            .live
+            .insert(dry_run::list(&self.client, sync).await?);
         let inputs = self.inputs(sync, live)?;
         let (url, reference) = (&inputs.source.url, &sync.spec.reference);
         let name = flake_source::named(reference);
@@ -86,23 +86,6 @@ impl Observer {
         self.snapshots
             .retain(&sync.uid().unwrap_or_default(), &inputs.source, &used);
         latest
-    }
-
-    async fn list(&self, sync: &GitSync) -> Result<Objects, Failure> {
-        let mut objects = Objects::new();
-        for kind in Kind::ALL {
-            let api = kind.api(&self.client, &sync.namespace().unwrap_or_default());
-            let list = api.list(&ListParams::default()).await;
-            for object in list
-                .map_err(|error| execute::failure(&format!("list the {kind:?} objects"), &error))?
-            {
-                objects.insert(
-                    Key::new(kind, &object.name_any()),
-                    essentials(kind, json!(object)),
-                );
-            }
-        }
-        Ok(objects)
     }
 
     fn inputs(&self, sync: &GitSync, live: &Objects) -> Result<Inputs, Failure> {
@@ -208,62 +191,17 @@ impl Observer {
             repository,
             branch: default_branch.as_deref(),
         };
-        let (desired, mut violations) = Rules {
+        let rules = Rules {
             sync,
             live,
             commit,
             defaults,
-        }
-        .admit(manifests);
-
-        let (namespace, mut changes, mut after) = (
-            sync.namespace().unwrap_or_default(),
-            Vec::new(),
-            live.clone(),
-        );
-        for (key, desired) in &desired {
-            let current = live.get(key);
-            // An object that is being deleted is recreated once it is gone.
-            let write = patch::write(key.kind, &desired.object, current)
-                .filter(|_| !current.is_some_and(object::is_being_deleted));
-            let Some(write) = write else { continue };
-            match execute::write(&self.client, &namespace, key, &write, true).await {
-                Ok(result) => {
-                    let result = essentials(key.kind, json!(result));
-                    let fields =
-                        current.map(|current| patch::differences(current, &result, &write));
-                    if fields.as_ref().is_none_or(|fields| !fields.is_empty()) {
-                        changes.push(Change {
-                            key: key.clone(),
-                            write,
-                            fields,
-                        });
-                        after.insert(key.clone(), result);
-                    }
-                }
-                Err(kube::Error::Api(status)) if [400, 413, 422].contains(&status.code) => {
-                    violations.extend(causes(key.kind, &status).into_iter().map(
-                        |(field, problem)| Violation {
-                            origin: desired.origin.clone(),
-                            field,
-                            message: format!("{key}: {problem}"),
-                        },
-                    ));
-                }
-                Err(error) => return Err(execute::failure(&format!("dry-run {key}"), &error)),
-            }
-        }
-        if !violations.is_empty() {
-            let located = violations
-                .into_iter()
-                .map(|it| (manifests::locate(files, &it.origin, &it.field), it.message));
-            let mut errors = Vec::from_iter(located);
-            errors.sort();
-            let errors = errors
-                .iter()
-                .map(|(origin, message)| format!("{origin}: {message}"));
-            return Err(Failure::invalid(commit, errors.collect()));
-        }
+        };
+        let DryRun {
+            inventory,
+            changes,
+            after,
+        } = dry_run::run(&self.client, &rules, files, manifests).await?;
         Ok(Checked {
             accepted: AcceptedCommit {
                 commit: commit.to_string(),
@@ -271,7 +209,7 @@ impl Observer {
                 default_branch,
             },
             subject: snapshot.subject.clone(),
-            inventory: desired.into_keys().collect(),
+            inventory,
             erasures: if changes.is_empty() {
                 Vec::new()
             } else {
@@ -297,59 +235,4 @@ fn accepted(sync: &GitSync) -> Option<&AcceptedCommit> {
         .accepted
         .as_ref()
         .filter(|it| it.source == source(sync))
-}
-
-/// Drops the large fields that a sync does not need, and adds the type, which the items of a list can lack.
-fn essentials(kind: Kind, mut object: Value) -> Value {
-    let resource = kind.resource();
-    (object["apiVersion"], object["kind"]) = (resource.api_version.into(), resource.kind.into());
-    for (parent, field) in [("metadata", "managedFields"), ("status", "nixFacterResult")] {
-        if let Some(Value::Object(fields)) = object.get_mut(parent) {
-            fields.shift_remove(field);
-        }
-    }
-    object
-}
-
-/// Returns the path and the description of each field that the API server rejected. The server's messages quote
-/// values, or even the whole patch, so they are not used for a Secret.
-fn causes(kind: Kind, status: &Status) -> Vec<(String, String)> {
-    let message = status
-        .message
-        .rsplit_once("strict decoding error")
-        .map(|(_, rest)| rest.replace('\\', ""));
-    let unknown = message
-        .iter()
-        .flat_map(|it| it.split("unknown field \"").skip(1));
-    let unknown = unknown.filter_map(|rest| rest.split('"').next());
-    let mut causes =
-        Vec::from_iter(unknown.map(|field| (field.to_owned(), format!("unknown field {field}"))));
-    if causes.is_empty() {
-        // A cause without a field only says that further rules were skipped.
-        let details = status.details.iter().flat_map(|it| &it.causes);
-        let details = details.filter(|it| {
-            !it.message
-                .contains("some validation rules were not checked")
-        });
-        causes.extend(details.map(|cause| {
-            let problem = match kind {
-                Kind::Secret => format!("the API server rejects this field ({})", cause.reason),
-                _ => cause.message.clone(),
-            };
-            (cause.field.clone(), format!("{}: {problem}", cause.field))
-        }));
-    }
-    if causes.is_empty() {
-        causes.push((
-            String::new(),
-            match kind {
-                Kind::Secret => format!(
-                    "the API server rejects it ({}); check the types of its fields",
-                    status.reason
-                ),
-                _ => status.message.clone(),
-            },
-        ));
-    }
-    causes
 }

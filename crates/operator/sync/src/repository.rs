@@ -128,21 +128,10 @@ impl Snapshots {
                 .strip_prefix(&source.path)
                 .unwrap_or_default()
                 .trim_start_matches('/');
-            let may_be_directory = !relative
-                .rsplit('/')
-                .next()
-                .is_some_and(|name| name.contains('.'));
-            let is_manifest = manifests::is_manifest(relative);
-            if entry.size.is_some() && is_manifest {
+            if entry.size.is_none() {
+                errors.extend(manifests::link_error(&entry.path, &source.path));
+            } else if manifests::is_manifest(relative) {
                 entries.push(entry);
-            } else if entry.size.is_none()
-                && !manifests::is_hidden(relative)
-                && (is_manifest || may_be_directory)
-            {
-                errors.push(format!(
-                    "{}: symbolic links and submodules are not followed; put the manifests themselves here",
-                    entry.path
-                ));
             }
         }
         if entries.iter().filter_map(|it| it.size).sum::<usize>() > manifests::MAX_BYTES {

@@ -3,6 +3,7 @@
 use kube::api::DynamicObject;
 use kube::{Client, ResourceExt};
 use nico_api::names::MachineName;
+use nico_ssh::PublicKey;
 use nico_terminal::text::printable;
 use serde_json::{Value, json};
 
@@ -92,7 +93,52 @@ pub fn invalid_fields(object: &Value) -> Vec<(String, String)> {
         (!is_valid).then_some((field, problem))
     };
     let names = names.into_iter().filter_map(invalid_name);
-    names.chain(invalid_worker_limit(&object["spec"])).collect()
+    let spec = &object["spec"];
+    names
+        .chain(invalid_worker_limit(spec))
+        .chain(invalid_host_keys(spec, "spec"))
+        .chain(password_in_url(&spec["gitRepo"], "spec.gitRepo"))
+        .chain(password_in_url(
+            &spec["flux"]["gitRepo"],
+            "spec.flux.gitRepo",
+        ))
+        .collect()
+}
+
+/// Checks the host keys of a machine and of its jump hosts. A key is not quoted, because it may be a private one.
+fn invalid_host_keys(host: &Value, path: &str) -> Vec<(String, String)> {
+    let items = |field: &str| host[field].as_array().into_iter().flatten().enumerate();
+    let mut invalid = Vec::new();
+    for (index, key) in items("sshHostKeys") {
+        if key
+            .as_str()
+            .is_some_and(|it| it.trim().parse::<PublicKey>().is_err())
+        {
+            let field = format!("{path}.sshHostKeys[{index}]");
+            let problem = format!(
+                "{field} is not a public key in OpenSSH format; copy the line in /etc/ssh/ssh_host_ed25519_key.pub"
+            );
+            invalid.push((field, problem));
+        }
+    }
+    for (index, jump) in items("proxyJump") {
+        invalid.extend(invalid_host_keys(
+            jump,
+            &format!("{path}.proxyJump[{index}]"),
+        ));
+    }
+    invalid
+}
+
+/// Checks the text and not a parsed URL, because the API server's error for a malformed URL would quote the password.
+fn password_in_url(url: &Value, field: &str) -> Option<(String, String)> {
+    let (_, rest) = url.as_str()?.split_once("://")?;
+    let (user, _) = rest.split('/').next()?.rsplit_once('@')?;
+    let problem = format!(
+        "{field} is a URL with a password, which anyone who can read the object can see; remove it, use a Secret \
+         with the credentials, and replace the password if it was pushed"
+    );
+    user.contains(':').then(|| (field.to_owned(), problem))
 }
 
 /// The CRD accepts any integer or string here, and a rollout would silently use a limit of 1.
@@ -150,9 +196,35 @@ mod tests {
     }
 
     #[test]
-    fn unusable_names_and_limits_are_reported_with_their_field() {
+    fn unusable_values_are_reported_with_their_field() {
         let limit = |limit| json!({"rollout": {"maxUnavailableWorkers": limit}});
+        let key = " ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJdD7y3aLq454yWBdwLWbieU1ebz9/cu7/QEXn9OIeZJ root@a\n";
         for (name, spec, field) in [
+            (
+                "a",
+                json!({"sshHostKeys": [key], "gitRepo": "ssh://git@a:22/b:c@d"}),
+                None,
+            ),
+            (
+                "a",
+                json!({"sshHostKeys": [key, "ssh-ed25519 garbage"]}),
+                Some("spec.sshHostKeys[1]"),
+            ),
+            (
+                "a",
+                json!({"proxyJump": [{"sshHostKeys": [""]}]}),
+                Some("spec.proxyJump[0].sshHostKeys[0]"),
+            ),
+            (
+                "a",
+                json!({"gitRepo": "https://me:a b@c/d"}),
+                Some("spec.gitRepo"),
+            ),
+            (
+                "a",
+                json!({"flux": {"gitRepo": "http://me:a@c"}}),
+                Some("spec.flux.gitRepo"),
+            ),
             (
                 "a.b",
                 json!({"credentialsRef": {"name": "git.a", "namespace": ""}, "ref": "A b"}),

@@ -30,6 +30,23 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
     ]);
     lab.sync("Synced").await;
     let objects = lab.objects().await;
+    let (sync, root) = (lab.git_sync().await, lab.repository());
+    let validate = async || {
+        nico_sync::validate(&lab.client, &sync, &root)
+            .await
+            .unwrap()
+    };
+    assert_eq!(validate().await, [""; 0]);
+    let mut without_key = sync.clone();
+    without_key
+        .spec
+        .decryption
+        .as_mut()
+        .unwrap()
+        .secret_ref
+        .name = "missing".to_owned();
+    let errors = nico_sync::validate(&lab.client, &without_key, &root).await;
+    assert_eq!(errors.unwrap(), [""; 0]);
 
     let own = nico_sync::recipients(&lab.client, &lab.git_sync().await)
         .await
@@ -43,6 +60,14 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
         "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRoleBinding\nmetadata: {name: a}\n";
     let cases = [
         ("z.yaml", machine("b", "  sshPort: [1\n"), "7: invalid YAML"),
+        ("cluster.yaml", lab.cluster("  dataPlane: {machines: [a]}\n  dataPlane: {machines: [b]}\n"), "9: duplicate key \"dataPlane\""),
+        ("z.yaml", machine("b", "") + &machine("c", ""), "7: duplicate key \"apiVersion\""),
+        ("z.json", "{\"apiVersion\": \"v1\", \"kind\": \"Secret\",\n\"metadata\": {\"name\": \"a\", \"name\": \"b\"}}".to_owned(), "2: duplicate key \"name\""),
+        ("z.yaml", machine("b", "  sshHostKeys:\n  - ssh-ed25519 garbage\n"), "8: Machine/b: spec.sshHostKeys[0] is not a public key"),
+        ("cluster.yaml", lab.cluster("").replace("file://", "https://me:hunter2@git.example"), "6: KubernetesCluster/home: spec.gitRepo is a URL with a password"),
+        ("z.yaml", lab.configuration("").replace("file://", "https://me:hunter2@git.example"), "5: NixosConfiguration/web: spec.gitRepo is a URL with a password"),
+        // The synced Machine loses its only address.
+        ("a.yaml", machine("cp-01", "").replace("hostname: cp-01.test", "sshPort: 22"), ": Machine/cp-01: spec"),
         (
             "z.yaml",
             machine("b", "  sshProt: 1\n"),
@@ -244,6 +269,7 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
             ),
             (Some(&commit), Some(&good))
         );
+        assert_eq!(validate().await, status.errors);
         assert_eq!(lab.objects().await, objects, "{expected}");
         reports += &json!(status).to_string();
     }
@@ -259,7 +285,7 @@ async fn an_invalid_commit_changes_nothing_and_is_reported_with_file_and_line() 
     lab.git(&["reset", "--hard", &good]);
     std::os::unix::fs::symlink("../hosts", lab.repository().join("manifests/hosts")).unwrap();
     lab.push(&[]);
-    assert!(
-        lab.sync("InvalidManifests").await.errors[0].starts_with("manifests/hosts: symbolic links")
-    );
+    let errors = lab.sync("InvalidManifests").await.errors;
+    assert!(errors[0].starts_with("manifests/hosts: symbolic links"));
+    assert_eq!(validate().await, errors);
 }
