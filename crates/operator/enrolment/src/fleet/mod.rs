@@ -36,6 +36,7 @@ pub struct Fleet {
     namespace: String,
     access: Access,
     events: Events,
+    user: Option<String>,
 }
 
 impl Fleet {
@@ -59,8 +60,23 @@ impl Fleet {
             ),
             events: Events::new(client.clone(), reporter),
             namespace: namespace.to_owned(),
+            user: None,
             client,
         })
+    }
+
+    /// Names `user` in the Events of [`Self::accept`] and [`Self::blink`].
+    pub fn on_behalf_of(mut self, user: &str) -> Self {
+        self.user = Some(user.to_owned());
+        self
+    }
+
+    async fn record(&self, machine: &Machine, reason: &'static str, action: &str) {
+        let note = match &self.user {
+            Some(user) => format!("{user} {action}"),
+            None => action.to_owned(),
+        };
+        edits::record(&self.events, machine, reason, note).await;
     }
 
     pub(crate) fn client(&self) -> &Client {
@@ -119,7 +135,7 @@ impl Fleet {
                 .await?
         };
         let note = format!("accepted {pending} as Machine {}", accepted.name_any());
-        edits::record(&self.events, &accepted, "Accepted", note).await;
+        self.record(&accepted, "Accepted", &note).await;
         Ok(accepted)
     }
 
@@ -130,13 +146,8 @@ impl Fleet {
     pub async fn blink(&self, name: &str) -> Result<(), Error> {
         let machine = self.machines().get(name).await?;
         self.run(&machine, BLINK).await?;
-        edits::record(
-            &self.events,
-            &machine,
-            "Blinked",
-            "blinked the disk activity light".to_owned(),
-        )
-        .await;
+        self.record(&machine, "Blinked", "blinked the disk activity light")
+            .await;
         Ok(())
     }
 

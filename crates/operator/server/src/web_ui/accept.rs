@@ -14,9 +14,9 @@ use kube::api::ListParams;
 use maud::html;
 use nico_api::Machine;
 use nico_enrolment::acceptance::{self, Acceptance, ROLE};
-use nico_enrolment::{Error, Fleet, edits};
+use nico_enrolment::{Error, edits};
 
-use super::actions::REPORTER;
+use super::actions::open_fleet;
 use super::error::RequestError;
 use super::session::Session;
 use super::state::WebUi;
@@ -129,7 +129,7 @@ async fn accept(
         return Err(RequestError::NotFound);
     }
     for namespace in namespaces {
-        let fleet = Fleet::open(session.client(ui), &namespace, REPORTER).await?;
+        let fleet = open_fleet(ui, session, &namespace).await?;
         let machines = fleet.machines().list(&ListParams::default()).await?.items;
         let mut acceptances = acceptance::pending(&machines);
         acceptances.retain(|it| rows.contains(&&*row(&it.machine)));
@@ -152,6 +152,6 @@ async fn blink(ui: &WebUi, session: &Session, row: &str) -> Result<(), RequestEr
     let known = row.split_once('/');
     let known = known.filter(|(namespace, name)| snapshot.machines.get(namespace, name).is_some());
     let (namespace, name) = known.ok_or(RequestError::NotFound)?;
-    let fleet = Fleet::open(session.client(ui), namespace, REPORTER).await?;
+    let fleet = open_fleet(ui, session, namespace).await?;
     Ok(fleet.blink(name).await?)
 }

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use kube::Api;
 use nico_api::names::MachineName;
 use nico_api::{GitSync, KubernetesCluster, git_sync};
-use nico_enrolment::edits::{self, edit};
+use nico_enrolment::edits::{self, Editable, edit};
 use nico_enrolment::{Error, Fleet, kubeconfig};
 use nico_runtime::events::Events;
 use serde::Deserialize;
@@ -20,7 +20,7 @@ use super::session::Session;
 use super::state::{WebUi, is_cached};
 
 /// The reporting controller of the Events that the web UI publishes.
-pub(super) const REPORTER: &str = "nico-page";
+const REPORTER: &str = "nico-page";
 
 /// The fields of all forms.
 #[derive(Default, Deserialize)]
@@ -45,7 +45,7 @@ pub(super) async fn on_machine(
         .machines
         .get(&namespace, &name)
         .ok_or(RequestError::NotFound)?;
-    let fleet = Fleet::open(session.client(&ui), &namespace, REPORTER).await?;
+    let fleet = open_fleet(&ui, &session, &namespace).await?;
     let (api, labels) = (fleet.machines(), edits::parse_labels(&fields.labels)?);
     let back = Redirect::to(&path("machines", &namespace, &name));
     let (machine, reason, note) = match &*fields.action {
@@ -96,13 +96,7 @@ pub(super) async fn on_machine(
         ),
         _ => return Err(RequestError::NotFound),
     };
-    edits::record(
-        &Events::new(session.client(&ui), REPORTER),
-        &machine,
-        reason,
-        note,
-    )
-    .await;
+    record(&ui, &session, &machine, reason, &note).await;
     ui.catch_up(|cache| is_cached(&cache.machines, &machine))
         .await;
     Ok(back)
@@ -158,13 +152,7 @@ pub(super) async fn on_cluster(
         }
         _ => return Err(RequestError::NotFound),
     };
-    edits::record(
-        &Events::new(session.client(&ui), REPORTER),
-        &cluster,
-        reason,
-        note.to_owned(),
-    )
-    .await;
+    record(&ui, &session, &cluster, reason, note).await;
     ui.catch_up(|cache| is_cached(&cache.clusters, &cluster))
         .await;
     Ok(response)
@@ -182,4 +170,32 @@ pub(super) async fn on_sync(
     let api: Api<GitSync> = Api::namespaced(session.client(&ui), &namespace);
     edits::reconcile(&api, &name).await?;
     Ok(Redirect::to("/ui/"))
+}
+
+/// Opens the machines of a namespace for the session's user.
+pub(super) async fn open_fleet(
+    ui: &WebUi,
+    session: &Session,
+    namespace: &str,
+) -> Result<Fleet, Error> {
+    let fleet = Fleet::open(session.client(ui), namespace, REPORTER).await?;
+    Ok(fleet.on_behalf_of(session.user()))
+}
+
+/// Publishes an Event whose note starts with the session's user.
+async fn record(
+    ui: &WebUi,
+    session: &Session,
+    object: &impl Editable,
+    reason: &'static str,
+    action: &str,
+) {
+    let events = Events::new(session.client(ui), REPORTER);
+    edits::record(
+        &events,
+        object,
+        reason,
+        format!("{} {action}", session.user()),
+    )
+    .await;
 }
