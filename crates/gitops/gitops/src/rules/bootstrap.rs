@@ -1,6 +1,6 @@
 //! `BOO` rules: helmfiles that bootstrap a cluster before Flux runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
@@ -39,7 +39,10 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
         let started = clusters.iter().enumerate();
         let started = started.filter(|(number, _)| owner.is_none_or(|owner| owner == *number));
         for (_, graph) in started {
-            let of_flux: Vec<&Object> = graph.helm_releases().collect();
+            let mut of_flux = ByName::new();
+            for release in graph.helm_releases() {
+                of_flux.entry(release.name()).or_default().push(release);
+            }
             let releases = releases.iter();
             findings.extend(
                 releases.filter_map(|(_, release)| other_version(graph, &of_flux, release)),
@@ -49,6 +52,9 @@ pub fn check(whole: &Whole<'_>) -> Vec<Finding> {
     }
     findings
 }
+
+/// HelmReleases by name.
+type ByName<'a> = HashMap<&'a str, Vec<&'a Object>>;
 
 /// The folder of a helmfile, and one of its releases.
 type Release<'a> = (&'a str, &'a Node);
@@ -102,14 +108,11 @@ fn needs(release: &Node) -> &[Node] {
 }
 
 /// True if a HelmRelease that Flux takes over from the helmfile has another version.
-fn other_version(graph: &Graph, of_flux: &[&Object], release: &Node) -> Option<Finding> {
+fn other_version(graph: &Graph, of_flux: &ByName<'_>, release: &Node) -> Option<Finding> {
     let written = release.get("version")?;
-    let is_same = |other: &&&Object| {
-        let namespace = release.text_of("namespace");
-        Some(other.name()) == release.text_of("name")
-            && namespace.is_none_or(|namespace| namespace == other.namespace())
-    };
-    let other = of_flux.iter().find(is_same)?;
+    let namespace = release.text_of("namespace");
+    let mut named = of_flux.get(release.text_of("name")?)?.iter();
+    let other = named.find(|other| namespace.is_none_or(|it| it == other.namespace()))?;
     let version = chart::version_of(graph, other)?.scalar_text()?;
     let here = written.scalar_text()?;
     let is_other = here.trim_start_matches('v') != version.trim_start_matches('v');

@@ -114,11 +114,10 @@ fn without_namespace(object: &Object, field: &Field, namespace: &str) -> Finding
 
 /// The only namespace with a source of this kind and name.
 fn elsewhere(graph: &Graph, source: &SourceName) -> Option<String> {
-    let objects = graph.objects().map(|(_, object)| object);
-    let mut namespaces: Vec<&str> = objects
-        .filter(|object| object.is(SOURCE_GROUP, &source.kind) && object.name() == source.name)
-        .map(Object::namespace)
-        .collect();
+    let SourceName { kind, name, .. } = source;
+    let named = graph.with_name(SOURCE_GROUP, kind, name);
+    let mut namespaces: Vec<&str> = named.map(Object::namespace).collect();
+    namespaces.retain(|it| graph.find(SOURCE_GROUP, kind, it, name).is_some());
     let roots = graph.root_sources.iter();
     let roots = roots.filter(|root| root.kind == source.kind && root.name == source.name);
     namespaces.extend(roots.map(|root| root.namespace.as_str()));

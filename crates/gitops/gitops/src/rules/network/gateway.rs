@@ -99,9 +99,8 @@ fn listeners<'a>(
         return Ok(None);
     }
     let report = |at, message: String| Finding::new(&NET003, at, message).about(route);
-    let mut gateways = graph.of_kind(GROUP, "Gateway");
-    let gateway =
-        gateways.find(|gateway| gateway.name() == called && gateway.namespace() == namespace);
+    let mut gateways = graph.with_name(GROUP, "Gateway", called);
+    let gateway = gateways.find(|gateway| gateway.namespace() == namespace);
     let gateway = gateway.ok_or_else(|| {
         let message = format!("there is no Gateway {namespace}/{called}");
         context.missing(
@@ -142,8 +141,7 @@ fn is_open_to(graph: &Graph, gateway: &Object, listener: &Node, route: &Object) 
         Some("None") => false,
         Some("Selector") => {
             let wanted = allowed.and_then(|allowed| allowed.path(&["selector", "matchLabels"]));
-            let mut namespaces = graph.of_kind("", "Namespace");
-            let namespace = namespaces.find(|namespace| namespace.name() == route.namespace());
+            let namespace = graph.with_name("", "Namespace", route.namespace()).next();
             namespace.is_none_or(|namespace| {
                 // Each Namespace has its name as a label.
                 let has = |label: &Field| {

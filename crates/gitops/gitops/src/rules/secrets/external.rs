@@ -77,10 +77,8 @@ fn store_of(object: &Object) -> Option<Store<'_>> {
 }
 
 fn exists(graph: &Graph, (kind, namespace, name): &Store<'_>) -> bool {
-    let mut stores = graph.of_kind(GROUP, kind);
-    stores.any(|store| {
-        store.name() == *name && (namespace.is_empty() || store.namespace() == *namespace)
-    })
+    let mut stores = graph.with_name(GROUP, kind, name);
+    stores.any(|store| namespace.is_empty() || store.namespace() == *namespace)
 }
 
 fn old_version(object: &Object) -> Option<Finding> {
@@ -134,11 +132,10 @@ fn is_applied(graph: &Graph, object: &Object) -> bool {
 /// True for stores that ask 1Password at each read, with the quota of a service account. A Connect server answers
 /// from its own copy.
 fn is_limited(graph: &Graph, (kind, namespace, name): &Store<'_>) -> bool {
-    let mut stores = graph.of_kind(GROUP, kind);
+    let mut stores = graph.with_name(GROUP, kind, name);
     stores.any(|store| {
         let provider = store.spec(&["provider"]).map_or(&[][..], Node::fields);
-        let is_meant =
-            store.name() == *name && (namespace.is_empty() || store.namespace() == *namespace);
+        let is_meant = namespace.is_empty() || store.namespace() == *namespace;
         is_meant
             && provider
                 .iter()

@@ -1,5 +1,7 @@
 //! PodDisruptionBudgets and replicas: workloads that block or do not survive a drain.
 
+use std::collections::HashMap;
+
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::Object;
@@ -23,16 +25,28 @@ pub static WKL004: Rule = Rule {
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = Vec::new();
-    for budget in graph.of_kind("policy", "PodDisruptionBudget") {
-        findings.extend(blocked(graph, budget));
+    let workloads = Vec::from_iter(workloads(graph));
+    let mut by_namespace: HashMap<_, Vec<_>> = HashMap::new();
+    for workload in &workloads {
+        let namespace = workload.object.namespace();
+        by_namespace.entry(namespace).or_default().push(workload);
     }
-    for workload in workloads(graph) {
-        findings.extend(single(graph, context.settings, &workload));
+    for budget in graph.of_kind("policy", "PodDisruptionBudget") {
+        let beside = by_namespace.get(budget.namespace());
+        findings.extend(blocked(
+            graph,
+            budget,
+            beside.map_or(&[][..], Vec::as_slice),
+        ));
+    }
+    for workload in &workloads {
+        findings.extend(single(graph, context.settings, workload));
     }
     findings
 }
 
-fn blocked(graph: &Graph, budget: &Object) -> Option<Finding> {
+/// A budget that allows no disruption. `workloads` are those in its namespace.
+fn blocked(graph: &Graph, budget: &Object, workloads: &[&Workload<'_>]) -> Option<Finding> {
     let report = |node: &Node, message: String| {
         Some(
             Finding::new(&WKL004, node.at, message)
@@ -55,9 +69,7 @@ fn blocked(graph: &Graph, budget: &Object) -> Option<Finding> {
     }
     let least: u64 = text.parse().ok()?;
     let selector = budget.spec(&["selector"])?;
-    let mut selected = workloads(graph).filter(|workload| {
-        workload.object.namespace() == budget.namespace() && workload.is_selected_by(selector)
-    });
+    let mut selected = workloads.iter().filter(|it| it.is_selected_by(selector));
     let workload = selected.next()?;
     let replicas = workload.replicas()?;
     if is_scaled(graph, workload.object) {

@@ -63,8 +63,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 }
 
 fn is_allowed(graph: &Graph, namespace: &str) -> bool {
-    let mut namespaces = graph.of_kind("", "Namespace");
-    let found = namespaces.find(|object| object.name() == namespace);
+    let found = graph.with_name("", "Namespace", namespace).next();
     found.is_some_and(|object| object.metadata("labels", LABEL) == Some("privileged"))
 }
 

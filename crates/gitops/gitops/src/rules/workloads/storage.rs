@@ -128,8 +128,8 @@ fn modes<'a>(
     namespace: &str,
     name: &str,
 ) -> impl Iterator<Item = &'a str> + use<'a> {
-    let mut claims = graph.of_kind("", "PersistentVolumeClaim");
-    let claim = claims.find(|claim| claim.name() == name && claim.namespace() == namespace);
+    let mut claims = graph.with_name("", "PersistentVolumeClaim", name);
+    let claim = claims.find(|claim| claim.namespace() == namespace);
     let modes = claim.and_then(|claim| claim.spec(&["accessModes"]));
     modes
         .into_iter()
