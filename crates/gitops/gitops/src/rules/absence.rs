@@ -4,7 +4,7 @@
 //! create objects too. Its absence is an error only with evidence of a mistake, or for a Flux object in a cluster
 //! without unknown parts.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::OnceLock;
 
 use crate::catalogue::FLX022;
@@ -18,6 +18,7 @@ use crate::source::FileId;
 use crate::yaml::Node;
 
 use super::scripts::Scripts;
+use super::substitution::variables_of;
 use super::{Context, preinstalled};
 
 /// The beginnings of namespaces that distributions, cloud providers and their operators create.
@@ -43,6 +44,8 @@ pub struct Evidence<'a> {
     /// Documents by name.
     named: OnceLock<HashMap<String, Vec<Node>>>,
     scripts: OnceLock<Scripts>,
+    /// The names of the variables that any cluster defines.
+    variables: OnceLock<HashSet<String>>,
     repository: &'a Repository,
 }
 
@@ -54,11 +57,18 @@ impl<'a> Evidence<'a> {
             clusters,
             named: OnceLock::new(),
             scripts: OnceLock::new(),
+            variables: OnceLock::new(),
         }
     }
 
     pub(super) fn scripts(&self) -> &Scripts {
         self.scripts.get_or_init(|| Scripts::of(self.repository))
+    }
+
+    /// True if a Kustomization of any cluster defines this variable.
+    pub(super) fn has_variable(&self, name: &str) -> bool {
+        let all = || self.clusters.iter().flat_map(variables_of).collect();
+        self.variables.get_or_init(all).contains(name)
     }
 
     /// The files with a document that may be the object.

@@ -73,7 +73,16 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             !is_description || *is_refused == Some(true)
         });
         findings.extend(undefined.map(|undefined| {
-            without_value(context.repository, kustomization, undefined, *is_refused)
+            let finding = without_value(context.repository, kustomization, undefined, *is_refused);
+            // Clusters on one base often differ in the controllers that read annotations.
+            let is_for_others = finding.severity == Severity::Warning
+                && is_in_annotation(undefined)
+                && !names.contains(&undefined.variable)
+                && context.evidence.has_variable(&undefined.variable);
+            match is_for_others {
+                true => finding.warning_if_new(),
+                false => finding,
+            }
         }));
         findings.extend(absent(context, kustomization));
         if kustomization.spec("postBuild").is_some() {
@@ -98,8 +107,8 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 /// So many Kustomizations do not lack `postBuild` by mistake.
 const MANY: usize = 10;
 
-/// The names of all variables that Kustomizations of the repository define.
-fn variables_of(graph: &Graph) -> BTreeSet<String> {
+/// The names of all variables that the Kustomizations of a cluster define.
+pub(super) fn variables_of(graph: &Graph) -> BTreeSet<String> {
     let all = graph.kustomizations.values();
     all.flat_map(|kustomization| kustomization.variables.names().map(str::to_owned))
         .collect()
@@ -174,6 +183,12 @@ fn may_be_empty(undefined: &Undefined) -> bool {
         || variable.starts_with("DS_")
         || variable == "datasource"
         || object.kind == "Kustomization" && path.iter().any(|key| &**key == "substitute")
+}
+
+/// True for an annotation of an object, of a Pod template or in the values of a chart.
+fn is_in_annotation(undefined: &Undefined) -> bool {
+    let parent = undefined.path.iter().nth_back(1);
+    parent.is_some_and(|key| key.to_ascii_lowercase().ends_with("annotations"))
 }
 
 /// True if a shell or the like reads the text: file content, arguments, environment.

@@ -32,6 +32,9 @@ const BY_ITSELF: [&str; 7] = [
 /// The configuration files of NICO, SOPS and talhelper.
 const CONFIGURATIONS: [&str; 4] = [".nico.yaml", ".sops.yaml", "talconfig.yaml", "talenv.yaml"];
 
+/// Directories that users copy and complete.
+const EXAMPLES: [&str; 4] = ["example", "examples", "sample", "samples"];
+
 /// True for a finding that may only follow from a wrong guess about a root. FLX028 reports the guess instead.
 pub(super) fn follows_from_guess(graph: &Graph, finding: &Finding) -> bool {
     (CONTEXTUAL.contains(&finding.rule.id) || is_missing_field(finding))
@@ -148,6 +151,18 @@ impl<'a> InUse<'a> {
             || !path.contains("values") && folders_above(path).chain(["."]).any(has_talconfig)
     }
 
+    /// True if a kustomization in a directory for examples lists a file that does not exist, and Argo CD does not
+    /// apply that directory.
+    fn is_missing_in_example(&self, finding: &Finding) -> bool {
+        let path = self.repository.path(finding.location.file);
+        let mut names = split_path(path).0.split('/');
+        finding.rule.id == "FLX021"
+            && finding.severity == Severity::Error
+            && finding.message.ends_with(" does not exist")
+            && names.any(|name| EXAMPLES.contains(&name))
+            && !folders_above(path).any(|folder| self.paths.contains(folder))
+    }
+
     /// A finding as far as it matters: in other files, mistakes are information, and nothing else counts.
     pub(crate) fn weigh(&self, finding: Finding) -> Option<Finding> {
         let (rule, file) = (finding.rule.id, finding.location.file);
@@ -170,6 +185,10 @@ impl<'a> InUse<'a> {
         if load::is_duplicate_key(&finding) && self.has(file) && !self.is_read_strictly(file) {
             let consequence =
                 "Helm keeps only the last value, and other programs may reject the file";
+            return Some(finding.consequence(consequence).warning_if_new());
+        }
+        if !self.has_flux && self.has(file) && self.is_missing_in_example(&finding) {
+            let consequence = "the example cannot be built until its user adds the file";
             return Some(finding.consequence(consequence).warning_if_new());
         }
         if ALWAYS.contains(&rule) || is_forgotten || self.has(file) {

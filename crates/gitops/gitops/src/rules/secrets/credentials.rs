@@ -41,6 +41,9 @@ const TOKEN_BYTES: usize = 16;
 const FOR_TESTS: &str = "demo devenv e2e example examples fixtures k3d kind local local-cluster local-clusters \
     local-dev minikube sample samples template templates test testdata tests";
 
+/// Tools for clusters on a developer's machine. They also count as a part of a directory's name, as in `dev-kind`.
+const LOCAL_CLUSTERS: [&str; 3] = ["k3d", "kind", "minikube"];
+
 /// The strongest sign of a credential in the [exposed](super::exposure::exposed) values of a Secret.
 pub(super) fn strongest(exposed: &[(&Field, Vec<&str>)]) -> Option<Sign> {
     let values = exposed
@@ -83,9 +86,12 @@ pub(super) fn is_for_tests(path: &str) -> bool {
             .iter()
             .any(|end| name.ends_with(end))
     };
+    let (folder, file) = kustomize::split_path(path);
     let mut names = path.split(['/', '.']);
+    let mut words = folder.split(['/', '-', '_']);
     names.any(|name| FOR_TESTS.split(' ').any(|known| known == name))
-        || kustomize::split_path(path).1.split('.').any(is_sample)
+        || words.any(|word| LOCAL_CLUSTERS.contains(&word))
+        || file.split('.').any(is_sample)
 }
 
 #[cfg(test)]
