@@ -359,8 +359,9 @@ fn nothing_is_changed_while_the_cluster_is_paused() {
 #[test]
 fn a_pause_reaches_the_configurations_that_have_never_been_applied() {
     let mut world = World::of_one_control_plane_and_one_worker();
-    world.step();
-    world.step();
+    for _ in 0..4 {
+        world.step();
+    }
     world.apply("cp-01");
     let pauses = |world: &World| {
         let mut names = action_names(world);
