@@ -118,6 +118,9 @@ pub struct KubernetesClusterSpec {
     pub data_plane: Option<Plane>,
     /// Stable address of the cluster's API server, such as a virtual IP or a load balancer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    // A pattern, because Kubernetes accepts `isIP` in a CRD only from version 1.31.
+    #[x_kube(validation = ("!has(self.virtualIP) || !self.virtualIP || self.host.matches('^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])$|^([0-9A-Fa-f]{0,4}:){2,7}[0-9A-Fa-f]{0,4}$')", "controlPlaneEndpoint.host must be an IP address if virtualIP is true"))]
+    #[x_kube(validation = ("!has(self.virtualIP) || !self.virtualIP || self.port == 6443", "controlPlaneEndpoint.port must be 6443, the port of the API server, if virtualIP is true"))]
     pub control_plane_endpoint: Option<Endpoint>,
     /// Delivery method for the join token and the SSH key. `Host` writes them directly to the host,
     /// and never to a Nix store. `Flake` adds them to the flake's source, which puts them in the
@@ -205,6 +208,15 @@ pub struct Endpoint {
     #[serde(default = "default_api_port")]
     #[schemars(range(min = 1, max = 65535))]
     pub port: i32,
+    /// Whether `host` is a virtual IP that the control plane nodes hold themselves. It must be a
+    /// free address in their subnet, and `port` must be 6443. The flake receives this field in
+    /// `cluster.nix` and provides the address. Leave it unset for your own load balancer.
+    #[serde(
+        rename = "virtualIP",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
+    pub virtual_ip: bool,
 }
 
 /// Controls which machines get a full install, which erases the disk.

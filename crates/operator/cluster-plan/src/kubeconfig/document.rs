@@ -427,6 +427,7 @@ mod tests {
         let endpoint = Endpoint {
             host: "10.0.0.10".to_owned(),
             port: 8443,
+            virtual_ip: false,
         };
         let table = [
             ("https://127.0.0.1:6443", true),

@@ -101,13 +101,16 @@ fn split_join(text: &str) -> Option<(&str, &str)> {
     Some((&text[..start], lines[start..].strip_prefix(JOIN)?))
 }
 
-/// Renders the control plane endpoint. The default port is omitted, so that the file does not change for
-/// existing clusters.
+/// Renders the control plane endpoint. Default values are omitted, so that the file does not change
+/// for existing clusters.
 fn endpoint(endpoint: &Endpoint) -> String {
-    let host = quote(&endpoint.host);
+    let mut lines = format!("  vip = {};\n", quote(&endpoint.host));
+    if endpoint.virtual_ip {
+        lines.push_str("  virtualIP = true;\n");
+    }
     match endpoint.port {
-        API_PORT => format!("  vip = {host};\n"),
-        port => format!("  vip = {host};\n  vipPort = {port};\n"),
+        API_PORT => lines,
+        port => format!("{lines}  vipPort = {port};\n"),
     }
 }
 
@@ -172,6 +175,7 @@ mod tests {
             endpoint: Some(Endpoint {
                 host: "10.0.0.10".to_owned(),
                 port: 6443,
+                virtual_ip: false,
             }),
             control_plane: vec![member("cp-01", "10.0.0.11")],
             workers: vec![member("w-01", "10.0.0.21")],
@@ -213,6 +217,17 @@ mod tests {
         assert!(!topology.to_nix().contains("vipPort"));
         topology.endpoint.as_mut().unwrap().port = 7443;
         assert!(topology.to_nix().contains("\n  vipPort = 7443;\n"));
+    }
+
+    #[test]
+    fn a_virtual_ip_adds_one_line() {
+        let mut topology = home();
+        topology.endpoint.as_mut().unwrap().virtual_ip = true;
+        let vip = "  vip = \"10.0.0.10\";\n";
+        assert_eq!(
+            topology.to_nix(),
+            (home().to_nix()).replace(vip, &format!("{vip}  virtualIP = true;\n"))
+        );
     }
 
     #[test]
