@@ -21,8 +21,8 @@ use crate::references::LocalReference;
     status = "MachineOperationStatus",
     derive = "Default",
     derive = "PartialEq",
-    doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or \
-     the removal of an etcd member.",
+    doc = "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the \
+     removal of an etcd member, or joining a cluster.",
     printcolumn(
         name = "Machine",
         type_ = "string",
@@ -57,7 +57,11 @@ use crate::references::LocalReference;
 #[x_kube(
     validation = Rule::new("self == oldSelf").message("the spec cannot be changed; create another MachineOperation"),
     validation = Rule::new("(self.type == 'RemoveEtcdMember') == has(self.etcdMember)")
-        .message("etcdMember is required for the type RemoveEtcdMember, and not allowed for other types")
+        .message("etcdMember is required for the type RemoveEtcdMember, and not allowed for other types"),
+    validation = Rule::new("(self.type == 'Join') == has(self.join)")
+        .message("join is required for the type Join, and not allowed for other types"),
+    validation = Rule::new("!has(self.join) || self.join.through.name != self.machineRef.name")
+        .message("a machine cannot join through itself; join.through must name a control plane that has joined")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MachineOperationSpec {
@@ -72,6 +76,29 @@ pub struct MachineOperationSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), regex(pattern = r"^[0-9a-f]+$"))]
     pub etcd_member: Option<String>,
+    /// For `Join`: where the credentials come from, and the role for which they are valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub join: Option<Join>,
+}
+
+/// How a machine joins its cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Join {
+    /// The control plane Machine that creates the credentials. It must belong to the same cluster
+    /// as the Machine that joins.
+    pub through: LocalReference,
+    /// The role of the Machine that joins. It must be the role that the Machine has in the cluster.
+    pub role: JoinRole,
+}
+
+/// The role in which a machine joins a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+pub enum JoinRole {
+    /// The machine runs an API server, and receives the cluster's certificate authorities.
+    ControlPlane,
+    /// The machine runs only workloads.
+    Worker,
 }
 
 /// Type of an operation.
@@ -84,6 +111,9 @@ pub enum OperationType {
     RestartKubernetes,
     /// Removes a member from the etcd cluster to which the host belongs.
     RemoveEtcdMember,
+    /// Creates short-lived join credentials on a control plane, and passes them to the host's
+    /// `/etc/nico/kubernetes/join`. The credentials are not stored.
+    Join,
 }
 
 /// The progress and the result of an operation.
@@ -127,7 +157,7 @@ impl OperationType {
     pub fn is_disruptive(self) -> bool {
         match self {
             Self::Reboot | Self::RestartKubernetes => true,
-            Self::RemoveEtcdMember => false,
+            Self::RemoveEtcdMember | Self::Join => false,
         }
     }
 }

@@ -15,6 +15,14 @@ pub struct Inspection {
     pub etcd: LocalEtcd,
     /// The distribution's systemd service.
     pub service: Service,
+    /// Whether the host waits for join credentials, according to its `needs-join` hook.
+    pub needs_join: bool,
+    /// Whether the host is a control plane that registers no Node: it has the file `no-node`, or
+    /// is a k0s controller without a worker.
+    pub has_no_node: bool,
+    /// Whether the host's system has files in `/etc/nico/kubernetes`. Such a system runs
+    /// Kubernetes, even if `distribution` is `None`.
+    pub has_hooks: bool,
 }
 
 /// The state of the systemd service that runs Kubernetes on a host.
@@ -70,9 +78,9 @@ pub enum ParseError {
 
 impl Inspection {
     /// Whether the host shows no trace of Kubernetes: no units or files of a known distribution, no
-    /// kubelet, and no etcd.
+    /// kubelet, no hooks, and no etcd.
     pub fn is_empty(&self) -> bool {
-        self.distribution.is_none() && self.etcd == LocalEtcd::NoData
+        self.distribution.is_none() && !self.has_hooks && self.etcd == LocalEtcd::NoData
     }
 
     /// Parses the standard output of [`script::inspect`](crate::script::inspect). Other lines,
@@ -105,8 +113,16 @@ impl Inspection {
                 }
                 _ => None,
             })?,
+            needs_join: flag(output, "needs-join"),
+            has_no_node: flag(output, "no-node"),
+            has_hooks: flag(output, "hooks"),
         })
     }
+}
+
+/// Whether the output has the line `KEY: yes`.
+fn flag(output: &str, key: &'static str) -> bool {
+    line(output, key, |word, _| Some(word == "yes")) == Ok(true)
 }
 
 /// Parses the last line of the form `KEY: WORD REST`.
@@ -138,6 +154,7 @@ mod tests {
             api_server: ApiServer::NotReady("no answer".to_owned()),
             etcd: LocalEtcd::NoData,
             service: Service::Stopped,
+            ..Inspection::default()
         };
         assert_eq!(Inspection::parse(output), Ok(expected));
     }

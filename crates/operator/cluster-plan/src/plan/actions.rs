@@ -360,6 +360,7 @@ fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> Mach
         },
         type_: OperationType::RemoveEtcdMember,
         etcd_member: Some(id.to_string()),
+        join: None,
     };
     let mut operation = MachineOperation::new(&naming::etcd_member_removal(&cluster, id), spec);
     operation.metadata.namespace = observed.cluster.namespace();

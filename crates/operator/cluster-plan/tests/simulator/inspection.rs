@@ -42,6 +42,7 @@ impl World {
                 (true, false) => LocalEtcd::Down("connection refused".to_owned()),
                 (true, true) => LocalEtcd::Running(self.report(number, machine)),
             },
+            ..Inspection::default()
         })
     }
 

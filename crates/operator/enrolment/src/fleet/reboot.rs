@@ -157,7 +157,7 @@ fn request(machine: &str) -> MachineOperation {
                 name: machine.to_owned(),
             },
             type_: OperationType::Reboot,
-            etcd_member: None,
+            ..MachineOperationSpec::default()
         },
         ..MachineOperation::default()
     };

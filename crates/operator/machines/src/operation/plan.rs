@@ -246,6 +246,7 @@ fn command(operation: &MachineOperation, host: &Host) -> Option<Command> {
         OperationType::RemoveEtcdMember => {
             Command::RemoveEtcdMember(operation.spec.etcd_member.as_ref()?.parse().ok()?)
         }
+        OperationType::Join => return None,
     })
 }
 

@@ -26,7 +26,7 @@ impl World {
                 name: machine.to_string(),
             },
             type_,
-            etcd_member: None,
+            ..MachineOperationSpec::default()
         };
         self.create_operation(MachineOperation::new(&format!("op-{}", self.steps), spec));
     }
@@ -131,7 +131,7 @@ impl World {
                 self.restart(operation, machine)?;
                 return Ok(None);
             }
-            OperationType::Reboot => false,
+            OperationType::Reboot | OperationType::Join => false,
             // The restart stops the unit even if starting it then fails.
             OperationType::RestartKubernetes => {
                 self.restart(operation, machine)?;
