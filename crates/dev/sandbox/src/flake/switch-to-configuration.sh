@@ -14,6 +14,7 @@ running=/run/current-system
 boot_default=/var/lib/boot-loader/default
 journal=/var/log/activations
 action=${1-}
+export NIXOS_ACTION="$action"
 status=0
 
 say() {

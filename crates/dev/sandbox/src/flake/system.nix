@@ -7,8 +7,10 @@
   # Units of systemd by their file name, each with its `text` and, if it has any, the targets that
   # want it: `wantedBy`.
   units ? { },
-  # Further files of /etc by their path, as texts.
+  # Further files of /etc by their path, as texts. Those that start with `#!` are executable.
   etc ? { },
+  # Packages whose programs are in /run/current-system/sw/bin.
+  packages ? [ ],
   # Commands that the activation runs besides linking /etc.
   activation ? "",
 }:
@@ -37,7 +39,7 @@ derivation (
   {
     name = "nixos-system-${name}-sandbox";
     system = platform;
-    inherit paths wants;
+    inherit packages paths wants;
     activate = ./activate.sh;
     switch = ./switch-to-configuration.sh;
     # Whether these changed tells whether a reboot is needed.
@@ -54,6 +56,11 @@ derivation (
           mkdir -p "$(dirname "$out/$path")"
           eval "printf %s \"\$file$number\"" >"$out/$path"
           number=$((number + 1))
+        done
+        find "$out/etc" -type f -exec awk 'FNR == 1 && /^#!/ { print FILENAME }' {} + | xargs -r chmod 555
+        for package in $packages; do
+          mkdir -p "$out/sw/bin"
+          ln -s "$package"/bin/* "$out/sw/bin"
         done
         for path in $wants; do
           mkdir -p "$out/''${path%/*}"
