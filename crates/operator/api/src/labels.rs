@@ -63,6 +63,14 @@ pub const KUBECONFIG_MACHINE: &str = "nico.homystack.com/kubeconfig-machine";
 /// assumed to run the configuration, although the status is missing.
 pub const RESTORED: &str = "nico.homystack.com/restored";
 
+/// Annotation on a KubernetesCluster with `spec.adopted`: the commit whose plan the user has confirmed
+/// in `nico adopt`. The adoption starts only while `spec.ref` resolves to this commit.
+pub const ADOPTION_CONFIRMED: &str = "nico.homystack.com/adoption-confirmed";
+
+/// Annotation with the value `true` on the NixosConfigurations of an adopted cluster. Deleting such a
+/// configuration changes nothing on its host, and its first host files wait for the next activation.
+pub const ADOPTED: &str = "nico.homystack.com/adopted";
+
 /// Annotation on a copy of a Secret that is delivered to a cluster's machines: the name of the
 /// original Secret.
 pub const COPY_OF: &str = "nico.homystack.com/copy-of";

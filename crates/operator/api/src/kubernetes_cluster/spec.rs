@@ -79,7 +79,13 @@ use crate::references::LocalReference;
 )]
 #[x_kube(
     validation = Rule::new("!has(self.dataPlane) || !has(self.dataPlane.machines) || !has(self.controlPlane.machines) || !self.dataPlane.machines.exists(machine, machine in self.controlPlane.machines)")
-        .message("a machine cannot be listed in both controlPlane and dataPlane")
+        .message("a machine cannot be listed in both controlPlane and dataPlane"),
+    validation = Rule::new("(has(self.adopted) && self.adopted) == (has(oldSelf.adopted) && oldSelf.adopted)")
+        .message("adopted cannot be changed; use `nico release` to stop managing an adopted cluster"),
+    validation = Rule::new("!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)")
+        .message("an adopted cluster requires installMode: Never, secretDelivery: Host and deliverSshKey: false"),
+    validation = Rule::new("!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))")
+        .message("an adopted cluster must list its machines by name, without machineSelector")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct KubernetesClusterSpec {
@@ -138,6 +144,12 @@ pub struct KubernetesClusterSpec {
     /// had a full install yet.
     #[serde(default)]
     pub install_mode: InstallMode,
+    /// Whether the cluster was already running when NICO took it over. NICO adds no files to the
+    /// flake of such a cluster, never initializes it, and never resets its machines, not even when
+    /// the cluster is deleted. Nothing is changed until `nico adopt` has confirmed the adoption.
+    /// This field cannot be changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adopted: bool,
     /// Pauses the rollout. Updates in progress are completed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
