@@ -49,6 +49,10 @@ pub struct KubernetesClusterStatus {
     /// unless the cluster is paused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drifted_machines: Vec<String>,
+    /// Control plane machines that register no Node, such as k0s controllers without a worker. Their
+    /// health is that of their own API server and etcd member.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub machines_without_node: Vec<String>,
     /// The revision that every node runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
