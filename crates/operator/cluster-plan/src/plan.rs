@@ -4,12 +4,14 @@
 //! - [`inventory`]: the snapshot indexed by machine; [`etcd`]: the etcd members
 //! - [`selection`]: selects machines, claims and releases them
 //! - [`installation`]: decides whether a machine may be wiped
+//! - [`adoption`]: verifies the machines of a cluster that NICO did not create
 //! - [`cluster_init`]: the init node, and the join targets of the other machines
 //! - [`topology`]: generates `cluster.nix`, the file that lists the cluster's members
 //! - [`configuration`]: the NixosConfiguration of each machine
 //! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
 //!   [`host`]: the state of a machine's host; `disk`: reinstalled hosts; [`drift`]: hosts that were
 //!   changed by hand
+//! - [`join`]: hosts that need credentials to join; `nodeless`: control plane machines without a Node
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
@@ -22,6 +24,7 @@
 //! The planner uses no async code, client, clock or randomness.
 
 mod actions;
+pub mod adoption;
 pub mod annotations;
 mod attempt;
 pub mod cluster_init;
@@ -36,6 +39,8 @@ pub mod host;
 mod identity;
 pub mod installation;
 pub mod inventory;
+pub mod join;
+mod nodeless;
 pub mod queries;
 pub mod readiness;
 pub mod renewal;
@@ -62,6 +67,7 @@ use crate::observed::{Observed, Source, Workload};
 use crate::role::Role;
 use crate::secrets::{DeliveredCopies, key_of};
 
+use adoption::Adoption;
 use configuration::DesiredState;
 use installation::Installation;
 use inventory::Inventory;
@@ -100,9 +106,10 @@ impl Plan {
             Action::DrainNode { machine, .. }
             | Action::DeleteNode { machine, .. }
             | Action::DeleteConfiguration { machine, .. }
+            | Action::RequestJoin { machine, .. }
             | Action::ApproveOperation { machine, .. }
             | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
-            Action::RemoveEtcdMember { .. } => true,
+            Action::RemoveEtcdMember { .. } | Action::DeleteEtcdObject { .. } => true,
             _ => false,
         })
     }
@@ -140,8 +147,10 @@ pub struct Assessment {
     pub members: Vec<MachineState>,
     /// The desired configuration of each member.
     pub desired: BTreeMap<MachineName, NixosConfiguration>,
-    /// The machines that cannot be installed, each with the reason.
+    /// The machines that cannot be installed or adopted, each with the reason.
     pub blocked: BTreeMap<MachineName, (Installation, String)>,
+    /// The result of verifying the machines of an adopted cluster.
+    pub adoption: Adoption,
     /// The next steps of the rollout.
     pub rollout: RolloutPlan,
 }
@@ -200,6 +209,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     ]
     .concat();
 
+    let adoption = adoption::verify(inventory, &selection, &roles);
+    let is_adopted = observed.cluster.spec.adopted;
     let mut blocked = BTreeMap::new();
     let mut desired = BTreeMap::new();
     for (name, role) in &roles {
@@ -207,7 +218,8 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         let existing = inventory.get(name).configuration;
         let installation =
             installation::decide(observed.cluster.spec.install_mode, machine, existing);
-        if let Some(why) = installation::advice(machine, installation) {
+        let excluded = adoption.excluded.get(name).cloned();
+        if let Some(why) = excluded.or_else(|| installation::advice(machine, installation)) {
             blocked.insert(name.clone(), (installation, why));
         } else if let Some(desired_state) = &desired_state {
             let full_install = installation == Installation::Full;
@@ -217,7 +229,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
                 name,
                 machine,
                 role: *role,
-                server: server.as_ref(),
+                server: server.as_ref().filter(|_| !is_adopted),
                 full_install,
                 existing,
             };
@@ -246,11 +258,16 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
             && !operation.spec.type_.is_disruptive()
     };
+    // The machines of an adopted cluster do not leave it; see `adoption::releases`.
+    let (leaving, released) = match is_adopted {
+        true => (vec![], &[][..]),
+        false => (leaving(inventory, &selection), &*selection.releases),
+    };
     let rollout = rollout::plan(&RolloutInput {
         machines: &touchable,
         excluded: &excluded,
-        leaving: &leaving(inventory, &selection),
-        released: &selection.releases,
+        leaving: &leaving,
+        released,
         is_complete: selection.has_all_hosts(),
         workload: &observed.workload,
         has_lost_kubeconfig: inventory.has_lost_kubeconfig(),
@@ -272,6 +289,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         members,
         desired,
         blocked,
+        adoption,
     }
 }
 
@@ -363,7 +381,8 @@ fn requeue_after(
         nico_api::kubernetes_cluster::conditions::READY,
     );
     let is_waited_for = |blocked: &rollout::Blocked| {
-        matches!(blocked.blocker, rollout::Blocker::EtcdMemberRemains(_))
+        use rollout::Blocker::{EtcdMemberRemains, Joining};
+        matches!(blocked.blocker, EtcdMemberRemains(_) | Joining(_))
             || blocked.change == Change::Reboot
     };
     if assessment.rollout.blocked.iter().any(is_waited_for) {

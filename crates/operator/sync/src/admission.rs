@@ -33,7 +33,8 @@ const SERVER_METADATA: [&str; 10] = [
 ];
 
 /// Labels and annotations that controllers and commands write.
-const RESERVED: [&str; 11] = [
+const RESERVED: [&str; 12] = [
+    labels::ADOPTION_CONFIRMED,
     labels::CLUSTER,
     labels::CLUSTER_UID,
     labels::COPY_OF,

@@ -3,7 +3,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::RECONCILE_AT;
-use nico_api::machine_operation::{MachineOperationSpec, OperationType};
+use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, OperationType};
 use nico_api::names::MachineName;
 use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, NixosConfiguration, NixosConfigurationSpec, labels};
@@ -18,10 +18,11 @@ use super::annotations::RolloutAnnotations;
 use super::configuration::{DesiredState, is_same_revision, owner, without_user_fields};
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
+use super::join::is_join;
 use super::readiness::has_run;
 use super::rollout::Move;
 use super::secret_actions;
-use super::{Assessment, cluster_init, deletion, has_finalizer, renewal};
+use super::{Assessment, adoption, cluster_init, deletion, has_finalizer, nodeless, renewal};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -61,10 +62,33 @@ pub(super) fn of(
         return actions;
     }
     actions.extend(changes(inventory, assessment, now));
+    actions.extend(stale_etcd_objects(inventory));
     actions.extend(retries(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions
+}
+
+/// Deletes the `EtcdMember` objects of k0s whose members are gone. A controller that joins again takes over
+/// its old object, so nothing is deleted during a join.
+fn stale_etcd_objects(inventory: &Inventory<'_>) -> Vec<Action> {
+    let observed = inventory.observed;
+    let (Workload::Reachable(view), Some(etcd)) = (&observed.workload, &inventory.etcd) else {
+        return vec![];
+    };
+    let is_joining = |it: &MachineOperation| is_join(it) && !it.is_finished();
+    let is_reliable = etcd.is_observed() && etcd.quorum().holds();
+    if !is_reliable || observed.cluster.is_paused() || observed.operations.iter().any(is_joining) {
+        return vec![];
+    }
+    let objects = view.etcd_objects.iter();
+    objects
+        .filter(|object| etcd.peers.iter().all(|it| it.id != Some(object.member)))
+        .map(|object| Action::DeleteEtcdObject {
+            name: object.name.clone(),
+            uid: object.uid.clone(),
+        })
+        .collect()
 }
 
 /// Passes the cluster's pause on to the configurations that have never been applied.
@@ -95,8 +119,18 @@ fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
         return true;
     };
     let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
+    let is_control_plane = |it: &NixosConfiguration| deletion::role_of(it) == Role::ControlPlane;
     match (&observed.workload, machine) {
-        (Workload::Reachable(_), Ok(machine)) => inventory.get(&machine).node.is_some(),
+        (Workload::Reachable(_), Ok(machine)) => {
+            let control_plane = inventory
+                .iter()
+                .filter(|(_, it)| it.configuration.is_some_and(is_control_plane));
+            let is_nodeless = is_control_plane(configuration)
+                && nodeless::have_no_nodes(inventory, control_plane.map(|(name, _)| name));
+            let was_released = !configuration.spec.hold
+                || RolloutAnnotations::of(configuration).previous.is_some();
+            inventory.get(&machine).node.is_some() || is_nodeless && was_released
+        }
         // The API server has never been reachable, so a machine with a staged configuration is still
         // waiting to join and has not run that configuration.
         (Workload::NotQueried, _) => !configuration.spec.hold,
@@ -163,6 +197,8 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
     let join_token = match &observed.join_token {
         OwnedSecret::Unusable(_) => return vec![],
         OwnedSecret::Ours { .. } | OwnedSecret::Foreign => None,
+        // The machines of an adopted cluster have a token already, which NICO need not know.
+        OwnedSecret::Missing if observed.cluster.spec.adopted && last_copy.is_none() => None,
         // No configuration may reference a token before its copy exists.
         OwnedSecret::Missing if observed.configurations.is_empty() && last_copy.is_none() => {
             let may_create = !observed.has_token_on_machines() && !observed.cluster.is_paused();
@@ -336,6 +372,11 @@ fn change(
             operation: Box::new(member_removal(inventory.observed, machine, *id)),
             member: name.clone(),
         }),
+        Move::RequestJoin { through, attempt } => Some(Action::RequestJoin {
+            operation: Box::new(join(inventory, machine, through, *attempt)),
+            machine: machine.clone(),
+            through: through.clone(),
+        }),
         Move::RecordFailure(failure) => existing.and_then(|existing| {
             let annotations = RolloutAnnotations {
                 failure: Some(failure.clone()),
@@ -353,7 +394,6 @@ fn change(
 
 /// The operation with which `host` removes an etcd member.
 fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> MachineOperation {
-    let cluster = observed.name();
     let spec = MachineOperationSpec {
         machine_ref: LocalReference {
             name: host.to_string(),
@@ -362,7 +402,43 @@ fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> Mach
         etcd_member: Some(id.to_string()),
         join: None,
     };
-    let mut operation = MachineOperation::new(&naming::etcd_member_removal(&cluster, id), spec);
+    let name = naming::etcd_member_removal(&observed.name(), id);
+    owned_operation(observed, &name, spec)
+}
+
+/// The operation for one attempt to join a machine.
+fn join(
+    inventory: &Inventory<'_>,
+    machine: &MachineName,
+    through: &MachineName,
+    attempt: u32,
+) -> MachineOperation {
+    let reference = |name: &MachineName| LocalReference {
+        name: name.to_string(),
+    };
+    let spec = MachineOperationSpec {
+        machine_ref: reference(machine),
+        type_: OperationType::Join,
+        etcd_member: None,
+        join: Some(Join {
+            through: reference(through),
+            role: match inventory.get(machine).claim {
+                Some(Role::ControlPlane) => JoinRole::ControlPlane,
+                Some(Role::Worker) | None => JoinRole::Worker,
+            },
+        }),
+    };
+    let name = naming::join(&inventory.observed.name(), machine.as_str(), attempt);
+    owned_operation(inventory.observed, &name, spec)
+}
+
+fn owned_operation(
+    observed: &Observed,
+    name: &str,
+    spec: MachineOperationSpec,
+) -> MachineOperation {
+    let cluster = observed.name();
+    let mut operation = MachineOperation::new(name, spec);
     operation.metadata.namespace = observed.cluster.namespace();
     operation.metadata.owner_references = owner(&observed.cluster).map(|owner| vec![owner]);
     let label = (labels::CLUSTER.to_owned(), naming::label_value(&cluster));
@@ -421,6 +497,9 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
 /// removed first, because after the release nothing links them to a machine of the cluster.
 fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     let observed = inventory.observed;
+    if observed.cluster.spec.adopted {
+        return adoption::releases(inventory, &assessment.selection);
+    }
     if may_have_unlisted_nodes(observed) {
         return vec![];
     }
@@ -458,8 +537,7 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     // A restore can leave a working control plane node without a configuration. Deleting its Node may remove
     // an etcd member that NICO cannot see, so such nodes leave one at a time, while all others work.
     let is_serving = |machine: &&MachineName| {
-        let view = inventory.get(machine);
-        view.claim == Some(Role::ControlPlane) && view.node.is_some_and(|node| node.ready)
+        inventory.get(machine).claim == Some(Role::ControlPlane) && inventory.is_up(machine)
     };
     let mut members = assessment.members.iter();
     let is_replaced = assessment.selection.control_plane.is_complete()

@@ -91,7 +91,7 @@ impl DesiredState {
             credentials: spec.credentials_ref.clone(),
             delivery: spec.secret_delivery,
             topology: topology.to_nix(),
-            has_bootstrap_token,
+            has_bootstrap_token: has_bootstrap_token && !spec.adopted,
             secrets,
             reboot: spec.rollout().reboot,
             revision: Revision::default(),
@@ -149,7 +149,7 @@ impl DesiredState {
                 reference: self.commit.to_string(),
                 credentials_ref: self.credentials.clone(),
                 flake: format!("#{name}"),
-                on_remove_flake: Some(ON_REMOVE_FLAKE.to_owned()),
+                on_remove_flake: (!cluster.spec.adopted).then(|| ON_REMOVE_FLAKE.to_owned()),
                 configuration_subdir: self.subdirectory.clone(),
                 full_install: member.full_install,
                 machine_ref: LocalReference {
@@ -175,6 +175,10 @@ impl DesiredState {
             owner_references: owner(cluster).map(|owner| vec![owner]),
             ..configuration.metadata
         };
+        if cluster.spec.adopted {
+            let annotations = configuration.annotations_mut();
+            annotations.insert(labels::ADOPTED.to_owned(), "true".to_owned());
+        }
         configuration
     }
 
@@ -212,6 +216,12 @@ impl DesiredState {
         };
         let tokens = naming::join_token(cluster_name);
         let join_token = secret("join-token", &tokens, JOIN_TOKEN);
+        // A file in the flake's source could change the system, so an adopted cluster gets only its token.
+        if cluster.spec.adopted {
+            let has_token = self.secrets.contains_key(&tokens)
+                || lost_copy(member.existing, &join_token.path, &tokens).is_some();
+            return Vec::from_iter(has_token.then_some(join_token));
+        }
         let bootstrap_token = self
             .has_bootstrap_token
             .then(|| secret(BOOTSTRAP_TOKEN, &tokens, BOOTSTRAP_TOKEN));

@@ -49,7 +49,7 @@ pub fn next(inventory: &Inventory<'_>) -> Deletion {
         );
         return Deletion {
             actions,
-            message: waiting(to_delete, later),
+            message: waiting(observed, to_delete, later),
         };
     }
     if inventory.iter().any(|(_, view)| view.claim.is_some()) {
@@ -120,7 +120,7 @@ pub(super) fn role_of(configuration: &NixosConfiguration) -> Role {
         .unwrap_or(Role::Worker)
 }
 
-fn waiting(to_delete: &[&NixosConfiguration], later: &str) -> String {
+fn waiting(observed: &Observed, to_delete: &[&NixosConfiguration], later: &str) -> String {
     let details: Vec<String> = to_delete
         .iter()
         .map(|configuration| {
@@ -133,7 +133,11 @@ fn waiting(to_delete: &[&NixosConfiguration], later: &str) -> String {
             format!("{}{why}", configuration.spec.machine_ref.name)
         })
         .collect();
-    format!("resetting {}{later}", details.join(", "))
+    let verb = match observed.cluster.spec.adopted {
+        true => "releasing",
+        false => "resetting",
+    };
+    format!("{verb} {}{later}", details.join(", "))
 }
 
 #[cfg(test)]

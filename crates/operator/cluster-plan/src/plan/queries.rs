@@ -11,6 +11,7 @@ use nico_api::kubernetes_cluster::BlockerStatus;
 use nico_api::names::MachineName;
 use nico_api::reason::BlockerReason;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
+use nico_distribution::{Distribution, Inspection};
 
 use crate::kubeconfig::Contents;
 use crate::observed::{Claim, Observed, Published};
@@ -19,6 +20,7 @@ use crate::role::Role;
 use super::annotations::RolloutAnnotations;
 use super::host::Operation;
 use super::inventory::{Inventory, MachineView};
+use super::join::is_join;
 use super::renewal::{self, Need};
 use super::{deletion, leaving, readiness, selection};
 
@@ -37,6 +39,7 @@ pub fn is_rollout_in_progress(observed: &Observed) -> bool {
         status.is_none_or(|status| status.applied_commit.is_none())
     };
     observed.configurations.values().any(changes)
+        || (observed.inspections.values().flatten()).any(|host| host.needs_join)
         || selection.control_plane.members.iter().any(is_to_join)
         || selection.workers.members.iter().any(is_to_join)
         || !leaving(&inventory, &selection).is_empty()
@@ -59,7 +62,8 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
     let is_running = |configuration: &NixosConfiguration| {
         deletion::role_of(configuration) == Role::ControlPlane && readiness::has_run(configuration)
     };
-    if !observed.has_responded() && !observed.configurations.values().any(is_running) {
+    let exists = observed.cluster.spec.adopted || observed.has_responded();
+    if !exists && !observed.configurations.values().any(is_running) {
         return vec![];
     }
     let etcd = observed.cluster.status.iter().flat_map(|it| &it.etcd);
@@ -78,10 +82,24 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 }
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
-/// have been reinstalled, and during a long outage those that wait for an update or have just had one.
+/// have been reinstalled or wait for their adoption, and during a long outage those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_outage = observed.has_stale_nodes(now);
+    let has_hooks = (observed.inspections.values().flatten()).any(|it: &Inspection| it.has_hooks);
+    let joins_by_itself = matches!(
+        inventory.distribution,
+        Some(Distribution::K3s | Distribution::Rke2)
+    );
+    let may_need_join = |view: &MachineView<'_>| {
+        let is_outside = match view.node {
+            None => inventory.nodes.is_some() && (has_hooks || !joins_by_itself),
+            // A host that has lost its data leaves its Node behind.
+            Some(node) => !node.ready && has_hooks,
+        };
+        is_outside && view.configuration.is_some_and(readiness::has_run)
+            || view.operations.iter().copied().any(is_join)
+    };
     let is_inspected = |view: &MachineView<'_>| {
         let is_changing = view.configuration.is_some_and(|configuration| {
             configuration.spec.hold
@@ -89,8 +107,12 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
                     .changing_since
                     .is_some()
         });
+        let is_unverified = observed.cluster.spec.adopted && view.configuration.is_none();
         view.machine.is_some_and(Machine::is_discoverable)
-            && (view.has_new_machine_id() || is_outage && is_changing)
+            && (is_unverified
+                || view.has_new_machine_id()
+                || is_outage && is_changing
+                || may_need_join(view))
     };
     let workers = inventory.claimed(Role::Worker);
     let workers = workers.filter(|(_, view)| is_inspected(view));
@@ -100,12 +122,13 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
 /// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,
 /// so the interval is short only while a change waits for the result or a control plane node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
-    const AWAITED: [BlockerReason; 7] = [
+    const AWAITED: [BlockerReason; 8] = [
         BlockerReason::ControlPlaneUnhealthy,
         BlockerReason::EtcdMemberRemains,
         BlockerReason::EtcdMemberUnhealthy,
         BlockerReason::EtcdQuorumAtRisk,
         BlockerReason::HealthCheck,
+        BlockerReason::Joining,
         BlockerReason::NodeUnhealthy,
         BlockerReason::StateUnknown,
     ];
@@ -127,7 +150,11 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let control_plane = selection::select(&inventory).control_plane.members;
-    readiness::kubeconfig_sources(&inventory, &control_plane)
+    let configured = readiness::kubeconfig_sources(&inventory, &control_plane);
+    match configured.is_empty() && observed.cluster.spec.adopted {
+        true => control_plane,
+        false => configured,
+    }
 }
 
 /// A query for a kubeconfig that could replace the published one.

@@ -1,5 +1,6 @@
 //! Tests of the whole planner, one reconcile at a time.
 
+mod adoption;
 mod boot;
 mod outages;
 mod renaming;

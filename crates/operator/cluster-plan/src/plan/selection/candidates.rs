@@ -101,7 +101,9 @@ pub(super) fn unfit(
         Some(Skipped::Configured(applied.unwrap_or_default()))
     } else if machine.is_in_maintenance() {
         Some(Skipped::Maintenance)
-    } else if condition::is_true(conditions, NEEDS_CLEANUP) {
+    } else if condition::is_true(conditions, NEEDS_CLEANUP)
+        && !inventory.observed.cluster.spec.adopted
+    {
         Some(Skipped::NeedsCleanup)
     } else if !machine.is_discoverable() {
         Some(Skipped::NotDiscoverable)

@@ -31,6 +31,9 @@ impl Report<'_> {
         if let Some(lost) = self.quorum_lost() {
             return lost;
         }
+        if let Some((reason, message)) = &self.assessment.adoption.waits_for {
+            return ConditionState::new(false, *reason, &**message);
+        }
         let has_started = self.observed.has_started();
         if has_started && self.is_changing() {
             return ConditionState::new(false, rolling_out.reason, &*rolling_out.message);
@@ -58,6 +61,7 @@ impl Report<'_> {
     fn lost_join_token(&self) -> Option<String> {
         let secret = naming::join_token(&self.observed.name());
         let is_lost = self.observed.join_token == OwnedSecret::Missing
+            && !self.observed.cluster.spec.adopted
             && self.observed.has_token_on_machines()
             && self.observed.secrets.last_copy(&secret).is_none();
         is_lost.then(|| {
