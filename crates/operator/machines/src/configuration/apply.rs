@@ -81,6 +81,8 @@ struct Run<'a> {
     progress_sender: ProgressSender,
     /// The name of the attempt whose record is deleted from the host once the result is in the status.
     unacknowledged: Option<String>,
+    /// Whether the host was confirmed without its host files, which wait for the next activation.
+    has_deferred_files: bool,
     /// The `revCount` of the commit, if the flake uses it.
     revisions: Option<u64>,
     /// Canceled to abort the attempt before it changes the host.
@@ -123,6 +125,7 @@ pub(super) async fn apply(
         step: Step::Source,
         progress_sender: ProgressSender::default(),
         unacknowledged: None,
+        has_deferred_files: false,
         revisions: None,
         lock: None,
         stop: reconciler.context.shutdown.child_token(),
@@ -372,6 +375,9 @@ impl Run<'_> {
             claim::record(client, &self.attempt.machine, &name, commit, now).await?;
         }
         self.progress.succeed(&self.attempt.desired, applied, now);
+        if self.has_deferred_files {
+            self.progress.defer_files();
+        }
         self.write().await?;
         // A cluster reports the exposure of its secrets itself.
         let is_standalone = !self.configuration.labels().contains_key(CLUSTER);

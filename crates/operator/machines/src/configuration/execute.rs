@@ -139,6 +139,15 @@ async fn execute_all(
                 release(reconciler, configuration, &machine, reason, left_behind).await?;
             }
             Action::ReportAbandonedHost => report_abandoned_host(reconciler, configuration).await,
+            Action::ReleaseRunning(machine) => {
+                let note = format!(
+                    "NICO no longer manages the machine, which keeps running its system and its Kubernetes, so no \
+                     new cluster selects it; adopt it again, or run `nico machines remove {}`",
+                    machine.name_any()
+                );
+                let reason = MachineReason::Released;
+                release(reconciler, configuration, &machine, reason, Some(note)).await?;
+            }
             Action::Release {
                 machine,
                 left_behind,
@@ -175,6 +184,7 @@ async fn release(
     let namespace = configuration.namespace().unwrap_or_default();
     reconciler.metrics.forget(&namespace, &machine.name_any());
     let (kind, note) = match left_behind {
+        Some(note) if reason == MachineReason::Released => (EventKind::Normal, note),
         Some(left_behind) => (EventKind::Warning, left_behind),
         None => (
             EventKind::Normal,

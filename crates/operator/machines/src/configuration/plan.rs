@@ -73,6 +73,8 @@ pub(super) enum Action {
     /// Publish an Event that warns that the host keeps running its current system. The Machine was
     /// deleted, so the configuration cannot be removed from the host.
     ReportAbandonedHost,
+    /// Release the Machine of an adopted cluster without contacting its host.
+    ReleaseRunning(Machine),
     /// Release the Machine.
     Release {
         /// The machine.
@@ -97,6 +99,8 @@ pub(super) struct Apply {
     pub(super) can_be_paused: bool,
     /// The changes that the machine's cluster allows.
     permission: Permission,
+    /// Whether the machine belongs to an adopted cluster.
+    is_adopted: bool,
 }
 
 /// The reconcile interval and the backoff after failures.
@@ -329,6 +333,7 @@ fn attempt(
         machine: machine.clone(),
         desired,
         permission,
+        is_adopted: turn::is_adopted(&observed.configuration),
         progress,
         started_at,
         failures,

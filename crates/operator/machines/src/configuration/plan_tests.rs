@@ -136,6 +136,7 @@ fn names(plan: &Plan) -> Vec<&'static str> {
                 left_behind: None, ..
             } => "release",
             Action::Release { .. } => "release dirty",
+            Action::ReleaseRunning(_) => "release running",
         })
         .collect()
 }

@@ -157,6 +157,11 @@ impl Progress {
         self.status.host_files.dedup();
     }
 
+    /// Records that no host files have been delivered yet.
+    pub(super) fn defer_files(&mut self) {
+        self.status.host_files.clear();
+    }
+
     /// Records the free space, in bytes by directory, that the next attempt waits for.
     pub(super) fn await_space(&mut self, space: BTreeMap<String, i64>) {
         if let Some(attempt) = &mut self.status.last_attempt {

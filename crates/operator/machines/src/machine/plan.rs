@@ -269,6 +269,11 @@ impl Draft<'_> {
                 MachineReason::ClusterRemains,
                 message,
             )
+        } else if let Some(released) = condition::find(elsewhere, NEEDS_CLEANUP)
+            .filter(|it| it.status == "True" && it.reason == MachineReason::Released.as_str())
+        {
+            let message = released.message.clone();
+            (ConditionStatus::False, MachineReason::Released, message)
         } else if condition::is_true(elsewhere, NEEDS_CLEANUP) {
             let name = self.machine.metadata.name.as_deref().unwrap_or_default();
             let message = format!(

@@ -45,9 +45,18 @@ shown_files=/var/lib/nio/files
 busy=75 refused=74 not_started=71
 others_seconds=300
 
+# deploy-rs sets the profile to a directory of links to the files of the system.
+profile_system() {
+  if [ -e "$profile/deploy-rs-activate" ] && [ -e "$profile/nixos-version" ]; then
+    dirname "$(readlink -f "$profile/nixos-version")"
+  else
+    readlink -f "$profile"
+  fi
+}
+
 report() {
   echo "boot=$(boot_id)"
-  [ ! -e "$profile" ] || echo "profile=$(readlink -f "$profile")"
+  [ ! -e "$profile" ] || echo "profile=$(profile_system)"
   [ ! -e "$running" ] || echo "current=$(readlink -f "$running")"
   [ ! -e /run/booted-system ] || echo "booted=$(readlink -f /run/booted-system)"
   link=$(readlink "$profile" 2>/dev/null)

@@ -26,7 +26,9 @@ impl Run<'_> {
         self.unacknowledged = self
             .confirmed_record(&state)
             .map(|record| record.attempt.clone());
-        if state.files.is_some() || !self.progress.status().host_files.is_empty() {
+        self.has_deferred_files = self.attempt.defers_files(&state);
+        let has_files = state.files.is_some() || !self.progress.status().host_files.is_empty();
+        if has_files && !self.has_deferred_files {
             let session = self.connect().await?;
             let files = &self.attempt.desired.files.host;
             delivery::finalize(&session, files, &self.redactor).await?;

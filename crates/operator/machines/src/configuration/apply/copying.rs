@@ -109,7 +109,9 @@ impl Run<'_> {
         if state.record.as_ref().is_none_or(is_settled)
             && self.runs_without_failure(&state, &built.system)
             && !state.has_outdated_token
-            && (self.has_files(&state) || self.has_equal_files(&session, &state).await?)
+            && (self.attempt.defers_files(&state)
+                || self.has_files(&state)
+                || self.has_equal_files(&session, &state).await?)
         {
             session.close().await;
             return Ok(None);

@@ -3,6 +3,9 @@
 //! When the configuration of a control plane node is deleted, the cluster controller has already
 //! deleted the Node. Kubernetes is therefore stopped on the machine first, so that the machine does
 //! not rejoin the cluster. Kubernetes stays stopped until the Machine is released.
+//!
+//! The host of an adopted cluster is never changed by a removal. That is decided here and not by the
+//! cluster controller, so that it also holds when Kubernetes garbage-collects the configuration.
 
 use std::time::Duration;
 
@@ -15,6 +18,7 @@ use nico_api::{Machine, NixosConfiguration};
 use super::super::desired::Purpose;
 use super::super::observe::{Observed, has_finalizer};
 use super::super::progress::touched_the_host;
+use super::turn::is_adopted;
 use super::{
     Action, Plan, RequeuePolicy, attempt, blocked, is_attempt_for, progress, ready_to_start, status,
 };
@@ -25,7 +29,7 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
     let configuration = &observed.configuration;
     let touched = status(configuration).is_some_and(touched_the_host);
     let (Some(machine), Holder::This) = (&observed.machine, &observed.holder) else {
-        let is_abandoned = touched && observed.machine.is_none();
+        let is_abandoned = touched && observed.machine.is_none() && !is_adopted(configuration);
         let report = is_abandoned.then_some(Action::ReportAbandonedHost);
         return Plan::of(
             report
@@ -34,6 +38,10 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
                 .collect(),
         );
     };
+    if is_adopted(configuration) {
+        let release = Action::ReleaseRunning(machine.clone());
+        return Plan::of(vec![release, Action::RemoveFinalizer]);
+    }
     let purpose = Purpose::Remove;
     let finish = |left_behind: Option<String>| {
         let release = if touched && left_behind.is_none() && is_cluster_member(configuration) {
@@ -127,6 +135,7 @@ pub(in super::super) fn stops_kubernetes_first(
         && has_finalizer(configuration)
         && is_control_plane(configuration)
         && !is_forced(configuration)
+        && !is_adopted(configuration)
         && !machine.is_in_maintenance()
         && status.is_some_and(touched_the_host)
         && status.and_then(|status| status.kubernetes_stopped) != Some(true)

@@ -6,7 +6,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{
-    CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED,
+    ADOPTED, CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED,
 };
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{Outcome, Step};
@@ -72,6 +72,11 @@ pub(super) fn is_running_node(configuration: &NixosConfiguration) -> bool {
         && has_run
 }
 
+/// Returns whether the configuration belongs to a cluster that NICO did not create.
+pub(super) fn is_adopted(configuration: &NixosConfiguration) -> bool {
+    configuration.annotations().contains_key(ADOPTED)
+}
+
 /// Returns whether the `paused` annotation stops an attempt. It does not stop staging, a removal, or an activation
 /// that has started. A running node needs no annotation, because a paused cluster grants it no turn.
 pub(super) fn can_be_paused(
@@ -89,7 +94,7 @@ pub(super) fn can_be_paused(
 pub(super) fn awaits_adoption(configuration: &NixosConfiguration) -> bool {
     let mut files = configuration.spec.additional_files.iter();
     configuration.labels().contains_key(CLUSTER)
-        && files.any(|file| file.path == "cluster.nix")
+        && (files.any(|file| file.path == "cluster.nix") || is_adopted(configuration))
         && configuration.owner_references().is_empty()
         && configuration.status.is_none()
 }
@@ -167,6 +172,12 @@ impl Apply {
         self.permission == Permission::Verify
     }
 
+    /// Returns whether the host files wait until the system changes. Only an activation can deliver them, and a
+    /// system that has been running without them does not need one.
+    pub(in super::super) fn defers_files(&self, host: &HostState) -> bool {
+        self.is_adopted && host.files.is_none()
+    }
+
     /// Returns the reason why `system` must not be activated on a host in this state.
     pub(in super::super) fn refusal(&self, host: &HostState, system: &StorePath) -> Option<String> {
         let status = self.progress.status();
@@ -201,7 +212,7 @@ impl Apply {
             Permission::Verify if runs(system) && (host.has_failed || host.is_guarded) => {
                 "the last activation on the machine has not succeeded".to_owned()
             }
-            Permission::Verify if runs(system) && has_other_files => {
+            Permission::Verify if runs(system) && has_other_files && !self.defers_files(host) => {
                 "the machine does not have the desired additional files".to_owned()
             }
             Permission::Verify if runs(system) => return None,

@@ -1,6 +1,6 @@
 //! Tests that a cluster's machine is changed only in its turn.
 
-use nico_api::labels::{CHANGING_SINCE, NONDISRUPTIVE_GENERATION, RESTORED};
+use nico_api::labels::{ADOPTED, CHANGING_SINCE, NONDISRUPTIVE_GENERATION, RESTORED};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{AdditionalFile, StagedSystem};
 
@@ -213,4 +213,23 @@ fn another_boot_default_does_not_keep_a_host_from_its_turn() {
     };
     let refusal = planned(&node, 200).refusal(&host, &NEW.parse().unwrap());
     assert_eq!(refusal, None);
+}
+
+#[test]
+fn the_host_of_an_adopted_cluster_is_not_touched_by_a_removal() {
+    for (annotations, is_touched) in [(&[(ADOPTED, "true")][..], false), (&[], true)] {
+        let mut node = deleted(node(annotations));
+        let role = nico_api::labels::ROLE.to_owned();
+        let labels = node.configuration.labels_mut();
+        labels.insert(role, "control-plane".to_owned());
+        let actions = actions(&node, 200);
+        assert_eq!(actions[0] != "release running", is_touched, "{actions:?}");
+    }
+}
+
+#[test]
+fn a_restored_configuration_of_an_adopted_cluster_waits_for_its_owner() {
+    let mut node = node(&[(ADOPTED, "true")]);
+    node.configuration.status = None;
+    assert_eq!(actions(&node, 200), [""; 0]);
 }
