@@ -171,6 +171,22 @@ pub enum Action {
         /// The member's name.
         member: String,
     },
+    /// Deletes the objects that k0s keeps for a controller whose etcd member has been removed.
+    DeleteEtcdObject {
+        /// Name of the `EtcdMember`, and of the controller's `ControlNode`.
+        name: String,
+        /// The uid of the `EtcdMember`.
+        uid: String,
+    },
+    /// Creates a MachineOperation that joins a machine to the cluster.
+    RequestJoin {
+        /// The machine.
+        machine: MachineName,
+        /// The control plane node that creates the credentials.
+        through: MachineName,
+        /// The operation.
+        operation: Box<MachineOperation>,
+    },
     /// Allows a MachineOperation to take its node down.
     ApproveOperation {
         /// The machine.
@@ -374,6 +390,18 @@ impl Action {
                         .to_owned(),
                 }
             }
+            Self::DeleteEtcdObject { name, .. } => step(
+                None,
+                format!("delete EtcdMember {name} and its ControlNode from the workload cluster"),
+                "the member has been removed from etcd".to_owned(),
+            ),
+            Self::RequestJoin {
+                machine, through, ..
+            } => step(
+                Some(machine),
+                format!("join {machine} to the cluster with credentials from {through}"),
+                "it runs its system, and its host waits for credentials".to_owned(),
+            ),
             Self::ApproveOperation { machine, name, .. } => step(
                 Some(machine),
                 format!("approve MachineOperation {name}"),

@@ -29,6 +29,17 @@ pub fn etcd_member_removal(cluster: &str, member: nico_etcd::MemberId) -> String
     shorten(format!("{cluster}-remove-etcd-{member}"), MAX_NAME)
 }
 
+/// Name of the MachineOperation for one attempt to join a machine: `<cluster>-join-<machine>-<attempt>`.
+pub fn join(cluster: &str, machine: &str, attempt: u32) -> String {
+    let suffix = format!("-{attempt}");
+    shorten(format!("{cluster}-join-{machine}"), MAX_NAME - suffix.len()) + &suffix
+}
+
+/// The number of the attempt in a name from [`join`].
+pub fn join_attempt(name: &str) -> Option<u32> {
+    name.rsplit_once('-')?.1.parse().ok()
+}
+
 /// Name of the copy of a Secret that a cluster's machines use. The name changes with the content.
 pub fn secret_copy(secret: &str, cluster: &str, content_hash: &str) -> String {
     let hash = content_hash.trim_start_matches("sha256:");

@@ -231,6 +231,8 @@ pub struct View {
     pub not_ready: Option<String>,
     /// The etcd members inferred from Nodes and Pods, for hosts that cannot be inspected.
     pub etcd: Etcd,
+    /// The `EtcdMember` objects of k0s.
+    pub etcd_objects: Vec<EtcdObject>,
     /// The last time an etcd member became a voter, if the cluster reports it.
     pub promoted_at: Option<Timestamp>,
     /// The Pods left to evict from each Node that is being drained, by Node name.
@@ -249,6 +251,17 @@ pub enum Etcd {
     NotVisible,
     /// The state of each member, by Node name.
     Members(BTreeMap<String, EtcdMember>),
+}
+
+/// An `EtcdMember` object of k0s, which outlives its member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EtcdObject {
+    /// The object's name.
+    pub name: String,
+    /// The object's uid.
+    pub uid: String,
+    /// The ID of the member that the object describes.
+    pub member: nico_etcd::MemberId,
 }
 
 /// The state of an etcd member.

@@ -25,6 +25,7 @@ use crate::ownership::is_owned_by;
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, owner};
 use crate::role::Role;
 use crate::secrets::{copy_of, for_machines};
+use crate::workload::k0s;
 
 /// The error returned by a failed action.
 #[derive(Debug, thiserror::Error)]
@@ -159,7 +160,14 @@ impl<'a> Executor<'a> {
                 let secrets: Api<Secret> = Api::namespaced(self.workload_cluster()?, "kube-system");
                 delete(&secrets, name, uid).await
             }
-            Action::RemoveEtcdMember { operation, .. } => self.create_if_absent(&**operation).await,
+            Action::RemoveEtcdMember { operation, .. } | Action::RequestJoin { operation, .. } => {
+                self.create_if_absent(&**operation).await
+            }
+            Action::DeleteEtcdObject { name, uid } => {
+                k0s::delete_objects(&self.workload_cluster()?, name, uid)
+                    .await
+                    .map_err(failed_to(format!("delete EtcdMember {name}")))
+            }
             Action::ApproveOperation { name, uid, .. } => {
                 let approval = json!({"uid": uid, "annotations": {labels::APPROVED: "true"}});
                 self.patch_operation(name, approval).await

@@ -13,6 +13,7 @@ use nico_runtime::causes::chain;
 
 use crate::kubeconfig::{Hosts, Script};
 use crate::observed::Observed;
+use crate::plan::join::is_join;
 use crate::plan::{queries, readiness};
 
 /// Time for which an error is cached. Each attempt on a powered-off host costs a full timeout.
@@ -29,13 +30,40 @@ static INSPECT: LazyLock<String> = LazyLock::new(script::inspect);
 type Outcome = Result<Inspection, String>;
 type Cache = BTreeMap<MachineName, Entry>;
 
+/// The work on a host whose end makes an earlier inspection obsolete.
+#[derive(Clone, PartialEq, Eq)]
+struct Progress {
+    /// Whether the machine's configuration is applied.
+    is_applied: bool,
+    /// The uid of the last join that has finished.
+    last_join: Option<String>,
+}
+
+impl Progress {
+    fn of(observed: &Observed, name: &MachineName) -> Self {
+        let mut operations = observed.operations.iter();
+        let last_join = operations.rfind(|it| {
+            is_join(it) && it.is_finished() && it.spec.machine_ref.name == name.as_str()
+        });
+        Self {
+            is_applied: (observed.configuration_of(name)).is_some_and(readiness::is_applied),
+            last_join: last_join.and_then(|it| it.metadata.uid.clone()),
+        }
+    }
+
+    fn has_advanced(&self, before: &Self) -> bool {
+        self.is_applied && !before.is_applied
+            || self.last_join.is_some() && self.last_join != before.last_join
+    }
+}
+
 #[derive(Clone)]
 struct Entry {
     outcome: Outcome,
     /// The time of the inspection; `None` after `Inspections::expire` has marked the result as stale.
     inspected_at: Option<Instant>,
-    /// Whether the machine's configuration was applied in the last snapshot.
-    was_applied: bool,
+    /// The machine's progress in the last snapshot.
+    progress: Progress,
     /// When an inspection first found the API server not ready. Any other result resets it to `None`.
     failing_since: Option<Instant>,
 }
@@ -50,7 +78,7 @@ impl Entry {
             .is_some_and(|inspected_at| inspected_at.elapsed() < limit)
     }
 
-    fn new(outcome: Outcome, was_applied: bool, previous: Option<&Self>) -> Self {
+    fn new(outcome: Outcome, progress: Progress, previous: Option<&Self>) -> Self {
         let now = Instant::now();
         let is_failing = outcome
             .as_ref()
@@ -59,7 +87,7 @@ impl Entry {
         Self {
             outcome,
             inspected_at: Some(now),
-            was_applied,
+            progress,
             failing_since: is_failing.then(|| since.unwrap_or(now)),
         }
     }
@@ -77,36 +105,27 @@ pub struct Inspections(Mutex<HashMap<String, Caches>>);
 
 impl Inspections {
     /// Adds the inspections to a snapshot. The hosts are inspected again when the results are stale
-    /// or a machine has finished an activation. They are inspected together, so that their etcd
+    /// or a machine has finished an activation or a join. They are inspected together, so that their etcd
     /// indexes are comparable.
     pub async fn add_to(&self, observed: &mut Observed, hosts: &dyn Hosts) {
         let cached = &self.with(observed.uid(), |it| std::mem::take(&mut it.control_plane));
         let (machines, snapshot) = (&observed.machines, &*observed);
-        let is_applied = |name: &MachineName| {
-            snapshot
-                .configuration_of(name)
-                .is_some_and(readiness::is_applied)
-        };
-        let has_activated = cached
+        let has_advanced = cached
             .iter()
-            .any(|(name, entry)| !entry.was_applied && is_applied(name));
-        let max_age = match has_activated {
+            .any(|(name, entry)| Progress::of(snapshot, name).has_advanced(&entry.progress));
+        let max_age = match has_advanced {
             true => Duration::ZERO,
             false => queries::inspection_interval(observed),
         };
         let names = queries::hosts_to_inspect(observed);
         let entries = names.into_iter().map(|name| async move {
-            let was_applied = is_applied(&name);
+            let progress = Progress::of(snapshot, &name);
             let entry = match cached.get(&name) {
                 Some(entry) if entry.is_recent(max_age) => Entry {
-                    was_applied,
+                    progress,
                     ..entry.clone()
                 },
-                previous => Entry::new(
-                    inspect(hosts, &machines[&name]).await,
-                    was_applied,
-                    previous,
-                ),
+                previous => Entry::new(inspect(hosts, &machines[&name]).await, progress, previous),
             };
             (name, entry)
         });
@@ -130,15 +149,12 @@ impl Inspections {
         let snapshot = &*observed;
         let names = queries::workers_to_inspect(snapshot, now);
         let entries = names.into_iter().map(|name| async move {
-            let configuration = snapshot.configuration_of(&name);
-            let is_applied = configuration.is_some_and(readiness::is_applied);
+            let progress = Progress::of(snapshot, &name);
             let entry = match cached.get(&name) {
-                Some(it) if it.is_recent(MAX_WORKER_AGE) && it.was_applied == is_applied => {
-                    it.clone()
-                }
+                Some(it) if it.is_recent(MAX_WORKER_AGE) && it.progress == progress => it.clone(),
                 _ => Entry::new(
                     inspect(hosts, &snapshot.machines[&name]).await,
-                    is_applied,
+                    progress,
                     None,
                 ),
             };

@@ -86,6 +86,13 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 operation.spec.machine_ref.name
             ),
         ),
+        Action::RequestJoin {
+            machine, through, ..
+        } => normal(
+            "NodeJoining",
+            "Join",
+            format!("joining Machine {machine} with credentials from Machine {through}"),
+        ),
         Action::ApproveOperation { machine, name, .. } => normal(
             "OperationApproved",
             "Approve",
@@ -241,13 +248,14 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
 /// Returns a Warning for each new blocker that is caused by an unhealthy cluster. Other blockers
 /// are a normal part of a rollout, and `DrainBlocked` has its own Event.
 fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
-    const ALARMING: [BlockerReason; 6] = [
+    const ALARMING: [BlockerReason; 7] = [
         BlockerReason::StateUnknown,
         BlockerReason::ControlPlaneUnhealthy,
         BlockerReason::ApiNotReady,
         BlockerReason::EtcdMemberUnhealthy,
         BlockerReason::EtcdQuorumAtRisk,
         BlockerReason::MaxUnavailable,
+        BlockerReason::JoinFailed,
     ];
     let is_new = |new: &&BlockerStatus| {
         let mut old = before.blockers.iter();
@@ -257,7 +265,7 @@ fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatu
     };
     let blockers = after.blockers.iter().filter(is_new);
     blockers
-        .filter(|blocker| blocker.change != Change::Join)
+        .filter(|it| it.change != Change::Join || it.reason == BlockerReason::JoinFailed.as_str())
         .filter_map(|blocker| {
             let reason =
                 BlockerReason::parse(&blocker.reason).filter(|it| ALARMING.contains(it))?;

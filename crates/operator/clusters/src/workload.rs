@@ -1,9 +1,11 @@
 //! Queries the API servers of workload clusters, and caches a client for each.
 //!
 //! - [`view`]: reads Nodes, Leases and Pods; [`etcd`]: infers the etcd members
+//! - [`k0s`]: the objects that k0s keeps for its controllers
 //! - [`contact`]: tracks how long a cluster has been reachable or unreachable
 
 mod etcd;
+pub(crate) mod k0s;
 mod view;
 
 use std::collections::HashMap;

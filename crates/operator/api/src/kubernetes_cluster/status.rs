@@ -137,6 +137,9 @@ pub struct ApiServerStatus {
     pub machine: String,
     /// Whether `/readyz` succeeds at the machine's own address.
     pub ready: bool,
+    /// Kubernetes version of the API server. Reported only for a machine without a Node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// Explanation of why the API server is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,

@@ -118,7 +118,7 @@ fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
         // A running machine may have lost its NixosConfiguration, for example in a restore.
         None => {
             matches!(inventory.observed.workload, Workload::Reachable(_))
-                && view.node.is_some_and(|node| node.ready)
+                && inventory.is_up(machine)
         }
     }
 }

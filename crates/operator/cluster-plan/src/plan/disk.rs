@@ -56,6 +56,7 @@ pub(super) fn of(
     let has_lost_data = host.is_some_and(|host| {
         host.is_empty() && (!runs_own_system || inventory.distribution.is_some())
             || host.etcd == LocalEtcd::NoData && has_member
+            || host.needs_join && !has_member
     });
     EmptyDisk {
         initializes: server == Some(machine.as_str()),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use nico_api::NixosConfiguration;
 use nico_api::kubernetes_cluster::{EtcdClusterStatus, EtcdMemberStatus};
 use nico_api::names::MachineName;
-use nico_distribution::LocalEtcd;
+use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{EtcdStatus, Health, Member, MemberId, Quorum, Report};
 
 use crate::observed::{Etcd, EtcdMember, Node, Workload};
@@ -143,6 +143,13 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
         None => view.node.is_some_and(|node| node.ready),
     });
     let mut reports: Vec<&Report> = ours.into_iter().map(|(_, report)| report).collect();
+    let has_status = (inventory.observed.cluster.status.iter()).any(|it| it.etcd.is_some());
+    if reports.is_empty() && !has_status && inventory.observed.has_responded() {
+        // After such a restore, no Node identifies the members of a control plane that registers none.
+        let nodeless = others.iter().filter(|(view, _)| view.is_nodeless);
+        let nodeless = nodeless.map(|(_, report)| *report);
+        reports.extend(nodeless.max_by_key(|report| report.members.len()));
+    }
     let status = inventory.observed.cluster.status.iter();
     let known = status.flat_map(|it| &it.etcd).flat_map(|it| &it.members);
     let known: Vec<MemberId> = known.filter_map(|member| member.id.parse().ok()).collect();
@@ -159,7 +166,9 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     let listed = reports.iter().flat_map(|report| &report.members);
     let listed: Vec<MemberId> = listed.map(|member| member.id).chain(known).collect();
     let others = others.into_iter().map(|(_, report)| report);
-    reports.extend(others.filter(|report| listed.contains(&report.id)));
+    let is_new = |report: &&Report| reports.iter().all(|it| !std::ptr::eq(*it, *report));
+    let others = Vec::from_iter(others.filter(|it| listed.contains(&it.id) && is_new(it)));
+    reports.extend(others);
     reports
 }
 
@@ -211,6 +220,10 @@ fn explain_no_response(
         Some(Ok(inspection)) if inspection.etcd != LocalEtcd::Unknown => {
             return Some(Health::NoAnswer.to_string());
         }
+        Some(Ok(inspection)) if inspection.has_no_node => {
+            let is_ready = inspection.api_server == ApiServer::Ready;
+            return (!is_ready).then(|| Health::NoAnswer.to_string());
+        }
         _ => {}
     }
     let node = match view {
@@ -242,10 +255,22 @@ fn machine_of<'a>(
         unidentified.find(|(name, view)| {
             let address = view.machine.and_then(|machine| machine.spec.address());
             let of_node = view.node.into_iter().flat_map(names_of_node);
-            is_known_as(member, of_node.chain(address).chain([name.as_str()]))
+            // Without a Node, only the host knows the name that it gives its member.
+            let nodeless = view.machine.filter(|_| view.is_nodeless);
+            let own_name = nodeless.and_then(|machine| machine.facts().hostname());
+            let names = of_node.chain(address).chain(own_name);
+            is_known_as(member, names.chain([name.as_str()]))
+                || view.is_nodeless && was_member_of(inventory, member.id, name)
         })
     };
     by_id.or_else(by_name).map(|(name, _)| name)
+}
+
+/// Whether the last status attributes a member to a machine.
+fn was_member_of(inventory: &Inventory<'_>, id: MemberId, machine: &MachineName) -> bool {
+    let status = inventory.observed.cluster.status.iter();
+    let mut members = status.flat_map(|it| &it.etcd).flat_map(|it| &it.members);
+    members.any(|it| it.machine.as_deref() == Some(machine.as_str()) && it.id == id.to_string())
 }
 
 fn names_of_node(node: &Node) -> impl Iterator<Item = &str> {
@@ -315,13 +340,16 @@ fn inferred(inventory: &Inventory<'_>) -> Option<Membership> {
     let Etcd::Members(members) = &view.etcd else {
         return None;
     };
-    let machines: BTreeMap<&String, &MachineName> = inventory
+    let machines: BTreeMap<&str, &MachineName> = inventory
         .iter()
-        .filter_map(|(name, view)| Some((&view.node?.name, name)))
+        .filter_map(|(name, view)| match view.node {
+            Some(node) => Some((node.name.as_str(), name)),
+            None => view.is_nodeless.then_some((name.as_str(), name)),
+        })
         .collect();
     let peer = |(node, state): (&String, &EtcdMember)| Peer {
         name: node.clone(),
-        machine: machines.get(node).copied().cloned(),
+        machine: machines.get(node.as_str()).copied().cloned(),
         is_learner: *state == EtcdMember::Joining,
         is_up: *state == EtcdMember::Healthy,
         problem: (*state == EtcdMember::Unhealthy).then(|| "is not healthy".to_owned()),

@@ -8,6 +8,7 @@ use nico_distribution::{ApiServer, LocalEtcd, Service};
 
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
+use super::nodeless;
 
 /// The state of a host, apart from its Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,6 +24,10 @@ pub struct Host {
     pub etcd: LocalEtcd,
     /// The service that runs Kubernetes.
     pub service: Service,
+    /// Whether the host is a control plane that registers no Node.
+    pub is_nodeless: bool,
+    /// The version of the API server, if the host has no Node that reports one.
+    pub version: Option<String>,
     /// The reason why the host could not be inspected.
     pub error: Option<String>,
 }
@@ -42,6 +47,8 @@ impl Host {
                 .inspected(name)
                 .map(|it| it.service)
                 .unwrap_or_default(),
+            is_nodeless: view.is_nodeless,
+            version: (view.is_nodeless.then(|| nodeless::version(inventory, name))).flatten(),
             error: view.inspection.and_then(|it| it.as_ref().err().cloned()),
         }
     }

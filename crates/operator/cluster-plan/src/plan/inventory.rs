@@ -12,6 +12,8 @@ use crate::role::Role;
 use super::drift;
 use super::etcd::Membership;
 use super::identity::node_of;
+use super::nodeless;
+use super::readiness::NodeState;
 
 /// The machines that a cluster has claimed or configured.
 #[derive(Debug)]
@@ -38,6 +40,9 @@ pub struct MachineView<'a> {
     pub configuration: Option<&'a NixosConfiguration>,
     /// The machine's Node in the workload cluster's last response.
     pub node: Option<&'a Node>,
+    /// Whether the machine is a control plane that registers no Node. A Node from an earlier system
+    /// may still exist.
+    pub is_nodeless: bool,
     /// The state of Kubernetes on the host, or the SSH error. `None` if the host was not inspected.
     pub inspection: Option<&'a Result<Inspection, String>>,
     /// The operations on the machine.
@@ -49,6 +54,7 @@ static UNKNOWN: MachineView<'static> = MachineView {
     claim: None,
     configuration: None,
     node: None,
+    is_nodeless: false,
     inspection: None,
     operations: Vec::new(),
 };
@@ -76,6 +82,8 @@ impl<'a> Inventory<'a> {
         for (name, view) in &mut views {
             view.machine = observed.machines.get(name).map(AsRef::as_ref);
             view.node = nodes.and_then(|nodes| node_of(observed, nodes, name));
+            view.is_nodeless = view.claim != Some(Role::Worker)
+                && nodeless::is_nodeless(observed, name, view.node);
             view.inspection = observed.inspections.get(name);
             let operations = observed.operations.iter();
             view.operations = operations
@@ -137,9 +145,18 @@ impl<'a> Inventory<'a> {
         self.get(name).inspected().or_else(of_worker)
     }
 
-    /// Whether a machine's Node is missing or not Ready. False while no list of Nodes is known.
+    /// Whether a machine has a Ready Node or, if it registers none, serves the cluster without one.
+    pub fn is_up(&self, name: &MachineName) -> bool {
+        let view = self.get(name);
+        match view.is_nodeless {
+            true => nodeless::state(self, name) == NodeState::Ready,
+            false => view.node.is_some_and(|node| node.ready),
+        }
+    }
+
+    /// Whether a machine is not [up](Self::is_up). False while no list of Nodes is known.
     pub fn is_down(&self, name: &MachineName) -> bool {
-        self.nodes.is_some() && self.get(name).node.is_none_or(|node| !node.ready)
+        self.nodes.is_some() && !self.is_up(name)
     }
 
     /// Whether an established cluster cannot be queried, because its kubeconfig Secret was deleted.

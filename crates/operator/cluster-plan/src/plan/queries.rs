@@ -11,7 +11,7 @@ use nico_api::kubernetes_cluster::BlockerStatus;
 use nico_api::names::MachineName;
 use nico_api::reason::BlockerReason;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
-use nico_distribution::{Distribution, Inspection};
+use nico_distribution::Distribution;
 
 use crate::kubeconfig::Contents;
 use crate::observed::{Claim, Observed, Published};
@@ -82,11 +82,12 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 }
 
 /// The workers on which to check Kubernetes, given the response of the workload cluster: those that may
-/// have been reinstalled or wait for their adoption, and during a long outage those that wait for an update or have just had one.
+/// have been reinstalled, may need credentials to join, or wait for their adoption, and during a long
+/// outage those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
     let is_outage = observed.has_stale_nodes(now);
-    let has_hooks = (observed.inspections.values().flatten()).any(|it: &Inspection| it.has_hooks);
+    let has_hooks = (observed.inspections.values().flatten()).any(|it| it.has_hooks);
     let joins_by_itself = matches!(
         inventory.distribution,
         Some(Distribution::K3s | Distribution::Rke2)

@@ -22,6 +22,8 @@ use super::drift;
 use super::host::{Host, Operation};
 use super::identity::describe_search;
 use super::inventory::Inventory;
+use super::join::JoinState;
+use super::nodeless;
 
 pub use super::disk::EmptyDisk;
 
@@ -64,6 +66,8 @@ pub struct MachineState {
     pub awaits_reboot: bool,
     /// The state of the machine's host.
     pub host: Host,
+    /// The progress of the join, if the host needs credentials for it.
+    pub join: JoinState,
     /// The reboots and restarts that were requested for the machine, oldest first.
     pub operations: Vec<Operation>,
     /// The rollout annotations on the machine's configuration.
@@ -131,7 +135,8 @@ impl ApplyError {
     }
 }
 
-/// The state of a machine's Node.
+/// The state of a machine's Node. For a control plane that registers none, the state of its etcd member
+/// or its API server takes the place of the Node's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeState {
     /// The workload cluster cannot be queried yet.
@@ -159,7 +164,31 @@ impl MachineState {
             Applied | Staging(_) | Staged(_) => true,
             Absent | Removing | New(_) | Behind(_) => false,
         };
-        runs_something && self.runs_pods() && self.host.api_problem().is_none()
+        runs_something
+            && self.runs_pods()
+            && self.host.api_problem().is_none()
+            && !self.join.is_needed
+    }
+
+    /// Whether the machine runs the desired revision, and its host waits for credentials to join.
+    pub fn awaits_join(&self) -> bool {
+        self.join.is_needed && self.is_up_to_date()
+    }
+
+    /// Whether the cluster has a record of the machine: a Node, or what takes its place.
+    pub fn is_registered(&self) -> bool {
+        match self.host.is_nodeless {
+            true => matches!(self.node, NodeState::Ready | NodeState::NotReady(_)),
+            false => self.observed_node.is_some(),
+        }
+    }
+
+    /// The Kubernetes version that the machine runs.
+    pub fn kubernetes_version(&self) -> Option<&str> {
+        match self.host.is_nodeless {
+            true => self.host.version.as_deref(),
+            false => self.observed_node.as_ref()?.kubelet_version.as_deref(),
+        }
     }
 
     /// Whether the machine is ready and runs the desired revision.
@@ -226,6 +255,8 @@ impl MachineState {
             ConfigurationState::New(state) | ConfigurationState::Behind(state) => {
                 Some(state.message.clone())
             }
+            _ if self.join.is_needed => self.join.waits_for(),
+            _ if self.join.hook_error.is_some() && !self.is_ready() => self.join.waits_for(),
             ConfigurationState::Staging(_)
             | ConfigurationState::Staged(_)
             | ConfigurationState::Applied => match &self.node {
@@ -238,6 +269,10 @@ impl MachineState {
                 },
                 NodeState::Unknown { was_ready: false } => {
                     Some("has a Node whose state is unknown".to_owned())
+                }
+                NodeState::Missing(cause) if self.host.is_nodeless => Some(cause.clone()),
+                NodeState::NotReady(cause) if self.host.is_nodeless => {
+                    Some(format!("is not ready: {cause}"))
                 }
                 NodeState::Missing(search) => Some(format!(
                     "has no Node in the workload cluster yet ({search})"
@@ -334,6 +369,7 @@ pub fn machine_state(
         observed_node: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
         host,
+        join: JoinState::of(inventory, machine),
         operations: view
             .operations
             .iter()
@@ -457,6 +493,11 @@ fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
         && observed.worker_inspections.get(name).is_some_and(is_down)
     {
         return NodeState::NotReady("Kubernetes is not running on the host".to_owned());
+    }
+    let is_new =
+        matches!(observed.workload, Workload::NotQueried) && !inventory.has_lost_kubeconfig();
+    if inventory.get(name).is_nodeless && !is_new {
+        return nodeless::state(inventory, name);
     }
     let Some(nodes) = inventory.nodes else {
         return match observed.workload {

@@ -11,6 +11,7 @@
 //! - [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
 //! - [`disruption`]: the single check that allows a node to go down; [`blocker`]: the reasons to wait
 //! - [`update`], [`reboot`], [`joining`], [`departure`]: the four kinds of change
+//! - [`join_operations`]: the joins of hosts that need credentials
 //! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
 //! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
@@ -23,6 +24,7 @@ mod disruption;
 mod drain;
 mod failure;
 mod health;
+mod join_operations;
 mod joining;
 mod membership;
 mod order;
@@ -83,6 +85,13 @@ pub enum Move {
     StageJoin,
     /// Activates the staged first configuration.
     Join,
+    /// Creates a MachineOperation that gives the host credentials, with which it joins.
+    RequestJoin {
+        /// The control plane node that creates the credentials.
+        through: MachineName,
+        /// The number of the attempt, from 1.
+        attempt: u32,
+    },
     /// Replaces a first configuration that has never worked with the desired revision.
     ReplaceFirstRevision,
     /// Updates the join target, or the references to copies of Secrets. Neither changes the running system.
@@ -168,6 +177,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     };
     departure::plan(&mut planner);
     membership::clean_up(&mut planner);
+    join_operations::clean_up(&mut planner);
 
     let in_progress = nodes.iter().filter(|node| node.stage.is_in_progress());
     let state = state::of(&planner.cluster, &planner.blocked, failure, order.as_ref());

@@ -257,6 +257,10 @@ impl Report<'_> {
             selected_control_plane_machines: names(&selection.control_plane),
             selected_data_plane_machines: names(&selection.workers),
             drifted_machines: self.drifted().map(ToString::to_string).collect(),
+            machines_without_node: (self.inventory.iter())
+                .filter(|(_, view)| view.is_nodeless)
+                .map(|(name, _)| name.to_string())
+                .collect(),
             rollout: self.rollout(),
             blockers: self
                 .assessment

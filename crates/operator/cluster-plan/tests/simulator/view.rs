@@ -203,6 +203,7 @@ impl World {
                 .promoted_at
                 .filter(|_| cluster.shape.distribution == Distribution::K3s)
                 .map(at),
+            etcd_objects: vec![],
             draining,
             node_passwords: BTreeMap::new(),
             recovered_at,

@@ -3,10 +3,11 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use nico_api::condition;
-use nico_api::kubernetes_cluster::KubernetesClusterStatus;
 use nico_api::kubernetes_cluster::conditions::NODES_HEALTHY;
+use nico_api::kubernetes_cluster::{BlockerStatus, Change, KubernetesClusterStatus};
 use nico_api::machine::conditions::REACHABLE;
 use nico_api::nixos_configuration::conditions::READY;
+use nico_api::reason::BlockerReason::JoinFailed;
 use nico_api::reason::ClusterReason;
 use nico_api::{Machine, NixosConfiguration};
 use nico_terminal::tree::Tone;
@@ -120,11 +121,16 @@ pub fn of(inputs: &MachineInputs<'_>) -> StateSummary {
         MachineState::Waiting => {
             waits_for.push("no NixosConfiguration has been created yet".to_owned());
         }
+        MachineState::Joining => {
+            let failed = join_blocker(inputs).filter(|it| it.reason == JoinFailed.as_str());
+            waits_for.extend(failed.map(|it| it.message.clone()));
+        }
         MachineState::NotReady if !is_explained => {
             let mut servers = inputs.cluster.api_servers.iter();
             let own = servers.find(|server| server.machine == inputs.name);
             waits_for.push(match own.and_then(|server| server.message.as_ref()) {
                 Some(cause) => format!("its API server is not ready: {cause}"),
+                None if has_no_node(inputs) => "its etcd member is not healthy".to_owned(),
                 None => "its Node is not Ready".to_owned(),
             });
         }
@@ -189,6 +195,7 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
             MachineState::Unknown
         }
         ConfigurationState::Applied if is_ready => MachineState::Ready,
+        ConfigurationState::Applied if join_blocker(inputs).is_some() => MachineState::Joining,
         ConfigurationState::Applied => {
             let unreachable_condition = inputs.machine.and_then(unreachable);
             let since =
@@ -211,6 +218,16 @@ pub fn is_unreachable(cluster: &KubernetesClusterStatus) -> bool {
 fn is_known_down(inputs: &MachineInputs<'_>) -> bool {
     let mut servers = inputs.cluster.api_servers.iter();
     servers.any(|server| server.machine == inputs.name && !server.ready)
+}
+
+fn join_blocker<'a>(inputs: &MachineInputs<'a>) -> Option<&'a BlockerStatus> {
+    let mut blockers = inputs.cluster.blockers.iter();
+    blockers.find(|it| it.change == Change::Join && it.machine.as_deref() == Some(inputs.name))
+}
+
+fn has_no_node(inputs: &MachineInputs<'_>) -> bool {
+    let mut names = inputs.cluster.machines_without_node.iter();
+    names.any(|name| name == inputs.name)
 }
 
 fn is_ready(inputs: &MachineInputs<'_>) -> bool {

@@ -251,12 +251,13 @@ fn distribution(cluster: &ClusterReport) -> Option<String> {
 }
 
 fn note(concern: &Concern, now: Timestamp) -> Span {
-    const STUCK: [ClusterReason; 5] = [
+    const STUCK: [ClusterReason; 6] = [
         ClusterReason::EtcdQuorumLost,
         ClusterReason::NodeFailed,
         ClusterReason::VersionChangeRefused,
         ClusterReason::DrainBlocked,
         ClusterReason::ConfigurationFailed,
+        ClusterReason::JoinFailed,
     ];
     let is_stuck = STUCK.iter().any(|reason| concern.reason == reason.as_str());
     let tone = match concern.condition.as_str() {

@@ -5,14 +5,13 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{ApiResource, DynamicObject, ListParams};
-use kube::core::GroupVersionKind;
+use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt};
 use nico_drain::pods::is_ready;
-use serde_json::{Value, json};
 
 use crate::observed::{Etcd, EtcdMember};
 
+use super::k0s;
 use super::view::{condition, is_up};
 
 /// The Node condition in which k3s and RKE2 report the state of the Node's etcd member.
@@ -95,25 +94,21 @@ fn members_in_pods(nodes: &[Node], pods: &[Pod]) -> BTreeMap<String, EtcdMember>
 /// Reads the etcd members of a k0s cluster. A k0s controller does not have to register a Node. If it
 /// has none, the state of its member is derived from the `EtcdMember` object alone.
 async fn k0s_etcd(client: &Client, nodes: &[Node]) -> Result<Etcd, kube::Error> {
-    let kind = GroupVersionKind::gvk("etcd.k0sproject.io", "v1beta1", "EtcdMember");
-    let resource = ApiResource::from_gvk_with_plural(&kind, "etcdmembers");
-    let members: Api<DynamicObject> = Api::all_with(client.clone(), &resource);
-    let list = match members.list(&ListParams::default()).await {
-        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(Etcd::NotVisible),
-        other => other?,
-    };
-    if list.items.is_empty() {
-        return Ok(Etcd::NotVisible);
-    }
-    let members = list.items.iter().map(|member| {
+    let objects = k0s::members(client).await?;
+    let members = objects.iter().filter_map(|member| {
         let name = member.name_any();
-        let state = match has_joined(&member.data) {
-            true => healthy_if(!is_known_to_be_down(nodes, &name)),
-            false => EtcdMember::Joining,
+        let state = match k0s::has_joined(member) {
+            Some(true) => healthy_if(!is_known_to_be_down(nodes, &name)),
+            Some(false) => return None,
+            None => EtcdMember::Joining,
         };
-        (name, state)
+        Some((name, state))
     });
-    Ok(Etcd::Members(members.collect()))
+    let members = BTreeMap::from_iter(members);
+    Ok(match members.is_empty() {
+        true => Etcd::NotVisible,
+        false => Etcd::Members(members),
+    })
 }
 
 fn healthy_if(is_healthy: bool) -> EtcdMember {
@@ -129,18 +124,10 @@ fn is_known_to_be_down(nodes: &[Node], name: &str) -> bool {
         .any(|node| node.name_any() == name && !is_up(node))
 }
 
-fn has_joined(member: &Value) -> bool {
-    let conditions = member
-        .pointer("/status/conditions")
-        .and_then(Value::as_array);
-    conditions.into_iter().flatten().any(|condition| {
-        condition.get("type") == Some(&json!("Joined"))
-            && condition.get("status") == Some(&json!("True"))
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn with_condition(name: &str, voter: Option<(&str, &str)>, ready: &str) -> Node {
@@ -216,13 +203,5 @@ mod tests {
         serde_json::from_value(json!({"metadata": {"name": name},
             "status": {"conditions": [{"type": "Ready", "status": "True"}]}}))
         .unwrap()
-    }
-
-    #[test]
-    fn a_k0s_member_has_joined_only_if_its_joined_condition_is_true() {
-        let member = |status: &str| json!({"status": {"conditions": [{"type": "Joined", "status": status}]}});
-        assert!(has_joined(&member("True")));
-        assert!(!has_joined(&member("False")));
-        assert!(!has_joined(&json!({})));
     }
 }

@@ -13,7 +13,7 @@ use nico_distribution::Distribution;
 
 use crate::observed::{Drain, Node, View};
 
-use super::{Detail, Query, etcd};
+use super::{Detail, Query, etcd, k0s};
 
 /// Reads the state that `query` requests.
 pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kube::Error> {
@@ -23,6 +23,10 @@ pub(super) async fn read(client: &Client, query: &Query<'_>) -> Result<View, kub
         nodes: list.iter().map(summary).collect(),
         ..View::default()
     };
+    if query.distribution == Some(Distribution::K0s) {
+        let members = k0s::members(client).await?;
+        view.etcd_objects = members.iter().filter_map(k0s::summary).collect();
+    }
     if query.detail == Detail::Rollout {
         view.not_ready = not_ready(client).await?;
         view.etcd = etcd::read(client, &list).await?;

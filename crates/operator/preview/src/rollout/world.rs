@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{EtcdClusterStatus, EtcdMemberStatus};
+use nico_api::kubernetes_cluster::{BlockerStatus, EtcdClusterStatus, EtcdMemberStatus};
 use nico_api::names::MachineName;
+use nico_api::reason::BlockerReason;
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_cluster_plan::action::Action;
 use nico_cluster_plan::naming;
@@ -80,6 +81,7 @@ impl<'a> World<'a> {
         if !matches!(world.observed.workload, Workload::Reachable(_)) {
             world.assume_nodes();
         }
+        world.assume_joins_and_versions();
         if let Some(view) = world.view() {
             (view.recovered_at, view.promoted_at) = (None, None);
             let drained = view.nodes.iter().filter(|it| it.drain.is_some());
@@ -109,14 +111,16 @@ impl<'a> World<'a> {
             .configurations
             .values()
             .filter(|it| has_run(it));
-        let nodes = Vec::from_iter(running.filter_map(machine_of).map(|machine| Node {
+        let running = Vec::from_iter(running.filter_map(machine_of));
+        let has_node = |it: &&MachineName| !status.machines_without_node.contains(&it.to_string());
+        let nodes = Vec::from_iter(running.iter().filter(has_node).map(|machine| Node {
             name: machine.to_string(),
             ready: ready.contains(&machine.to_string()),
             message: "the operator does not report the machine as ready".to_owned(),
-            kubelet_version: self.expected.get(&machine).and_then(|it| it.from.clone()),
+            kubelet_version: self.expected.get(machine).and_then(|it| it.from.clone()),
             ..Node::default()
         }));
-        if nodes.is_empty() {
+        if running.is_empty() {
             self.observed.workload = Workload::NotQueried;
             return;
         }
@@ -128,6 +132,27 @@ impl<'a> World<'a> {
             nodes,
             ..View::default()
         });
+    }
+
+    /// Completes the joins that are running, and gives the API server of a control plane
+    /// without a Node the version of its system.
+    fn assume_joins_and_versions(&mut self) {
+        let Some(status) = &mut self.observed.cluster.status else {
+            return;
+        };
+        let expected = self.expected;
+        let runs = |machine: &str| expected.get(&machine.parse().ok()?)?.from.clone();
+        for server in &mut status.api_servers {
+            server.version = server.version.take().or_else(|| runs(&server.machine));
+        }
+        let blockers = status.blockers.iter();
+        let is_running = |it: &&BlockerStatus| it.reason == BlockerReason::Joining.as_str();
+        let joining = blockers.filter(is_running);
+        let joining = joining.filter_map(|it| it.machine.as_ref()?.parse().ok());
+        for machine in Vec::<MachineName>::from_iter(joining) {
+            self.start_kubernetes(&machine, runs(machine.as_str()));
+            self.events.push((machine, Event::Joined));
+        }
     }
 
     fn publish_kubeconfig(&mut self) {

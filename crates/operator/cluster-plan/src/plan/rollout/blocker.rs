@@ -63,10 +63,16 @@ pub enum Blocker {
     Draining(Option<Remaining>),
     /// The machine is switching systems. Holds the status message of the machine's NixosConfiguration.
     Activating(String),
+    /// The attempt with this number to join the machine is running.
+    Joining(u32),
+    /// The attempt with this number to join the machine has failed, with the cause.
+    JoinFailed(u32, String),
     /// The machine is unhealthy after its change, with the cause.
     NodeUnhealthy(String),
     /// The kubelet has not renewed its Lease since the change.
     AwaitingLease,
+    /// A control plane without a Node has been inspected only once since the change.
+    AwaitingInspection,
     /// The node has been healthy since this time, but not yet for `rollout.minHealthyTime`.
     HealthySince(Timestamp),
 }
@@ -107,8 +113,12 @@ impl Blocker {
             Self::Draining(Some(pods)) if pods.is_blocked => Reason::DrainBlocked,
             Self::Draining(_) => Reason::Draining,
             Self::Activating(_) => Reason::Activating,
+            Self::Joining(_) => Reason::Joining,
+            Self::JoinFailed(..) => Reason::JoinFailed,
             Self::NodeUnhealthy(_) => Reason::NodeUnhealthy,
-            Self::AwaitingLease | Self::HealthySince(_) => Reason::HealthCheck,
+            Self::AwaitingLease | Self::AwaitingInspection | Self::HealthySince(_) => {
+                Reason::HealthCheck
+            }
         }
     }
 
@@ -121,6 +131,7 @@ impl Blocker {
                 | Self::Activating(_)
                 | Self::NodeUnhealthy(_)
                 | Self::AwaitingLease
+                | Self::AwaitingInspection
                 | Self::HealthySince(_)
         )
     }
@@ -195,6 +206,14 @@ impl fmt::Display for Blocker {
             Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
             Self::Draining(Some(pods)) => write!(out, "{pods}"),
             Self::AwaitingLease => write!(out, "waiting for the kubelet to renew its Lease"),
+            Self::AwaitingInspection => write!(out, "waiting for the next inspection of its host"),
+            Self::Joining(attempt) => write!(out, "attempt {attempt} is running"),
+            Self::JoinFailed(attempt, cause) => {
+                write!(
+                    out,
+                    "attempt {attempt} failed, and will be retried: {cause}"
+                )
+            }
             Self::HealthySince(since) => write!(
                 out,
                 "healthy since {since:.0}, waiting for rollout.minHealthyTime"
@@ -224,6 +243,9 @@ impl fmt::Display for Blocked {
         match (self.change, blocker, blocker.is_step()) {
             (_, Blocker::NotStaged(_), _) => write!(out, "{machine} is not staged"),
             (_, Blocker::Draining(_), _) => write!(out, "draining {machine}"),
+            (_, Blocker::Joining(_) | Blocker::JoinFailed(..), _) => {
+                write!(out, "joining {machine}")
+            }
             (Change::Update, _, true) => write!(out, "updating {machine}"),
             (Change::Update, _, false) => write!(out, "{machine} cannot be updated yet"),
             (Change::Reboot, _, true) => write!(out, "restarting {machine}"),

@@ -96,6 +96,14 @@ impl<'a> RolloutInput<'a> {
             && self.peer_of(machine).is_none()
     }
 
+    /// Whether etcd lists a member for the machine, and the host has etcd data.
+    pub(super) fn has_member_with_data(&self, machine: &MachineState) -> bool {
+        matches!(
+            machine.host.etcd,
+            LocalEtcd::Down(_) | LocalEtcd::Running(_)
+        ) && self.peer_of(machine).is_some()
+    }
+
     /// The operation that was requested to remove an etcd member.
     pub(super) fn removal_of(&self, peer: &Peer) -> Option<&'a MachineOperation> {
         let id = peer.id?.to_string();
@@ -195,11 +203,14 @@ impl RolloutNode<'_> {
         }
     }
 
-    /// Whether the machine is still waiting for permission to activate its first configuration.
+    /// Whether the machine is still waiting for permission to activate its first configuration, or for
+    /// the credentials to join.
     pub(super) fn has_yet_to_join(&self) -> bool {
         let machine = self.machine;
         let is_absent = machine.configuration == ConfigurationState::Absent;
-        self.stage == Stage::Joining && (is_absent || machine.is_on_hold || !machine.updated)
+        let is_outside = machine.awaits_join() && self.active.is_none() && !machine.is_alive();
+        self.stage == Stage::Joining
+            && (is_absent || machine.is_on_hold || !machine.updated || is_outside)
     }
 }
 
@@ -227,8 +238,11 @@ impl<'a> ClusterState<'a> {
                 LocalEtcd::Down(_) | LocalEtcd::Running(_)
             );
             let is_listed = input.peer_of(machine).is_some_and(|it| !it.is_learner);
-            let is_member =
-                votes || has_data && (is_listed || input.workload.is_long_unreachable(input.now));
+            // Without a Node, nothing shows that the member of an unreachable host is down.
+            let may_work = machine.host.error.is_some() && machine.observed_node.is_none();
+            let is_member = votes
+                || is_listed && may_work
+                || has_data && (is_listed || input.workload.is_long_unreachable(input.now));
             let stage = match machine.configuration {
                 // A healthy etcd voter that has lost its configuration is not treated as a new machine: a first
                 // configuration is activated at once, which would restart etcd without the disruption check.
@@ -241,10 +255,11 @@ impl<'a> ClusterState<'a> {
                     && (operation.finished_at.is_none() || machine.is_alive())
             });
             let update = stage.is_in_progress().then_some(Change::Update);
+            let join = machine.join.is_running.then_some(Change::Join);
             RolloutNode {
                 machine,
                 stage,
-                active: is_rebooting.then_some(Change::Reboot).or(update),
+                active: join.or(is_rebooting.then_some(Change::Reboot)).or(update),
             }
         };
         Self {

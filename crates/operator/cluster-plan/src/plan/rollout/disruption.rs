@@ -85,7 +85,7 @@ fn reconfiguration(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bl
         cluster.nodes.iter().any(|node| {
             node.machine.machine == *name
                 && node.stage == Stage::Joining
-                && (node.machine.is_on_hold || node.machine.observed_node.is_none())
+                && (node.machine.is_on_hold || !node.machine.is_registered())
                 && cluster.input.peer_of(node.machine).is_none()
         })
     };
@@ -108,8 +108,8 @@ fn other_reconfigurations(cluster: &ClusterState<'_>, machine: &MachineState) ->
 fn restart(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -> Vec<Blocker> {
     let mut blockers = vec![];
     let own = cluster.nodes.iter().find(|node| node.is(machine));
-    if own.is_some_and(|node| node.active == Some(Change::Reboot)) {
-        blockers.push(after(Change::Reboot)(vec![machine.machine.clone()]));
+    if let Some(running @ (Change::Reboot | Change::Join)) = own.and_then(|node| node.active) {
+        blockers.push(after(running)(vec![machine.machine.clone()]));
     }
     if machine.is_alive() || has_recovered_unseen(machine) || is_unknown_worker(machine) {
         blockers.extend(cluster.input.uncertainty());
@@ -291,7 +291,11 @@ fn healthy_control_plane(
 /// still need the node's etcd member, or the node may have to wait until it can join the cluster again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    if machine.host.has_just_failed && machine.runs_pods() && machine.observed_node.is_some() {
+    let was_working = match machine.host.is_nodeless {
+        true => machine.annotations.changing_since.is_none() && !machine.join.is_needed,
+        false => machine.runs_pods(),
+    };
+    if machine.host.has_just_failed && was_working && machine.is_registered() {
         // Fewer checks apply to the restart of a node that is down, so one slow response from its API server
         // must not make a working node count as down.
         let cause = format!(
@@ -311,8 +315,10 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
         return None;
     }
     let rejoins = match machine.host.etcd {
-        LocalEtcd::NoData => input.etcd.is_some() || machine.observed_node.is_none(),
-        LocalEtcd::Unknown => machine.observed_node.is_none(),
+        // The host joins later, with a MachineOperation.
+        _ if machine.join.is_needed => false,
+        LocalEtcd::NoData => input.etcd.is_some() || !machine.is_registered(),
+        LocalEtcd::Unknown => !machine.is_registered(),
         LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
     };
     if !rejoins {
@@ -345,11 +351,10 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
         None => {
             let leaving = input.leaving.iter().map(|it| &it.machine);
             let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
-                .filter(|it| it.role == Role::ControlPlane)
-                .filter_map(|it| it.observed_node.as_ref());
+                .filter(|it| it.role == Role::ControlPlane && it.is_registered());
             let quorum = Quorum {
                 voters: nodes.clone().count(),
-                healthy: nodes.filter(|node| node.ready).count(),
+                healthy: nodes.filter(|it| it.node == NodeState::Ready).count(),
             };
             let is_up = input.is_reachable() && machine.node == NodeState::Ready;
             (quorum, is_up && machine.role == Role::ControlPlane)
@@ -373,6 +378,9 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let mut blockers = vec![];
     if input.paused && !leaving.is_draining() {
         blockers.push(Blocker::Paused);
+    }
+    if machine.join.is_running {
+        blockers.push(after(Change::Join)(vec![machine.machine.clone()]));
     }
     let is_in_service = leaving.has_machine && !leaving.is_down();
     let is_control_plane = machine.role == Role::ControlPlane;
@@ -452,7 +460,8 @@ pub(super) fn unhealthy_peers(
 fn lost_control_planes(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<MachineName> {
     let leaving = cluster.input.leaving.iter();
     leaving
-        .filter(|it| it.machine.role == Role::ControlPlane && it.machine.observed_node.is_some())
+        .filter(|it| it.machine.role == Role::ControlPlane && it.machine.is_registered())
+        .filter(|it| !(it.machine.host.is_nodeless && it.is_being_removed()))
         .filter(|it| !it.is_up() && it.machine.machine != machine.machine)
         .map(|it| it.machine.machine.clone())
         .collect()

@@ -25,7 +25,8 @@ pub(super) fn begin(
     let Workload::Reachable(view) = input.workload else {
         return None;
     };
-    let node = machine.observed_node.as_ref()?;
+    let node = machine.observed_node.as_ref();
+    let node = node.filter(|_| !machine.host.is_nodeless)?;
     // Pods on a tainted control plane node tolerate the taint, so another such node can take them.
     let takes_pods = |other: &Node| {
         let is_tolerated = !other.is_tainted || node.is_tainted;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::nixos_configuration::RebootPolicy;
+use nico_api::reason::BlockerReason;
 use nico_distribution::Service;
 use nico_drain::Remaining;
 
@@ -12,7 +13,6 @@ use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::blocker::Blocker;
 use super::cluster::{RolloutInput, RolloutNode};
 use super::{Stage, health};
 
@@ -58,7 +58,7 @@ fn of_change(
     // the start of the check.
     let blocker = health::blocker(input, machine);
     let phase = machine.annotations.health_check.phase;
-    let is_on_track = matches!(blocker, Blocker::AwaitingLease | Blocker::HealthySince(_))
+    let is_on_track = blocker.reason() == BlockerReason::HealthCheck
         && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
     (!is_on_track).then(|| Failure {
         attempt: input.attempt.to_owned(),

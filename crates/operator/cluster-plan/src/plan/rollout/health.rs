@@ -80,7 +80,11 @@ fn progress(
     let phase = if input.is_reachable() {
         let sample = Sample {
             now: input.now,
-            lease: machine.observed_node.as_ref().and_then(|node| node.lease),
+            // Unlike the status of a Node, an inspection cannot be left over from before the change.
+            lease: match machine.host.is_nodeless {
+                true => Some(input.now),
+                false => machine.observed_node.as_ref().and_then(|node| node.lease),
+            },
             is_healthy: problem(input, machine, check).is_none(),
         };
         let min_healthy = input.strategy.min_healthy_time.into();
@@ -102,6 +106,9 @@ pub(super) fn problem(
     machine: &MachineState,
     check: &HealthCheck,
 ) -> Option<String> {
+    if machine.join.is_needed {
+        return machine.join.waits_for();
+    }
     if let Some(cause) = machine.host.api_problem() {
         return Some(format!("its API server is not ready: {cause}"));
     }
@@ -121,9 +128,14 @@ pub(super) fn problem(
     }
     let version = || {
         let expected = check.kubelet_version.as_ref()?;
-        let runs = Version::read(machine.observed_node.as_ref()?.kubelet_version.as_deref()?)?;
-        (!machine.awaits_reboot && !runs.satisfies(expected))
-            .then(|| format!("its kubelet reports version {runs}, but the system has {expected}"))
+        let runs = Version::read(machine.kubernetes_version()?)?;
+        let reporter = match machine.host.is_nodeless {
+            true => "API server",
+            false => "kubelet",
+        };
+        (!machine.awaits_reboot && !runs.satisfies(expected)).then(|| {
+            format!("its {reporter} reports version {runs}, but the system has {expected}")
+        })
     };
     let etcd = input.peer_of(machine).and_then(Peer::describe_problem);
     etcd.or_else(version)
@@ -147,6 +159,7 @@ fn waiting(input: &RolloutInput<'_>, machine: &MachineState, check: &HealthCheck
         {
             Blocker::HealthySince(since)
         }
+        (None, _) if machine.host.is_nodeless => Blocker::AwaitingInspection,
         (None, _) => Blocker::AwaitingLease,
     }
 }

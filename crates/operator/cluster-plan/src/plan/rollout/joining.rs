@@ -4,6 +4,7 @@
 //! once the previous one is an etcd voter: a k3s server exits if its join target does not respond, and
 //! etcd accepts one new member at a time. Workers start right away and retry until the cluster is up.
 //! The configuration of a machine that has to wait is staged in the meantime.
+//! A host that needs credentials joins only after its activation: see [`join_operations`].
 //!
 //! A joining machine must not run a newer minor version of Kubernetes than the existing control plane
 //! nodes, so those are updated first.
@@ -23,7 +24,7 @@ use crate::role::Role;
 use super::blocker::Blocker;
 use super::cluster::{ClusterState, RolloutInput, RolloutNode};
 use super::disruption::{self, Disruption};
-use super::{Move, Planner, Stage, departure, membership};
+use super::{Move, Planner, Stage, departure, join_operations, membership};
 
 /// The time for which etcd must be connected to all voters before it accepts another member
 /// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
@@ -32,7 +33,13 @@ const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
 /// Plans first configurations, join targets, and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
+    let needs_credentials = |node: &RolloutNode<'_>| {
+        node.machine.awaits_join() && matches!(node.stage, Stage::Joining | Stage::Changing { .. })
+    };
     if planner.cluster.input.paused {
+        for node in nodes.iter().filter(|node| needs_credentials(node)) {
+            join_operations::advance(planner, node.machine);
+        }
         return;
     }
     let skew = version_skew(&planner.cluster);
@@ -41,6 +48,10 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
         let machine = node.machine;
         if machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine)) {
             reconfigure(planner, machine);
+        }
+        if needs_credentials(node) {
+            join_operations::advance(planner, machine);
+            continue;
         }
         if node.stage != Stage::Joining {
             continue;
@@ -161,8 +172,7 @@ fn may_be_older(machine: &MachineState) -> bool {
     if machine.runs_commit {
         return false;
     }
-    let node = machine.observed_node.as_ref();
-    let runs = node.and_then(|node| Version::read(node.kubelet_version.as_deref()?));
+    let runs = machine.kubernetes_version().and_then(Version::read);
     let desired = match &machine.configuration {
         ConfigurationState::Staged(staged) if machine.updated => {
             staged.kubernetes_version.as_deref().and_then(Version::read)
@@ -231,7 +241,9 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let mut others = cluster.others(Role::ControlPlane, machine);
     let first = earlier
         .find(|node| is_about_to_join(node.machine))
-        .or_else(|| others.find(|node| is_joining(input, node.machine)))
+        .or_else(|| {
+            others.find(|node| node.active == Some(Change::Join) || is_joining(input, node.machine))
+        })
         .map(|node| Blocker::AnotherChangeFirst(Change::Join, vec![node.machine.machine.clone()]));
     let is_activating = |node: &&RolloutNode<'_>| matches!(node.stage, Stage::Changing { .. });
     let update = cluster.of_role(Role::ControlPlane).find(is_activating);
@@ -258,7 +270,11 @@ pub(super) fn admission(
         return cluster
             .others(Role::ControlPlane, machine)
             .filter(|node| node.stage != Stage::Joining)
-            .find(|node| node.machine.observed_node.is_some() && !node.machine.node_is_ready())
+            .find(|node| {
+                node.machine.is_registered()
+                    && !node.machine.node_is_ready()
+                    && !node.machine.join.is_needed
+            })
             .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
     };
     let own = input.peer_of(machine);
@@ -334,9 +350,9 @@ pub(super) fn is_joining(input: &RolloutInput<'_>, machine: &MachineState) -> bo
         ConfigurationState::New(progress) => {
             !machine.is_on_hold && progress.error == ApplyError::None
         }
+        ConfigurationState::Applied if machine.join.is_needed => machine.join.is_running,
         ConfigurationState::Applied => {
-            machine.observed_node.is_none()
-                || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
+            !machine.is_registered() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
         }
         _ => false,
     }

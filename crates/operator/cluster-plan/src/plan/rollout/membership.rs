@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kube::ResourceExt;
 use nico_api::MachineOperation;
-use nico_api::machine_operation::OperationPhase;
+use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::names::MachineName;
 use nico_distribution::LocalEtcd;
 use nico_etcd::Effect;
@@ -79,7 +79,9 @@ pub(super) fn clean_up(planner: &mut Planner<'_>) {
     }
     let needed = planner.removes.map(|id| id.to_string());
     for operation in input.requested {
-        if operation.spec.etcd_member != needed && operation.phase() != OperationPhase::Running {
+        let is_obsolete = operation.spec.type_ == OperationType::RemoveEtcdMember
+            && operation.spec.etcd_member != needed;
+        if is_obsolete && operation.phase() != OperationPhase::Running {
             delete(planner, operation);
         }
     }
@@ -101,7 +103,7 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     machines.any(|machine| {
         machine.machine == *name
             && machine.host.etcd == LocalEtcd::NoData
-            && (machine.role == Role::Worker || !machine.node_is_ready())
+            && (machine.role == Role::Worker || !machine.node_is_ready() || machine.join.is_needed)
             && !may_be_joining(machine, peer)
     })
 }
@@ -110,6 +112,9 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
 /// machine adds its member before it creates the data directory. Until the member has started, its peer
 /// URL is used as its name.
 fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
+    if machine.join.is_needed || machine.join.is_running {
+        return machine.join.is_running;
+    }
     let is_activating = match &machine.configuration {
         ConfigurationState::New(progress) | ConfigurationState::Behind(progress) => {
             !machine.is_on_hold && progress.error == ApplyError::None
@@ -120,7 +125,8 @@ fn may_be_joining(machine: &MachineState, peer: &Peer) -> bool {
     is_activating && (peer.is_learner || peer.name.contains("://"))
 }
 
-fn delete(planner: &mut Planner<'_>, operation: &MachineOperation) {
+/// Deletes an operation that the cluster has requested.
+pub(super) fn delete(planner: &mut Planner<'_>, operation: &MachineOperation) {
     let Ok(machine) = operation.spec.machine_ref.name.parse::<MachineName>() else {
         return;
     };

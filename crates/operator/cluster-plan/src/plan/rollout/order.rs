@@ -99,7 +99,7 @@ impl<'a> Change<'a> {
         let ConfigurationState::Staged(staged) = &member.configuration else {
             return None;
         };
-        let from = member.observed_node.as_ref()?.kubelet_version.as_deref()?;
+        let from = member.kubernetes_version()?;
         Some(Self {
             member,
             from: Version::read(from)?,

@@ -10,7 +10,8 @@ use super::super::readiness::{ConfigurationState, MachineState, NodeState};
 /// The stage of a machine in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// The machine has never run a configuration, so the rollout skips it.
+    /// The machine has never run a configuration, or runs the desired one and waits for credentials to
+    /// join. The rollout skips it.
     Joining,
     /// The machine's configuration is being deleted.
     Leaving,
@@ -84,6 +85,10 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         },
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
+        // A Ready Node is part of the cluster, so its update still needs the health check.
+        _ if member.awaits_join() && !(has_turn && member.node == NodeState::Ready) => {
+            Stage::Joining
+        }
         // A failed activation is not retried on the machine. It needs a turn of this rollout.
         ConfigurationState::Behind(progress) if progress.error.is_failure() && !has_turn => {
             Stage::Outdated

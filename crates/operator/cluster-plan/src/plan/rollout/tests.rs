@@ -30,6 +30,7 @@ use crate::observed::{Drain, DrainedPod, EtcdMember, Node, View, Workload};
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::Phase;
 use crate::plan::host::{Host, Operation};
+use crate::plan::join::JoinState;
 use crate::role::Role;
 use EtcdMember::{Healthy, Joining, Unhealthy};
 
@@ -118,6 +119,7 @@ pub(super) fn member(line: &str) -> MachineState {
             is_available: true,
             ..Host::default()
         },
+        join: JoinState::default(),
         operations: vec![],
         annotations: RolloutAnnotations {
             health_check: HealthCheck {
@@ -291,6 +293,7 @@ impl Case {
             Move::StageJoin => "stage join of",
             Move::Readopt => "readopt",
             Move::Join => "join",
+            Move::RequestJoin { .. } => "request join of",
             Move::UpdateJoinTarget => "retarget",
             Move::ReplaceFirstRevision => "replace revision of",
             Move::Unstage => "unstage",

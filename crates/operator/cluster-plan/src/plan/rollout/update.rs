@@ -78,7 +78,9 @@ fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
                 has_recovered: true
             }
     );
-    if has_recovered && machine.annotations.changing_since.is_some() {
+    // The update of a machine outside the cluster has disrupted nothing, and its join may have to wait.
+    let is_outside = node.stage == Stage::Joining && machine.awaits_join();
+    if (has_recovered || is_outside) && machine.annotations.changing_since.is_some() {
         planner.push(machine, Move::Complete);
     }
     if let Some(observed_node) = &machine.observed_node

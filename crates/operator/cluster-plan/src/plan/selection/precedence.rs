@@ -9,6 +9,7 @@ use crate::naming;
 use crate::observed::{Claim, Observed, OtherCluster, claimant_uid};
 use crate::plan::identity::node_of;
 use crate::plan::inventory::Inventory;
+use crate::plan::nodeless;
 use crate::role::Role;
 
 use super::candidates::{is_requested, matching, names, unfit};
@@ -73,12 +74,14 @@ pub(super) fn running_without_claim(inventory: &Inventory<'_>, role: Role) -> Ve
         return vec![];
     };
     let machines = observed.machines.iter();
-    machines
-        .filter(|(name, it)| {
-            observed.had_role(it, role) && inventory.get(name).configuration.is_none()
-        })
-        .filter(|(name, _)| node_of(observed, nodes, name).is_some_and(|node| node.ready))
-        .map(|(name, _)| name.clone())
+    let former = machines.filter(|(_, it)| observed.had_role(it, role));
+    let former = former.map(|(name, _)| name);
+    let claimed = inventory.claimed(role).map(|(name, _)| name);
+    let are_nodeless = nodeless::have_no_nodes(inventory, former.clone().chain(claimed));
+    former
+        .filter(|name| inventory.get(name).configuration.is_none())
+        .filter(|name| are_nodeless || node_of(observed, nodes, name).is_some_and(|it| it.ready))
+        .cloned()
         .collect()
 }
 

@@ -33,6 +33,7 @@ impl Report<'_> {
             .map(|machine| ApiServerStatus {
                 machine: machine.machine.to_string(),
                 ready: machine.host.api_server == ApiServer::Ready,
+                version: machine.host.version.clone(),
                 message: machine.host.api_problem().map(str::to_owned),
             })
             .collect()

@@ -110,6 +110,8 @@ impl Report<'_> {
         };
         if members.iter().any(|member| member.is_stalled()) {
             Reason::ConfigurationFailed
+        } else if members.iter().any(|member| member.join.failure.is_some()) {
+            Reason::JoinFailed
         } else if members.iter().find(is_refused).is_some() {
             Reason::MachineNotInstallable
         } else if !plane.is_complete() {
@@ -144,10 +146,10 @@ impl Report<'_> {
     }
 
     fn nodes_by_last_response(&self) -> ConditionState {
-        let unhealthy: Vec<String> = self
-            .assessment
-            .members
-            .iter()
+        let members = self.assessment.members.iter();
+        let with_node = members.filter(|member| !member.host.is_nodeless);
+        let unhealthy: Vec<String> = with_node
+            .clone()
             .filter_map(|member| match &member.node {
                 NodeState::Missing(_) => Some(format!("{} has no Node", member.machine)),
                 NodeState::NotReady(why) => Some(format!("{}: {why}", member.machine)),
@@ -155,7 +157,7 @@ impl Report<'_> {
             })
             .collect();
         if unhealthy.is_empty() {
-            let count = self.assessment.members.len();
+            let count = with_node.count();
             ConditionState::new(true, Reason::NodesReady, format!("{count} Nodes are Ready"))
         } else {
             ConditionState::new(false, Reason::NodesNotReady, unhealthy.join("; "))

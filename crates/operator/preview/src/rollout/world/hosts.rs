@@ -1,7 +1,7 @@
 //! Plays the part of the configuration controller and of the hosts.
 
 use nico_api::condition::{self, ConditionStatus};
-use nico_api::kubernetes_cluster::EtcdMemberStatus;
+use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdMemberStatus};
 use nico_api::labels;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
@@ -107,11 +107,20 @@ impl World<'_> {
     }
 
     /// Makes a machine a healthy node. A new system is assumed to repair a machine that was down.
-    fn start_kubernetes(&mut self, machine: &MachineName, version: Option<String>) {
+    pub(super) fn start_kubernetes(&mut self, machine: &MachineName, version: Option<String>) {
         if self.observed.workload == Workload::NotQueried {
             self.observed.workload = Workload::Reachable(View::default());
         }
+        let role = self
+            .machine(machine)
+            .and_then(|it| Role::from_label(it.label(labels::ROLE)?));
+        // A new control plane machine is assumed to be like the others.
+        let status = self.observed.cluster.status.as_ref();
+        let is_nodeless = status.is_some_and(|it| !it.machines_without_node.is_empty())
+            && role == Some(Role::ControlPlane)
+            && self.node(machine).is_none();
         if self.node(machine).is_none()
+            && !is_nodeless
             && let Some(view) = self.view()
         {
             view.nodes.push(Node {
@@ -122,12 +131,9 @@ impl World<'_> {
         let mut node_name = machine.to_string();
         if let Some(node) = self.node(machine) {
             node.ready = true;
-            node.kubelet_version = version.or(node.kubelet_version.take());
+            node.kubelet_version = version.clone().or(node.kubelet_version.take());
             node_name.clone_from(&node.name);
         }
-        let role = self
-            .machine(machine)
-            .and_then(|it| Role::from_label(it.label(labels::ROLE)?));
         if role != Some(Role::ControlPlane) {
             return;
         }
@@ -139,6 +145,15 @@ impl World<'_> {
         status
             .api_servers
             .retain(|it| it.machine != machine.as_str());
+        if is_nodeless {
+            status.machines_without_node.push(machine.to_string());
+            status.api_servers.push(ApiServerStatus {
+                machine: machine.to_string(),
+                ready: true,
+                version,
+                message: None,
+            });
+        }
         let Some(etcd) = &mut status.etcd else {
             return;
         };

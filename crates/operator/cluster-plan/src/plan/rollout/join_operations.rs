@@ -1,0 +1,172 @@
+//! Joins the machines whose hosts need credentials, with a MachineOperation for each attempt.
+//!
+//! The activation of such a host joins nothing, so the rules of [`joining`] apply to the operation.
+//! Control plane nodes join strictly one at a time: etcd accepts one new member, and the
+//! credentials for one kubeadm control plane invalidate those of the previous one.
+
+use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Change;
+use nico_api::machine_operation::OperationPhase;
+use nico_api::names::MachineName;
+use nico_distribution::ApiServer;
+
+use crate::observed::Workload;
+use crate::plan::join::is_join;
+use crate::plan::readiness::MachineState;
+use crate::role::Role;
+
+use super::blocker::Blocker;
+use super::cluster::{ClusterState, RolloutNode};
+use super::{Move, Planner, Stage, disruption, joining, membership};
+
+/// The number of workers that join at once. Each needs an SSH session on a control plane node, whose
+/// `sshd` drops connections while ten others are logging in.
+const MAX_WORKERS: usize = 8;
+
+/// Starts the next attempt of a machine that waits for credentials, or reports why it cannot start.
+pub(super) fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
+    match next(&planner.cluster, machine) {
+        Ok(through) => {
+            let attempt = machine.join.next_attempt();
+            planner.cluster.start(machine, Change::Join);
+            planner.push(machine, Move::RequestJoin { through, attempt });
+            planner.block(machine, Change::Join, [Blocker::Joining(attempt)]);
+        }
+        Err(blocker) => planner.block(machine, Change::Join, [blocker]),
+    }
+}
+
+/// The control plane node through which the machine joins now.
+fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineName, Blocker> {
+    let input = cluster.input;
+    if machine.join.is_running {
+        return Err(Blocker::Joining(machine.join.next_attempt()));
+    }
+    if input.paused {
+        return Err(Blocker::Paused);
+    }
+    let failure = machine.join.failure.as_ref();
+    if let Some(failure) = failure.filter(|it| !it.may_retry(input.now)) {
+        return Err(Blocker::JoinFailed(failure.number, failure.message.clone()));
+    }
+    if let Some(blocker) = own_blocker(cluster, machine).or_else(|| turn(cluster, machine)) {
+        return Err(blocker);
+    }
+    through(cluster, machine).ok_or(Blocker::NoOtherControlPlane)
+}
+
+/// Blocks a machine that is not ready for an attempt, whatever the other joins are doing.
+fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    if !input.is_resolved {
+        return Some(Blocker::SourceUnresolved);
+    }
+    if !machine.host.is_available || machine.host.error.is_some() {
+        let cause = "the machine is in maintenance or unreachable over SSH";
+        return Some(Blocker::StateUnknown(cause.to_owned()));
+    }
+    let own = cluster.nodes.iter().find(|node| node.is(machine))?;
+    // The health check of an update waits for the join, so that update must not block it.
+    let is_checked =
+        |change: &Change| *change == Change::Update && matches!(own.stage, Stage::Changing { .. });
+    if let Some(change) = own.active.filter(|it| !is_checked(it)) {
+        let names = vec![machine.machine.clone()];
+        return Some(Blocker::AnotherChangeFirst(change, names));
+    }
+    // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
+    let skew = joining::version_skew(cluster).filter(|_| !input.has_member_with_data(machine));
+    skew.or_else(|| disruption::earlier_installation(cluster, machine))
+}
+
+/// Blocks a machine while other joins or changes of the control plane are in its way.
+fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    let view = match input.workload {
+        Workload::Reachable(view) => view,
+        Workload::Unreachable { message, .. } => {
+            return Some(Blocker::StateUnknown(message.clone()));
+        }
+        Workload::NotQueried => return Some(Blocker::ApiNotStarted(None)),
+    };
+    let first = |change, other: &MachineState| {
+        Blocker::AnotherChangeFirst(change, vec![other.machine.clone()])
+    };
+    let mut others = cluster.others(machine.role, machine);
+    if machine.role == Role::Worker {
+        let joining = others.filter(|node| node.active == Some(Change::Join));
+        let joining = Vec::from_iter(joining.map(|node| node.machine.machine.clone()));
+        let is_full = joining.len() >= MAX_WORKERS;
+        return is_full.then_some(Blocker::AnotherChangeFirst(Change::Join, joining));
+    }
+    let change_of = |node: &RolloutNode<'_>| match (node.active, node.stage) {
+        (Some(change @ (Change::Join | Change::Reboot)), _) => Some(change),
+        (_, Stage::Changing { .. }) if !node.machine.awaits_join() => Some(Change::Update),
+        _ if node.is_being_reconfigured() => Some(Change::Update),
+        _ if cluster.admitted.contains(&node.machine.machine) => Some(Change::Join),
+        _ => (joining::is_joining(input, node.machine) && node.machine.host.is_available)
+            .then_some(Change::Join),
+    };
+    let staying = others.find_map(|node| Some(first(change_of(node)?, node.machine)));
+    let mut leaving = input.leaving.iter();
+    let leaving = leaving.find(|it| {
+        it.machine.role == Role::ControlPlane && it.machine.join.is_running
+            || cluster.is_leaving_etcd(it)
+    });
+    input
+        .api_not_ready()
+        .or(staying)
+        .or(leaving.map(|it| first(Change::Remove, &it.machine)))
+        .or_else(|| joining::admission(cluster, view, machine))
+}
+
+/// Chooses a working control plane node that is not about to restart. Each attempt takes the next
+/// one, in case the last was at fault. A leaving node may be the only one that has the cluster's data.
+fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<MachineName> {
+    let input = cluster.input;
+    let serves = |other: &&MachineState| {
+        let is_ready = match other.host.api_server {
+            ApiServer::Ready => true,
+            ApiServer::Unknown => other.is_alive() && other.host.error.is_none(),
+            ApiServer::NotReady(_) => false,
+        };
+        // A host that is not a member may run another cluster.
+        let is_member = input.etcd.is_none() || input.peer_of(other).is_some();
+        other.role == Role::ControlPlane
+            && is_ready
+            && is_member
+            && other.host.is_available
+            && !other.join.is_needed
+    };
+    let staying = cluster.others(Role::ControlPlane, machine);
+    let staying = staying.filter(|node| node.active.is_none() && node.stage != Stage::Joining);
+    let mut candidates = Vec::from_iter(staying.map(|node| node.machine).filter(serves));
+    if candidates.is_empty() {
+        let leaving = input.leaving.iter();
+        let leaving = leaving.filter(|it| it.is_claimed && !it.is_being_removed());
+        candidates.extend(leaving.map(|it| &it.machine).filter(serves));
+    }
+    let attempt = usize::try_from(machine.join.next_attempt()).unwrap_or(1);
+    let index = (attempt - 1).checked_rem(candidates.len())?;
+    Some(candidates[index].machine.clone())
+}
+
+/// Deletes the finished operations, except the last failure of a machine that will try again with the
+/// same system. Also deletes those that could otherwise start much later, outside their turn.
+pub(super) fn clean_up(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    for operation in input.requested.iter().filter(|it| is_join(it)) {
+        let mut machines = input.machines.iter();
+        let machine = machines.find(|it| it.machine.as_str() == operation.spec.machine_ref.name);
+        let is_kept = match operation.phase() {
+            OperationPhase::Running => true,
+            OperationPhase::Pending => machine.is_some_and(|it| it.host.is_available),
+            OperationPhase::Succeeded | OperationPhase::Failed => machine
+                .filter(|it| it.awaits_join())
+                .and_then(|it| it.join.failure.as_ref())
+                .is_some_and(|failure| failure.operation == operation.name_any()),
+        };
+        if !is_kept {
+            membership::delete(planner, operation);
+        }
+    }
+}
