@@ -17,9 +17,14 @@ pub struct Inspection {
     pub service: Service,
     /// Whether the host waits for join credentials, according to its `needs-join` hook.
     pub needs_join: bool,
+    /// The cause if the `needs-join` hook crashed or timed out. `needs_join` is then false.
+    pub hook_error: Option<String>,
     /// Whether the host is a control plane that registers no Node: it has the file `no-node`, or
     /// is a k0s controller without a worker.
     pub has_no_node: bool,
+    /// The version of the host's own API server, such as `v1.34.3+k0s`. Known only if the host has
+    /// no Node to report a version, and the built-in check found the server ready.
+    pub version: Option<String>,
     /// Whether the host's system has files in `/etc/nico/kubernetes`. Such a system runs
     /// Kubernetes, even if `distribution` is `None`.
     pub has_hooks: bool,
@@ -113,11 +118,22 @@ impl Inspection {
                 }
                 _ => None,
             })?,
-            needs_join: flag(output, "needs-join"),
+            needs_join: says_needs_join(output),
+            hook_error: line(output, "needs-join", |state, cause| {
+                (state == "unknown").then(|| cause.to_owned())
+            })
+            .ok(),
             has_no_node: flag(output, "no-node"),
+            version: line(output, "version", |version, _| Some(version.to_owned())).ok(),
             has_hooks: flag(output, "hooks"),
         })
     }
+}
+
+/// Whether the output of [`script::needs_join`](crate::script::needs_join) says that the host waits
+/// for credentials.
+pub fn says_needs_join(output: &str) -> bool {
+    flag(output, "needs-join")
 }
 
 /// Whether the output has the line `KEY: yes`.

@@ -5,11 +5,14 @@
 //! - [`Distribution`]: paths, units and packages
 //! - [`script`]: the operations on a host
 //! - [`Inspection`]: the state of a host's own API server and etcd member
+//! - [`JoinCredentials`]: the secrets that a control plane creates for a machine that joins
 
+mod credentials;
 mod distribution;
 mod etcd_answers;
 mod inspection;
 pub mod script;
 
+pub use credentials::{CredentialsError, JoinCredentials, JoinRole};
 pub use distribution::Distribution;
-pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service};
+pub use inspection::{ApiServer, Inspection, LocalEtcd, ParseError, Service, says_needs_join};

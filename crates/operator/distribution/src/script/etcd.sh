@@ -1,6 +1,20 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Finds the host's own etcd member and calls it with gRPC. Follows host.sh.
 
+# usage: named KEY
+# Prints a value from the flake's file `etcd-client`.
+named() {
+  sed -n "s/^ *$1=//p" "$hooks/etcd-client" | sed -n '$p'
+}
+
+# Like locate_etcd, for the member that the flake describes. Fails for an incomplete description.
+locate_named_etcd() {
+  etcd_settings='' etcd_url=$(named url) etcd_data=$root$(named data-directory)
+  client_ca=$root$(named ca) client_certificate=$root$(named certificate) client_key=$root$(named key)
+  peer_ca=$client_ca peer_certificate=$client_certificate peer_key=$client_key
+  [ -n "$etcd_url" ] && [ "$etcd_data" != "$root" ]
+}
+
 # Sets $etcd_settings, $etcd_url and the paths of the certificates, and corrects $etcd_data.
 locate_etcd() {
   case $distribution in
@@ -26,6 +40,7 @@ locate_etcd() {
     peer_ca=$client_ca peer=${client_ca%/*}/peer
     ;;
   esac
+  client_certificate=$client.crt client_key=$client.key peer_certificate=$peer.crt peer_key=$peer.key
   etcd_url=$(value_of listen-client-urls "$etcd_settings")
   etcd_url=${etcd_url%%,*}
   case $etcd_url in
@@ -36,8 +51,12 @@ locate_etcd() {
 
 # Whether the host may have an etcd member that is not where its distribution keeps one.
 may_have_other_etcd() {
-  has_custom_data_directory || has_unit etcd ||
-    any_exists "$root"/var/lib/*/member/wal "$root"/var/lib/etcd/*/member/wal ||
+  has_custom_data_directory || has_unit etcd || has_sign_of_etcd
+}
+
+# Whether the host has the data, the ports or the process of an etcd.
+has_sign_of_etcd() {
+  any_exists "$root"/var/lib/*/member/wal "$root"/var/lib/etcd/*/member/wal ||
     # The ports 2379 and 2380 in the state LISTEN.
     grep -qsE ':094[BC] [0-9A-F]+:0000 0A ' "$root/proc/net/tcp" "$root/proc/net/tcp6" ||
     grep -qs '^[0-9]* (etcd) [^Z]' "$root"/proc/[0-9]*/stat
@@ -47,9 +66,17 @@ may_have_other_etcd() {
 # be removed from its cluster, so any doubt means "unknown".
 find_etcd() {
   etcd_state=unknown
-  if [ "$distribution" = none ]; then
-    # A kubelet belongs to an unknown distribution, whose etcd could be anywhere.
-    has_unit kubelet || may_have_other_etcd || etcd_state=no-data
+  if [ -f "$hooks/etcd-client" ]; then
+    locate_named_etcd || return 0
+    if any_exists "$etcd_data/member"/*; then
+      etcd_state=has-data
+    elif ! has_sign_of_etcd; then
+      etcd_state=no-data
+    fi
+    return 0
+  elif [ "$distribution" = none ]; then
+    # A kubelet or a hook belongs to an unknown distribution, whose etcd could be anywhere.
+    has_unit kubelet || has_hooks || may_have_other_etcd || etcd_state=no-data
     return 0
   fi
   locate_etcd
@@ -81,8 +108,8 @@ call_etcd() {
   needs_leader=false
   [ "$method" != Cluster/MemberRemove ] || needs_leader=true
   write_bytes 0 0 0 0 $# "$@" >"$work/$name.request"
-  request "$name" "$seconds" --http2 --cacert "$client_ca" --cert "$client.crt" --key "$client.key" \
-    --header 'content-type: application/grpc' --header 'te: trailers' \
+  request "$name" "$seconds" --http2 --cacert "$client_ca" --cert "$client_certificate" \
+    --key "$client_key" --header 'content-type: application/grpc' --header 'te: trailers' \
     --header "hasleader: $needs_leader" \
     --data-binary "@$work/$name.request" "$etcd_url/etcdserverpb.$method"
   exit_code=$?

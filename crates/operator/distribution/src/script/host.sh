@@ -10,6 +10,7 @@ root=${NICO_ROOT:-}
 PATH="${PATH:-/bin}:$root/run/current-system/sw/bin:$root/usr/sbin:$root/usr/bin:$root/sbin:$root/bin"
 export PATH
 
+hooks=$root/etc/nico/kubernetes
 manifests=$root/etc/kubernetes/manifests
 unit_directories='/etc/systemd/system /run/systemd/system /usr/local/lib/systemd/system
   /usr/lib/systemd/system /lib/systemd/system'
@@ -80,14 +81,35 @@ has_files_of() {
 
 # Sets $distribution, which is "none" for an empty host and for an unknown distribution. Units come
 # first, because files may be left over from an earlier installation.
-detect_distribution() {
+find_known_distribution() {
   for evidence in has_units_of has_files_of; do
     for distribution in $distributions; do
       load_defaults "$distribution"
       ! "$evidence" "$distribution" || return 0
     done
   done
-  distribution=none
+  distribution=none units=''
+}
+
+# Whether the system has files in /etc/nico/kubernetes.
+has_hooks() {
+  any_exists "$hooks"/*
+}
+
+# Sets $named_kubeconfig to the path that the flake names, or to nothing.
+load_named_kubeconfig() {
+  named_kubeconfig=''
+  [ ! -f "$hooks/kubeconfig-path" ] || read -r named_kubeconfig <"$hooks/kubeconfig-path"
+}
+
+# Sets $distribution and its defaults, and then applies the flake's `kubeconfig-path` and `units`.
+detect_distribution() {
+  find_known_distribution
+  load_named_kubeconfig
+  [ -z "$named_kubeconfig" ] || kubeconfig=$root$named_kubeconfig
+  named_units=''
+  [ ! -f "$hooks/units" ] || named_units=$(sed 's/\.service//g' "$hooks/units" | paste -sd' ' -)
+  units=${named_units:-$units}
 }
 
 # Sets $settings to the text that configures k3s, RKE2 or k0s: the units, the configuration files,

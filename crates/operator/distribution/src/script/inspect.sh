@@ -1,11 +1,16 @@
 # shellcheck shell=sh disable=SC2154
-# Checks the host's own API server, Kubernetes service and etcd member. Follows host.sh and etcd.sh.
+# Checks the host's own API server, Kubernetes service and etcd member.
+# Follows host.sh, hooks.sh and etcd.sh.
 #
 # Output:
 #   distribution: NAME | none
 #   api-server: unknown | ready | not-ready CAUSE
 #   service: unknown | running | stopped
 #   etcd: unknown | no-data | down CAUSE | running STATUS [MEMBER-LIST]
+#   needs-join: yes | no | unknown CAUSE
+#   no-node: yes | no
+#   hooks: yes | no
+#   version: VERSION    only for a ready API server on a host without a Node
 # STATUS and MEMBER-LIST are gRPC responses in base64.
 
 request_timeout=3
@@ -67,15 +72,25 @@ locate_api_server() {
   return 1
 }
 
+# usage: ask_api_server PATH
+# Prints the HTTP status; the response is in $work/PATH.body.
+ask_api_server() {
+  request "$1" "$request_timeout" --write-out '%{http_code}' --connect-to "$connect_to" \
+    --cacert "$(credential certificate-authority)" --cert "$(credential client-certificate)" \
+    --key "$(credential client-key)" "${api_url%/}/$1"
+}
+
 check_api_server() {
+  if has_hook ready; then
+    if run_hook ready "$query_timeout"; then echo ready; else printf 'not-ready %s\n' "$(summary ready)"; fi
+    return
+  fi
   if ! command -v curl >/dev/null; then
     echo unknown
     return
   fi
   locate_api_server || return 0
-  status=$(request readyz "$request_timeout" --write-out '%{http_code}' --connect-to "$connect_to" \
-    --cacert "$(credential certificate-authority)" --cert "$(credential client-certificate)" \
-    --key "$(credential client-key)" "${api_url%/}/readyz")
+  status=$(ask_api_server readyz)
   exit_code=$?
   if is_local_failure "$exit_code"; then
     echo unknown
@@ -83,6 +98,7 @@ check_api_server() {
     printf 'not-ready %s\n' "$(curl_error readyz)"
   elif [ "$status" = 200 ]; then
     echo ready
+    ! has_no_node || ask_api_server version >/dev/null
   else
     # 403 counts too: an API server refuses requests until it has read the RBAC rules from etcd.
     checks=$(grep -oE '\[-\][A-Za-z0-9/_.-]+' "$work/readyz.body" | sed -n '1,5s/^...//p' | paste -sd, -)
@@ -115,7 +131,7 @@ check_etcd() {
 # A service that waits for its next restart has no process, and counts as stopped.
 check_service() {
   # shellcheck disable=SC2086
-  if [ "$distribution" = none ] || ! has_units_of "$distribution" ||
+  if [ -z "$units" ] || { [ -z "$named_units" ] && ! has_units_of "$distribution"; } ||
     ! processes=$(timeout "$request_timeout" systemctl show --property=MainPID --value $units 2>/dev/null); then
     echo unknown
     return
@@ -127,19 +143,40 @@ check_service() {
   esac
 }
 
+# A k0s controller runs a kubelet only with one of two flags. The kubelet's kubeconfig shows a worker
+# whose flag is in a place that load_settings does not read.
+has_no_node() {
+  has_hook no-node || {
+    [ "$distribution" = k0s ] && has_unit k0scontroller && [ ! -e "$root/var/lib/k0s/kubelet.conf" ] &&
+      ! printf '%s\n' "$settings" | grep -qE -e '--(enable-worker|single)(=[tT1]|[^=]|$)'
+  }
+}
+
+yes_if() {
+  if "$@"; then echo yes; else echo no; fi
+}
+
 inspect() {
   make_work_directory
   detect_distribution
   load_settings
   check_api_server >"$work/api-server" &
   check_service >"$work/service" &
+  check_needs_join >"$work/join" &
   etcd=$(check_etcd)
   wait
   read -r api_server <"$work/api-server"
   read -r service <"$work/service"
   if [ "$api_server" = unknown ] && [ "$service" = stopped ]; then
-    api_server="not-ready the service of $distribution is not running"
+    [ "$distribution" = none ] || service_of=$distribution
+    api_server="not-ready the service of ${service_of:-Kubernetes} is not running"
   fi
   printf 'distribution: %s\napi-server: %s\nservice: %s\netcd: %s\n' \
     "$distribution" "$api_server" "$service" "$etcd"
+  read -r needs_join <"$work/join"
+  printf 'needs-join: %s\n' "$needs_join"
+  printf 'no-node: ' && yes_if has_no_node
+  printf 'hooks: ' && yes_if has_hooks
+  [ ! -s "$work/version.body" ] ||
+    sed -n 's/.*"gitVersion": *"\([A-Za-z0-9.+-]\{1,64\}\)".*/version: \1/p' "$work/version.body"
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2046,SC2086,SC2154
-# Removes members from etcd. Follows host.sh and etcd.sh.
+# Removes members from etcd. Follows host.sh, hooks.sh and etcd.sh.
 #
 # Protobuf messages and member IDs are lists of decimal bytes here, split into words on purpose.
 # An ID stays a varint, because shell arithmetic has no unsigned 64-bit numbers.
@@ -81,8 +81,8 @@ was_removed() {
   : >"$work/lists"
   # The peer port serves this list with HTTP/1.1 only.
   for url in $other_urls; do
-    request "peer-${url##*/}" 2 --fail --http1.1 --cacert "$peer_ca" --cert "$peer.crt" \
-      --key "$peer.key" "$url/members" && cat "$work/peer-${url##*/}.body" >>"$work/lists" &
+    request "peer-${url##*/}" 2 --fail --http1.1 --cacert "$peer_ca" --cert "$peer_certificate" \
+      --key "$peer_key" "$url/members" && cat "$work/peer-${url##*/}.body" >>"$work/lists" &
   done
   wait
   grep -q '"peerURLs"' "$work/lists" && ! grep -qF "\"${own_url%%,*}\"" "$work/lists"
@@ -131,18 +131,21 @@ prepare() {
   load_settings
   find_etcd
   [ "$etcd_state" != unknown ] ||
-    fail "$1: the distribution is unknown, or etcd is not in its default data directory"
+    fail "$1: the distribution is unknown, or etcd is not in its default data directory;" \
+      "describe it in ${hooks#"$root"}/etcd-client"
   [ "$etcd_state" = no-data ] || command -v curl >/dev/null || fail "$1: curl is not installed"
 }
 
 # usage: remove_member HEXADECIMAL-ID ID
 remove_member() {
+  delegate remove-etcd-member 90 "$1"
   prepare "cannot remove etcd member $1"
   [ "$etcd_state" = has-data ] || fail "cannot remove etcd member $1: this host has no etcd member"
   retry 20 "cannot remove etcd member $1" try_to_remove "$2"
 }
 
 leave_etcd() {
+  delegate leave-etcd 45
   prepare 'cannot leave etcd'
   [ "$etcd_state" = no-data ] || retry 30 'cannot leave etcd' try_to_leave
 }

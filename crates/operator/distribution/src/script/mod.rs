@@ -1,32 +1,44 @@
 //! Scripts for `sh -s`, run as root on a host.
 //!
 //! Each script detects the distribution itself and takes no arguments. It needs a POSIX shell,
-//! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Keys never leave the host. A script exits
-//! with code 0 on success, and explains a failure on standard error.
+//! coreutils, `grep`, `sed`, and `curl` with HTTP/2. Only [`read_kubeconfig`] and
+//! [`create_join_credentials`] print secrets. A script exits with code 0 on success, and explains a
+//! failure on standard error.
 //!
-//! Two environment variables serve tests: `NICO_ROOT` is a prefix for every path, and
-//! `NICO_ETCD_TIMEOUT` is the number of seconds for which a removal is retried.
+//! A hook in `/etc/nico/kubernetes` replaces the built-in operation: see
+//! `docs/guide/distributions.md`.
+//!
+//! Three environment variables serve tests: `NICO_ROOT` is a prefix for every path,
+//! `NICO_ETCD_TIMEOUT` is the number of seconds for which a removal is retried, and
+//! `NICO_HOOK_TIMEOUT` is the number of seconds that a hook may take.
 
 use nico_etcd::MemberId;
 
-use crate::Distribution;
+use crate::{Distribution, JoinCredentials, JoinRole};
 
 const HOST: &str = include_str!("host.sh");
+const HOOKS: &str = include_str!("hooks.sh");
+const CREDENTIALS: &str = include_str!("credentials.sh");
 const ETCD: &str = include_str!("etcd.sh");
 const INSPECT: &str = include_str!("inspect.sh");
+const JOIN: &str = include_str!("join.sh");
+const KUBECONFIG: &str = include_str!("kubeconfig.sh");
 const MEMBERSHIP: &str = include_str!("membership.sh");
 const RESTART: &str = include_str!("restart.sh");
 
-/// Checks the host's own API server and etcd member, within about 4 seconds.
+/// The exit code of [`read_kubeconfig`] if the host has no kubeconfig.
+pub const NO_KUBECONFIG: u32 = 44;
+
+/// Checks the host's own API server and etcd member, within about 7 seconds.
 /// [`Inspection::parse`](crate::Inspection::parse) reads the output.
 pub fn inspect() -> String {
-    assemble(&[ETCD, INSPECT], "inspect")
+    assemble(&[HOOKS, ETCD, INSPECT], "inspect")
 }
 
 /// Restarts the distribution's service and, with kubeadm, the control plane's static Pods.
 /// Success does not mean that they are ready again.
 pub fn restart_kubernetes() -> String {
-    assemble(&[RESTART], "restart_kubernetes")
+    assemble(&[HOOKS, RESTART], "restart_kubernetes")
 }
 
 /// Removes a member through the host's own etcd member. An absent member is a success.
@@ -38,7 +50,7 @@ pub fn remove_etcd_member(member: MemberId) -> String {
     prost::encoding::encode_varint(member.0, &mut varint);
     let bytes: Vec<String> = varint.iter().map(u8::to_string).collect();
     let call = format!("remove_member {member} '{}'", bytes.join(" "));
-    assemble(&[ETCD, MEMBERSHIP], &call)
+    assemble(&[HOOKS, ETCD, MEMBERSHIP], &call)
 }
 
 /// Removes the host's own etcd member. Succeeds only if the host is certainly no member afterwards,
@@ -47,7 +59,37 @@ pub fn remove_etcd_member(member: MemberId) -> String {
 /// The script waits up to 30 seconds for a member that is starting or is still a learner. Stop
 /// k3s and RKE2 soon afterwards: at their next start they join again as a new member.
 pub fn leave_etcd() -> String {
-    assemble(&[ETCD, MEMBERSHIP], "leave_etcd")
+    assemble(&[HOOKS, ETCD, MEMBERSHIP], "leave_etcd")
+}
+
+/// Prints the location of the administrator's kubeconfig on one line, and then the document. A line
+/// `#nico-file BASE64 PATH` follows for each certificate or key to which the document refers.
+///
+/// Without a kubeconfig, the script exits with [`NO_KUBECONFIG`], and prints the location if the
+/// flake names one.
+pub fn read_kubeconfig() -> String {
+    let call = format!("not_found={NO_KUBECONFIG}\nread_kubeconfig");
+    assemble(&[KUBECONFIG], &call)
+}
+
+/// Asks the hook `needs-join`, and fails if the hook is missing or gives no answer.
+/// [`says_needs_join`](crate::says_needs_join) reads the output.
+pub fn needs_join() -> String {
+    assemble(&[HOOKS, JOIN], "needs_join")
+}
+
+/// Creates credentials on a control plane, within about 3 minutes. [`JoinCredentials::read`] reads
+/// the output. With kubeadm, new credentials for a control plane invalidate the previous ones.
+pub fn create_join_credentials(role: JoinRole) -> String {
+    let call = format!("create_join_credentials {}", role.as_str());
+    assemble(&[HOOKS, CREDENTIALS], &call)
+}
+
+/// Passes credentials to the hook `join`, which may take 10 minutes. The script contains the
+/// credentials, and its error output may too: see [`JoinCredentials::redact`].
+pub fn join(credentials: &JoinCredentials) -> String {
+    let quoted = credentials.text().replace('\'', r"'\''");
+    assemble(&[HOOKS, JOIN], &format!("join_cluster '{quoted}'"))
 }
 
 fn assemble(parts: &[&str], call: &str) -> String {

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# Restarts Kubernetes. Follows host.sh.
+# Restarts Kubernetes. Follows host.sh and hooks.sh.
 
 is_running() {
   grep -qs '^[0-9]* (.*) [^Z]' "$root/proc/$1/stat"
@@ -32,10 +32,12 @@ stop_static_pods() {
 }
 
 restart_kubernetes() {
+  delegate restart 540
   detect_distribution
-  [ "$distribution" != none ] ||
-    fail 'cannot restart Kubernetes: the host runs none of k3s, RKE2, k0s and kubeadm'
-  [ "$distribution" != kubeadm ] || units=kubelet
+  [ -n "$units" ] ||
+    fail 'cannot restart Kubernetes: the host runs none of k3s, RKE2, k0s and kubeadm, and has' \
+      "neither units nor restart in ${hooks#"$root"}"
+  [ "$distribution" != kubeadm ] || units=${named_units:-kubelet}
   set --
   for unit in $units; do
     ! has_unit "$unit" || set -- "$@" "$unit.service"
@@ -47,8 +49,8 @@ restart_kubernetes() {
       [ "$(systemctl show --property=ActiveState --value "$unit")" = inactive ] || set -- "$@" "$unit"
     done
   fi
-  [ $# != 0 ] || fail "cannot restart $distribution: none of its services is in use ($units)"
-  systemctl restart "$@" || fail "cannot restart $distribution: systemctl restart $* failed"
+  [ $# != 0 ] || fail "cannot restart Kubernetes: none of its services is in use ($units)"
+  systemctl restart "$@" || fail "cannot restart Kubernetes: systemctl restart $* failed"
   if [ "$distribution" = kubeadm ]; then
     # The API server needs etcd to shut down cleanly.
     stop_static_pods kube-apiserver kube-controller-manager kube-scheduler

@@ -16,7 +16,10 @@ use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 
 use crate::host::{Certificates, Host, has};
 
-/// Answers `GET /readyz` until the test ends, and returns the port.
+const VERSION: &str =
+    "{\n  \"minor\": \"34\",\n  \"gitVersion\": \"v1.34.3+k0s\",\n  \"goVersion\": \"go1.24\"\n}";
+
+/// Answers `GET /readyz` and `GET /version` until the test ends, and returns the port.
 fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
     let certificate = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -38,10 +41,12 @@ fn serve(tls: &Certificates, status: u16, body: &'static str) -> u16 {
             let mut stream = StreamOwned::new(connection, socket);
             let lines = BufReader::new(&mut stream).lines().map_while(Result::ok);
             let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
-            if head
-                .first()
-                .is_some_and(|it| it.starts_with("GET /readyz "))
-            {
+            let response = match head.first().map(String::as_str) {
+                Some("GET /readyz HTTP/1.1") => Some((status, body)),
+                Some("GET /version HTTP/1.1") => Some((200, VERSION)),
+                _ => None,
+            };
+            if let Some((status, body)) = response {
                 let length = body.len();
                 let _ = write!(
                     stream,
@@ -76,7 +81,11 @@ fn the_server_of_the_kubeconfig_is_asked() {
     let port = serve(&tls, 200, "ok");
     for distribution in [K3s, Rke2, K0s] {
         let host = control_plane(distribution, &tls, port);
-        assert_eq!(host.inspect().api_server, ApiServer::Ready);
+        let found = host.inspect();
+        assert_eq!(found.api_server, ApiServer::Ready);
+        // The other two have a Node, whose kubelet reports the version.
+        let version = (distribution == K0s).then_some("v1.34.3+k0s");
+        assert_eq!(found.version.as_deref(), version);
         fs::remove_file(host.command("curl")).unwrap();
         assert_eq!(host.inspect().api_server, ApiServer::Unknown);
     }

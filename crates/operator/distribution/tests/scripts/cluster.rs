@@ -29,7 +29,7 @@ pub struct Member {
     pub host: Host,
     name: String,
     distribution: Distribution,
-    client_url: String,
+    pub client_url: String,
     pub peer_url: String,
     process: Option<Child>,
 }

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::{env, fs};
 
@@ -15,6 +15,14 @@ const COMMANDS: [&str; 13] = [
     "base64", "cat", "date", "grep", "mktemp", "od", "paste", "readlink", "rm", "sed", "sh",
     "sleep", "timeout",
 ];
+
+/// The directory of a host's hooks.
+pub const HOOKS: &str = "/etc/nico/kubernetes";
+
+fn write_script(path: &Path, script: &str) {
+    fs::write(path, format!("#!/bin/sh\n{script}\n")).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+}
 
 fn find(command: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
@@ -101,8 +109,12 @@ impl Host {
 
     /// Installs a command that is a shell script.
     pub fn fake(&self, name: &str, script: &str) {
-        fs::write(self.command(name), format!("#!/bin/sh\n{script}\n")).unwrap();
-        fs::set_permissions(self.command(name), fs::Permissions::from_mode(0o755)).unwrap();
+        write_script(&self.command(name), script);
+    }
+
+    /// Installs a hook that is a shell script.
+    pub fn hook(&self, name: &str, script: &str) {
+        write_script(&self.path(&format!("{HOOKS}/{name}")), script);
     }
 
     /// Runs a script; removals are retried for `seconds`.

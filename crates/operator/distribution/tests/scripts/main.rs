@@ -6,5 +6,8 @@ mod api_server;
 mod cluster;
 mod detection;
 mod etcd;
+mod hooks;
 mod host;
+mod joining;
+mod kubeconfig;
 mod restart;
