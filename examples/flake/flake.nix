@@ -1,4 +1,4 @@
-# k3s clusters on NixOS, for machines that NICO manages. See README.md to get started.
+# Kubernetes on NixOS, for machines that NICO manages. See README.md to get started.
 #
 # NICO applies `.#<machine>` to each machine, and `.#minimal-<machine>` when the machine leaves
 # its cluster. Before evaluating the flake, it replaces cluster.nix with the cluster's members.
@@ -7,7 +7,7 @@
 # join token to /var/lib/nio/files on each machine. Without these settings, it adds the token and its
 # private SSH key to this directory, which Nix copies to its world-readable store.
 {
-  description = "k3s clusters for NICO";
+  description = "Kubernetes clusters for NICO";
 
   inputs = {
     nixpkgs.url = "github:NixOS/nixpkgs/nixos-26.05";
@@ -20,6 +20,7 @@
     { nixpkgs, disko, ... }:
     let
       cluster = import ./cluster.nix;
+      kubernetes = ./modules + "/${import ./distribution.nix}.nix";
       members =
         map (node: node // { role = "server"; }) cluster.controlPlane
         ++ map (node: node // { role = "agent"; }) cluster.workers;
@@ -38,11 +39,11 @@
           throw "hosts/${name}.nix is missing: create it with the disks and the boot loader of ${name}, and add it to Git. See README.md.";
 
       system =
-        node: module:
+        node: module: extraModules:
         nixpkgs.lib.nixosSystem {
           system = "x86_64-linux";
           specialArgs = { inherit cluster disko node; };
-          modules = [
+          modules = extraModules ++ [
             (hostFile node.name)
             (import ./modules/evaluation.nix nixpkgs.legacyPackages)
             ./modules/disk-space.nix
@@ -55,11 +56,11 @@
       outputsOf = node: [
         {
           inherit (node) name;
-          value = system node ./modules/k3s.nix;
+          value = system node kubernetes [ ./modules/virtual-ip.nix ];
         }
         {
           name = "minimal-${node.name}";
-          value = system node ./modules/empty.nix;
+          value = system node ./modules/empty.nix [ ];
         }
       ];
     in
@@ -67,7 +68,7 @@
       nixosConfigurations = builtins.listToAttrs (builtins.concatMap outputsOf members) // {
         # The reset configuration for machines that are not in cluster.nix. It is not specific to a
         # machine, so hosts/default.nix must fit all of them.
-        minimal = system { name = "minimal"; } ./modules/empty.nix;
+        minimal = system { name = "minimal"; } ./modules/empty.nix [ ];
       };
     };
 }

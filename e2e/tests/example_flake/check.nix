@@ -28,21 +28,31 @@ let
       disko.nixosModules.disko = disko;
     }).nixosConfigurations;
   lines = builtins.concatStringsSep "\n";
+  isChecked =
+    cluster: name:
+    if lib.hasInfix "changed" cluster then
+      name == "cp-03"
+    else if lib.hasPrefix "minimal" name then
+      cluster == "new" || name == "minimal-arm" || lib.hasInfix "-names" cluster && name == "minimal"
+    else
+      true;
+  unitNames = map (name: "${name}.service") (builtins.attrNames (import ./services.nix)) ++ [
+    "nix-gc.service"
+    "nix-gc.timer"
+  ];
 in
 rec {
   outputs = builtins.mapAttrs outputsOf (builtins.readDir flakes);
-  rules = import ./rules.nix outputs;
+  rules = import ./rules.nix outputs // import ./distribution-rules.nix outputs;
 
   # The attribute paths to check, one on each line. Reset configurations do not depend on the
-  # cluster, so two clusters are enough for them.
+  # cluster, so a few are enough. The clusters `changed` differ from others only in cp-03.
   ruleNames = lines (builtins.attrNames rules);
   systemNames = lines (
     builtins.concatMap (
       cluster:
       map (name: ''${cluster}."${name}"'') (
-        builtins.filter (
-          name: !lib.hasPrefix "minimal" name || cluster == "new" || name == "minimal-arm"
-        ) (builtins.attrNames outputs.${cluster})
+        builtins.filter (isChecked cluster) (builtins.attrNames outputs.${cluster})
       )
     ) (builtins.attrNames outputs)
   );
@@ -53,7 +63,7 @@ rec {
       _:
       { config, ... }:
       # Evaluates the system and its disk layout, and returns the units that the flake defines. The
-      # fake nixpkgs has neither disko scripts nor unit files.
+      # fake nixpkgs has no disko scripts, and its units are not in systemd's syntax.
       builtins.deepSeq
         [
           config.system.build.toplevel.drvPath
@@ -61,12 +71,8 @@ rec {
         ]
         (
           lines (
-            lib.mapAttrsToList (name: unit: "@${name}\n${unit.text}") (
-              builtins.intersectAttrs {
-                "k3s.service" = null;
-                "nix-gc.service" = null;
-                "nix-gc.timer" = null;
-              } (config.systemd.units or { })
+            map (name: "@${name}\n${config.systemd.units.${name}.text}") (
+              builtins.filter (name: config ? systemd.units.${name}) unitNames
             )
           )
         )

@@ -1,5 +1,5 @@
-# What must hold in the systems of the flake, by the rule's name. The argument has the outputs of
-# the flake for each file in clusters/.
+# What must hold in the systems of the k3s flake, by the rule's name. The argument has the outputs
+# of the flake for each file in clusters/.
 {
   new,
   reinstalled,
@@ -9,6 +9,7 @@
   ipv6,
   cable,
   hardware,
+  ...
 }:
 let
   config = output: output.config;

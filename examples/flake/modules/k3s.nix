@@ -6,25 +6,13 @@
   ...
 }:
 let
-  # The control plane node that a new machine joins. On the init node, this is the node itself.
-  join = cluster.join or (builtins.head cluster.controlPlane);
-  isInitNode = node.role == "server" && node.name == join.name;
-
-  # Matches link-local addresses, with or without a zone (`fe80::1%eth0`).
-  isLinkLocal = ip: builtins.match "169[.]254[.].*|[Ff][Ee][89AaBb][0-9A-Fa-f]:.*" ip != null;
-
-  # `cluster.vip` is the cluster's `controlPlaneEndpoint`. Neither NICO nor this flake provides that
-  # address: run a load balancer, keepalived or kube-vip for it, or no other node can join.
-  address = cluster.vip or (if isLinkLocal join.ip then join.hostname else withoutZone join.ip);
-  port = if cluster ? vip then cluster.vipPort or 6443 else 6443;
-  host = if lib.hasInfix ":" address then "[${address}]" else address;
-
-  # If a Machine has only a host name, `ip` contains that name. k3s accepts neither a name nor a
-  # link-local address as the node IP. Without one, it uses the interface with the default route.
-  hasAddress = builtins.match "[0-9.]+|.*:.*" node.ip != null && !isLinkLocal node.ip;
-
-  # Certificates and k3s take an address without its zone, and systemd would expand the `%`.
-  withoutZone = name: builtins.head (lib.splitString "%" name);
+  inherit (import ./addresses.nix { inherit cluster node; })
+    hasAddress
+    host
+    isInitNode
+    port
+    withoutZone
+    ;
 in
 {
   services.k3s = {

@@ -1,12 +1,32 @@
 # A fake for the flakes of nixpkgs and disko. Modules are evaluated against the options in ./nixpkgs,
-# and their settings for k3s, SSH and /etc become a system for a sandbox host. The sandbox copies its
-# own flake to ./sandbox.
+# and their settings for k3s, the virtual IP, SSH and /etc become a system for a sandbox host. The
+# sandbox copies its own flake to ./sandbox.
 {
   outputs =
     { self }:
     let
       platform = import ./sandbox/platform.nix;
       package = (import ./sandbox/package.nix { inherit platform; }).k3s "1.33.1+k3s1";
+
+      # Runs the module's own script. The sandbox host has the shell and keepalived in /usr.
+      virtualIP = service: {
+        inherit (service) wantedBy;
+        text =
+          let
+            inherit (service) environment serviceConfig;
+            variables = map (name: "${name}=${environment.${name}}") (builtins.attrNames environment);
+            shell = self.legacyPackages.${platform}.runtimeShell;
+          in
+          ''
+            [Service]
+            Environment=PATH=/usr/sbin:/usr/bin:/sbin:/bin ${toString variables}
+            ExecStart=${builtins.replaceStrings [ shell ] [ "/bin/sh" ] serviceConfig.ExecStart}
+            Restart=${serviceConfig.Restart}
+            RestartSec=${toString serviceConfig.RestartSec}
+            RuntimeDirectory=${serviceConfig.RuntimeDirectory}
+          '';
+      };
+      content = file: if file.text != null then file.text else builtins.readFile file.source;
 
       toplevel =
         config: arguments:
@@ -19,11 +39,17 @@
             k3s = package;
             token = k3s.tokenFile;
           };
+          # Among the module's flags is the virtual IP for the API server's certificate.
+          withFlags = builtins.replaceStrings [ " --token-file" ] [ " ${toString k3s.extraFlags} --token-file" ];
+          k3sUnits = builtins.mapAttrs (_: unit: unit // { text = withFlags unit.text; }) service.units;
+          inherit (config.systemd) services;
         in
         import ./sandbox/system.nix { inherit platform; } {
           name = config.networking.hostName;
-          units = if k3s.enable then service.units else { };
-          etc = builtins.mapAttrs (_: file: file.text) config.environment.etc // {
+          units = (if k3s.enable then k3sUnits else { }) // {
+            ${if services ? virtual-ip then "virtual-ip.service" else null} = virtualIP services.virtual-ip;
+          };
+          etc = builtins.mapAttrs (_: content) config.environment.etc // {
             ${if config.time.timeZone != null then "timezone" else null} = "${config.time.timeZone}\n";
           };
           # Like NixOS, this replaces the declared keys and leaves those in root's home directory.

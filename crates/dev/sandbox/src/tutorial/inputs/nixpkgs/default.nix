@@ -9,12 +9,40 @@ let
     outPath = "/nix/store/00000000000000000000000000000000-${name}";
     out = { inherit outPath; };
   };
-  packages = {
+  names = [
+    "bash"
+    "cni-plugin-flannel"
+    "cni-plugins"
+    "conntrack-tools"
+    "cri-tools"
+    "curl"
+    "ethtool"
+    "flannel"
+    "iproute2"
+    "iptables"
+    "k3s"
+    "keepalived"
+    "kmod"
+    "nix"
+    "procps"
+    "rke2"
+    "socat"
+    "util-linux"
+  ];
+  named = map (name: {
+    inherit name;
+    value = package name;
+  }) names;
+  packages = builtins.listToAttrs named // {
     inherit config;
-    iproute2 = package "iproute2";
-    iptables = package "iptables";
-    k3s = package "k3s";
-    nix = package "nix";
+    kubernetes = package "kubernetes" // {
+      version = "1.36.2";
+    };
+    fetchurl = { url, hash }: builtins.seq hash (package (baseNameOf url));
+    runCommand =
+      name: _: command:
+      builtins.seq command (package name);
+    symlinkJoin = { name, paths }: builtins.deepSeq paths (package name);
     runtimeShell = "${package "bash"}/bin/bash";
     stdenv.hostPlatform = rec {
       inherit system;

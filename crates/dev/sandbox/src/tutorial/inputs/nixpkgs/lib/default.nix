@@ -18,6 +18,8 @@ let
 
   optionals = condition: list: if condition then list else [ ];
   optional = condition: value: optionals condition [ value ];
+  optionalAttrs = condition: set: if condition then set else { };
+  optionalString = condition: text: if condition then text else "";
   unique = builtins.foldl' (found: value: found ++ optional (!elem value found) value) [ ];
   max = a: b: if a > b then a else b;
   mapAttrsToList = f: set: builtins.attrValues (mapAttrs f set);
@@ -236,6 +238,8 @@ let
       mkOptionDefault
       mkOverride
       optional
+      optionalAttrs
+      optionalString
       optionals
       splitString
       types

@@ -19,6 +19,26 @@ let
   submodule = options: types.submodule { inherit options; };
   hostName = types.strMatching "|[[:alnum:]]([[:alnum:]_-]{0,61}[[:alnum:]])?";
   atom = types.either types.bool (types.either types.int types.str);
+  # The type of `pkgs.formats.toml`, without lists.
+  toml = types.either atom (types.attrsOf toml) // {
+    name = "TOML value";
+  };
+
+  # services/cluster/rancher/default.nix
+  rancher = {
+    enable = flag;
+    role = withDefault (types.enum [
+      "server"
+      "agent"
+    ]) "server";
+    configPath = maybe types.path;
+    extraFlags = withDefault (types.either types.str (types.listOf types.str)) [ ];
+    nodeIP = maybe types.str;
+    nodeName = maybe types.str;
+    serverAddr = withDefault types.str "";
+    token = withDefault types.str "";
+    tokenFile = maybe types.path;
+  };
 in
 {
   options = {
@@ -27,6 +47,7 @@ in
       assertion = of types.bool;
       message = of types.str;
     });
+    warnings = list types.str;
 
     # misc/nixpkgs.nix
     nixpkgs.hostPlatform = of types.str;
@@ -60,8 +81,12 @@ in
     # system/etc/etc.nix
     environment.etc = set (submodule {
       text = maybe types.lines;
+      source = maybe types.path;
       mode = withDefault types.str "symlink";
     });
+
+    # config/system-path.nix
+    environment.systemPackages = list types.package;
 
     # config/sysctl.nix
     boot.kernel.sysctl = set (types.nullOr atom);
@@ -105,37 +130,52 @@ in
     # services/networking/firewall.nix
     networking.firewall.allowedTCPPorts = list types.port;
     networking.firewall.allowedUDPPorts = list types.port;
+    networking.firewall.trustedInterfaces = list types.str;
+
+    # services/networking/{firewall-iptables,firewall-nftables,nftables}.nix
+    networking.firewall.extraCommands = withDefault types.lines "";
+    networking.firewall.extraInputRules = withDefault types.lines "";
+    networking.nftables.enable = flag;
 
     # services/networking/ssh/sshd.nix
     services.openssh.enable = flag;
     services.openssh.settings.PasswordAuthentication = withDefault (types.nullOr types.bool) true;
+
+    # config/users-groups.nix, services/networking/ssh/sshd.nix
+    users.groups = set (submodule { });
     users.users = set (submodule {
+      group = withDefault types.str "";
+      isSystemUser = flag;
       openssh.authorizedKeys.keys = list types.str;
       openssh.authorizedKeys.keyFiles = list types.path;
     });
 
-    # services/cluster/rancher/default.nix and k3s.nix
-    services.k3s = {
-      enable = flag;
-      role = withDefault (types.enum [
-        "server"
-        "agent"
-      ]) "server";
+    # services/cluster/rancher/{k3s,rke2}.nix
+    services.k3s = rancher // {
       clusterInit = flag;
-      configPath = maybe types.path;
-      extraFlags = withDefault (types.either types.str (types.listOf types.str)) [ ];
-      nodeIP = maybe types.str;
-      nodeName = maybe types.str;
-      serverAddr = withDefault types.str "";
-      token = withDefault types.str "";
-      tokenFile = maybe types.path;
     };
+    services.rke2 = rancher;
+
+    # virtualisation/containerd.nix
+    virtualisation.containerd.enable = flag;
+    virtualisation.containerd.settings = set toml;
 
     # system/boot/systemd.nix
     systemd.services = set (submodule {
+      after = list types.str;
+      description = withDefault types.str "";
+      environment = set (types.nullOr (types.either types.str types.path));
+      path = list (types.either types.package types.str);
       preStart = withDefault types.lines "";
+      restartIfChanged = withDefault types.bool true;
+      restartTriggers = list types.anything;
+      script = withDefault types.lines "";
       serviceConfig = set types.anything;
+      unitConfig = set types.anything;
+      wantedBy = list types.str;
+      wants = list types.str;
     });
+    systemd.units = set (submodule { text = of types.str; });
 
     # system/boot/kernel.nix
     boot.initrd.availableKernelModules = list types.str;
@@ -181,7 +221,7 @@ in
   config =
     let
       inherit (config.boot.loader) efi grub systemd-boot;
-      inherit (config.services) k3s;
+      inherit (config.services) k3s rke2;
     in
     {
       _module.args.pkgs = import ../.. {
@@ -191,9 +231,18 @@ in
       };
 
       # Every option of the module becomes an argument in the unit: what differs restarts k3s.
-      systemd.services = lib.mkIf k3s.enable {
-        k3s.serviceConfig.ExecStart = builtins.toJSON k3s;
+      systemd.services = {
+        k3s = lib.mkIf k3s.enable { serviceConfig.ExecStart = builtins.toJSON k3s; };
+        "rke2-${rke2.role}" = lib.mkIf rke2.enable { serviceConfig.ExecStart = builtins.toJSON rke2; };
       };
+
+      # Not in systemd's syntax, but it changes whenever the service does.
+      systemd.units = builtins.listToAttrs (
+        lib.mapAttrsToList (name: service: {
+          name = "${name}.service";
+          value.text = builtins.toJSON service;
+        }) config.systemd.services
+      );
 
       boot.loader.grub = {
         enable = lib.mkIf systemd-boot.enable (lib.mkDefault false);
@@ -207,6 +256,10 @@ in
       };
 
       assertions = [
+        {
+          assertion = config.networking.nftables.enable -> config.networking.firewall.extraCommands == "";
+          message = "extraCommands is incompatible with the nftables based firewall";
+        }
         {
           assertion = config.fileSystems ? "/";
           message = "The ‘fileSystems’ option does not specify your root file system.";

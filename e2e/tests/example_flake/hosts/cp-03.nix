@@ -1,0 +1,5 @@
+# A machine whose firewall uses nftables.
+{
+  imports = [ ./default.nix ];
+  networking.nftables.enable = true;
+}
