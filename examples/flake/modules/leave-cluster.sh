@@ -76,7 +76,8 @@ killall_pods() {
     for namespace in /run/netns/cni-*; do
         [ ! -e "$namespace" ] || ip netns delete "${namespace##*/}"
     done
-    remove_interfaces cni0 flannel.1 flannel-v6.1 kube-bridge kube-dummy-if kube-ipvs0 vxlan.calico
+    remove_interfaces cni0 flannel.1 flannel-v6.1 flannel-wg flannel-wg-v6 kube-bridge kube-dummy-if \
+        kube-ipvs0 nodelocaldns vxlan.calico
     remove_rules 'KUBE-|CNI-|FLANNEL-|cali[-:]|kube-router|kube-bridge'
 }
 
