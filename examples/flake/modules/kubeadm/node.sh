@@ -1,0 +1,155 @@
+#!/bin/sh
+# Brings this node to the state that its system describes: initializes the cluster or joins it,
+# upgrades, and applies changed settings. A rollback runs the previous system's script.
+#
+# usage: node.sh [join]
+#
+# Environment: ROLE (control-plane or worker), VERSION (such as 1.34.3).
+#
+# Nothing here runs `kubeadm reset`. After a late failure the node is already a member of etcd, and
+# deleting its data could cost the cluster its quorum. A failed command is resumed instead.
+set -eu
+
+etc=/etc/kubeadm
+# What has been applied. `kubeadm reset` removes this directory.
+state=/var/lib/kubelet/kubeadm
+run=/run/kubeadm
+configuration=$run/configuration.yaml
+
+is_control_plane() { [ "$ROLE" = control-plane ]; }
+is_older() { [ "$1" != "$2" ] && printf '%s\n' "$1" "$2" | sort --version-sort --check=quiet; }
+admin() { kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
+
+# The version of this node's static Pods, or VERSION if it has none.
+running_version() {
+    sed -n 's/.* image: .*:v\([0-9.]*\).*/\1/p' /etc/kubernetes/manifests/kube-apiserver.yaml \
+        2>/dev/null || echo "$VERSION"
+}
+
+# The inputs of the two parts that are configured separately.
+kubelet_inputs() { cat $etc/init.json $etc/patches/kubelet* /etc/systemd/system/kubelet.service; }
+control_plane_inputs() {
+    cat $etc/init.json $etc/cluster.json
+    for patch in "$etc"/patches/*; do
+        case ${patch##*/} in kubelet*) ;; *) cat "$patch" ;; esac
+    done
+}
+record() { "$1_inputs" >"$state/$1"; }
+has_changed() { [ "$("$1_inputs")" != "$(cat "$state/$1" 2>/dev/null)" ]; }
+
+write_configuration() {
+    for document in init cluster proxy; do
+        echo ---
+        sed "s/@VERSION@/v$1/" $etc/$document.json
+    done >$configuration
+    kubeadm config validate --config $configuration >/dev/null
+}
+
+# Runs `kubeadm init` or `kubeadm join`. The preflight checks protect data that was here before, so
+# they run only until they have passed once; later they would reject kubeadm's own files.
+run_or_resume() {
+    if [ ! -e $state/unfinished ]; then
+        kubeadm "$1" phase preflight --config $configuration
+        echo "$1" >$state/unfinished
+        sync $state/unfinished
+    fi
+    skip=preflight
+    if [ "$1" = join ] && [ -e /etc/kubernetes/kubelet.conf ]; then
+        # This phase refuses to run once the Node is Ready.
+        skip=$skip,kubelet-start
+    else
+        record kubelet
+    fi
+    # The last phase of `init` would print a token.
+    [ "$1" = join ] || skip=$skip,show-join-command
+    kubeadm "$@" --config $configuration --skip-phases $skip
+}
+
+init() {
+    write_configuration "$VERSION"
+    # kubeadm rejects these files of an earlier attempt if the settings have changed since.
+    [ ! -e $state/unfinished ] || rm -f /etc/kubernetes/*.conf /etc/kubernetes/pki/apiserver.*
+    run_or_resume init --skip-token-print
+    record control_plane
+}
+
+join() {
+    # Turns each line NAME=VALUE into a command of sed, so that no secret is an argument of a process.
+    sed -n 's/^\([a-z-]*\)=\([a-z0-9.:]*\)$/s,@\1@,\2,/p' $run/credentials |
+        sed -f - $etc/join.json >$configuration
+    if missing=$(grep -oE '@(token|ca-cert-hash|certificate-key)@' $configuration); then
+        echo "the join credentials have no valid $(echo "$missing" | tr -d @ | paste -s -d ,)" >&2
+        exit 1
+    fi
+    run_or_resume join
+}
+
+# NICO updates one control plane at a time, and the first one upgrades the cluster.
+upgrade() {
+    # After a reboot into the new system, the API may need a moment.
+    attempts=60
+    until cluster=$(kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 5s \
+        --namespace kube-system get configmap kubeadm-config --output 'jsonpath={.data.*}'); do
+        [ $((attempts -= 1)) -gt 0 ] || exit 1
+        sleep 2
+    done
+    cluster=$(echo "$cluster" | sed -n 's/^kubernetesVersion: v//p')
+    rm -f $state/kubelet
+    if is_control_plane && is_older "$cluster" "$VERSION"; then
+        admin wait nodes --selector node-role.kubernetes.io/control-plane --for condition=Ready --timeout 2m
+        kubeadm upgrade apply "v$VERSION" --yes --config $etc/upgrade.json
+    else
+        kubeadm upgrade node --config $etc/upgrade.json
+    fi
+    echo "$VERSION" >$state/version
+}
+
+# The kubelet restarts the Pods whose manifests have changed; NICO finds out whether they work.
+configure_control_plane() {
+    rm -f /etc/kubernetes/pki/apiserver.crt /etc/kubernetes/pki/apiserver.key
+    kubeadm init phase certs apiserver --config $configuration
+    kubeadm init phase control-plane all --config $configuration
+    # Joins and upgrades read the settings from the cluster.
+    kubeadm init phase upload-config kubeadm --config $configuration
+}
+
+configure_kubelet() { kubeadm init phase kubelet-start --config $configuration; }
+
+configure() {
+    has_changed "$1" || return 0
+    write_configuration "$(running_version)"
+    # If this fails halfway, the rollback has to configure this part again.
+    rm -f "$state/$1"
+    "configure_$1"
+    record "$1"
+}
+
+mkdir -p $state /etc/kubernetes/manifests
+[ -d $run ] || mkdir -m 700 $run
+exec 9>$run/lock
+flock 9
+secrets="$configuration ${1:+$run/credentials}"
+trap 'rm -f $secrets' EXIT
+
+if [ -e $state/unfinished ] || [ ! -e /etc/kubernetes/kubelet.conf ]; then
+    if [ "$(cat $state/unfinished 2>/dev/null || cat $etc/first-command)" = init ]; then
+        init
+    elif [ "${1-}" = join ]; then
+        join
+    else
+        echo "waiting for NICO to provide join credentials"
+        exit
+    fi
+fi
+
+# A control plane joins with the cluster's version, which may be older than its own.
+[ -s $state/version ] || running_version >$state/version
+applied=$(cat $state/version)
+if is_older "$applied" "$VERSION"; then
+    upgrade
+elif [ "$applied" != "$VERSION" ] && is_control_plane; then
+    echo "kubeadm cannot downgrade: the control plane stays at $applied, and only the kubelet returns to $VERSION"
+fi
+if is_control_plane; then configure control_plane; fi
+configure kubelet
+rm -f $state/unfinished

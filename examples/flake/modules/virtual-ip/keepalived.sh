@@ -1,0 +1,69 @@
+#!/bin/sh
+# Runs keepalived, which holds the virtual IP on one control plane whose API server is ready.
+# The control planes find each other by multicast, so nothing here changes with the cluster's members.
+#
+# Environment:
+#   VIRTUAL_IP  the address
+#   CHECK       the path of check.sh
+#   INTERFACE   optional; by default the interface whose subnet contains the address
+#   ROUTER_ID   optional, 1 to 255; by default derived from the end of the address. No other VRRP
+#               router in the network may use the same.
+set -eu
+
+case $VIRTUAL_IP in
+*:*) family=-6 number=$((0x0${VIRTUAL_IP##*:})) ;;
+*) family=-4 number=${VIRTUAL_IP##*.} ;;
+esac
+: "${ROUTER_ID:=$(((number + 254) % 255 + 1))}"
+: "${INTERFACE:=$(ip -oneline $family route show match "$VIRTUAL_IP" |
+    sed -n '/^default/d; / via /d; s/.* dev \([^ ]*\).*/\1/p' | head -n 1)}"
+if [ -z "$INTERFACE" ]; then
+    echo "the virtual IP $VIRTUAL_IP is not in a subnet of this machine; choose one that is, or set INTERFACE" >&2
+    exit 1
+fi
+
+# Flannel may take any address of the interface as the node's own, unless it is deprecated. keepalived
+# sets that flag only for IPv6.
+deprecate=
+[ $family = -6 ] ||
+    deprecate="notify_master \"$(command -v ip) address change $VIRTUAL_IP/32 dev $INTERFACE preferred_lft 0\""
+
+directory=${RUNTIME_DIRECTORY:-/run/virtual-ip}
+cat >"$directory/keepalived.conf" <<END
+global_defs {
+    vrrp_version 3
+    # Corrects neighbors that missed the announcement of a new holder.
+    vrrp_garp_master_refresh 10
+    script_user root
+    enable_script_security
+}
+
+vrrp_script api_server {
+    script "/bin/sh $CHECK"
+    interval 1
+    timeout 4
+    # Fewer failures would move the address whenever etcd elects a leader.
+    fall 3
+    rise 1
+    init_fail
+}
+
+vrrp_instance kubernetes {
+    interface $INTERFACE
+    virtual_router_id $ROUTER_ID
+    # A holder that is silent for about two seconds is replaced.
+    advert_int 0.5
+    # Each move breaks connections, so a node that returns does not take the address back.
+    state BACKUP
+    nopreempt
+    virtual_ipaddress {
+        $VIRTUAL_IP
+    }
+    $deprecate
+    track_script {
+        api_server
+    }
+}
+END
+exec keepalived --dont-fork --vrrp --log-console --no-syslog --use-file "$directory/keepalived.conf" \
+    --pid "$directory/keepalived.pid" --vrrp_pid "$directory/vrrp.pid"
