@@ -22,18 +22,26 @@ if [ -z "$INTERFACE" ]; then
     exit 1
 fi
 
-# Flannel may take any address of the interface as the node's own, unless it is deprecated. keepalived
-# sets that flag only for IPv6.
-deprecate=
-[ $family = -6 ] ||
-    deprecate="notify_master \"$(command -v ip) address change $VIRTUAL_IP/32 dev $INTERFACE preferred_lft 0\""
-
 directory=${RUNTIME_DIRECTORY:-/run/virtual-ip}
+
+# Flannel may take any address of the interface as the node's own, unless it is deprecated, and
+# keepalived sets that flag only for IPv6. `ip address change` also brings back an address that
+# keepalived has just removed, so the events are handled in order, and not by `notify_master`.
+rm -f "$directory/events"
+mkfifo "$directory/events"
+while read -r _ _ state _; do
+    case $family$state in
+    -4MASTER) ip address change "$VIRTUAL_IP/32" dev "$INTERFACE" preferred_lft 0 ;;
+    -4BACKUP | -4FAULT) ip address delete "$VIRTUAL_IP/32" dev "$INTERFACE" 2>/dev/null ;;
+    esac || true
+done <"$directory/events" &
+
 cat >"$directory/keepalived.conf" <<END
 global_defs {
     vrrp_version 3
     # Corrects neighbors that missed the announcement of a new holder.
     vrrp_garp_master_refresh 10
+    vrrp_notify_fifo $directory/events
     script_user root
     enable_script_security
 }
@@ -59,7 +67,6 @@ vrrp_instance kubernetes {
     virtual_ipaddress {
         $VIRTUAL_IP
     }
-    $deprecate
     track_script {
         api_server
     }
