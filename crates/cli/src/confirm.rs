@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Write};
 use std::os::fd::AsFd;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use rustix::termios::{QueueSelector, tcflush};
 
 /// Returns whether the user answers yes.
@@ -17,6 +17,11 @@ pub(crate) fn ask(question: &str) -> anyhow::Result<String> {
     if !io::stdin().is_terminal() {
         bail!("cannot ask for confirmation without a terminal; use --yes");
     }
+    Ok(read_answer(question)?.unwrap_or_default())
+}
+
+/// Returns the line that the user types on standard input, which must be a terminal, or `None` at its end.
+pub(crate) fn read_answer(question: &str) -> io::Result<Option<String>> {
     prompt(io::stdin().lock(), io::stdout().lock(), question)
 }
 
@@ -38,7 +43,7 @@ impl Terminal {
     /// Returns whether the user answers yes.
     pub(crate) fn confirms(&self, question: &str) -> anyhow::Result<bool> {
         let answer = prompt(&self.0, &self.0, &format!("{question} [y/N]"))?;
-        Ok(is_yes(&answer))
+        Ok(is_yes(&answer.unwrap_or_default()))
     }
 }
 
@@ -46,14 +51,15 @@ fn prompt(
     input: impl io::Read + AsFd,
     mut output: impl Write,
     question: &str,
-) -> anyhow::Result<String> {
+) -> io::Result<Option<String>> {
     // What was typed before the question is no answer to it.
-    tcflush(&input, QueueSelector::IFlush).context("cannot discard earlier input")?;
+    tcflush(&input, QueueSelector::IFlush)
+        .map_err(|error| io::Error::other(format!("cannot discard earlier input: {error}")))?;
     write!(output, "{question} ")?;
     output.flush()?;
     let mut answer = String::new();
-    BufReader::new(input).read_line(&mut answer)?;
-    Ok(answer.trim().to_owned())
+    let length = BufReader::new(input).read_line(&mut answer)?;
+    Ok((length > 0).then(|| answer.trim().to_owned()))
 }
 
 fn is_yes(answer: &str) -> bool {

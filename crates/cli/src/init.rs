@@ -5,19 +5,23 @@ mod report;
 mod sync;
 
 use std::fs;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use nico_api::names::{GitUrl, MachineName};
-use nico_enrolment::init::{self, DISKO, NIXPKGS, NewMachine, Options, Outcome, Upgrade};
+use nico_enrolment::init::{
+    self, Ask, DISKO, Distribution, EndpointChoice, NIXPKGS, NewMachine, Options, Outcome, Upgrade,
+};
 use nico_enrolment::preflight::{self, Finding, Source};
 use nico_enrolment::{Fleet, erasure};
 
-use crate::NOT_THERE_YET;
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
+use crate::{NOT_THERE_YET, confirm};
 #[cfg(all(
     test,
     feature = "dev",
@@ -29,12 +33,15 @@ pub(crate) use login::TOKEN_VARIABLE;
 pub(crate) use sync::sync_of;
 
 /// The options that create or extend a repository.
-const CREATION_OPTIONS: [&str; 13] = [
+const CREATION_OPTIONS: [&str; 16] = [
     "nixpkgs",
     "disko",
     "repository",
     "cluster",
     "control_plane",
+    "virtual_ip",
+    "load_balancer",
+    "no_endpoint",
     "add",
     "sync",
     "no_sync",
@@ -45,11 +52,15 @@ const CREATION_OPTIONS: [&str; 13] = [
     "git_username",
 ];
 
-/// Create a flake repository for a k3s cluster, or add machines to it.
+/// Create a flake repository for a cluster, or add machines to it.
 ///
 /// The repository contains a file for each accepted machine, NICO's SSH key and yours (`~/.ssh/id_*.pub`), the
 /// manifests, a lock file and an initial commit. The command prints the role of each machine and the disks that will
 /// be erased. The NICO server then follows the repository, so `git push` creates the cluster.
+///
+/// Three or more control plane nodes need an endpoint for their API to be highly available. On a terminal, the command
+/// asks for a virtual IP, unless you pass --virtual-ip, --load-balancer or --no-endpoint. Without a terminal, it
+/// continues without an endpoint and prints a warning. kubeadm requires an endpoint for two or more.
 ///
 /// In an existing repository, machines that have no manifest yet are added to the manifests and to the cluster. Your
 /// edits and comments are kept, and no other file is overwritten.
@@ -76,10 +87,22 @@ pub(crate) struct Arguments {
     /// Name of the cluster. Defaults to the cluster in the manifests, or else to `home`.
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: Option<String>,
+    /// Kubernetes distribution of a new repository. Defaults to k3s. An existing repository keeps its distribution.
+    #[arg(long, value_name = "NAME", value_parser = distribution_name())]
+    distribution: Option<Distribution>,
     /// Machines to use as control plane nodes. Defaults to those labeled `role=control-plane`, or else, in a new
     /// cluster, the first three.
     #[arg(long, value_name = "MACHINE", value_delimiter = ',')]
     control_plane: Vec<String>,
+    /// Virtual IP for the API, which the control plane nodes hold. It must be a free address in their subnet.
+    #[arg(long, value_name = "ADDRESS", group = "endpoint", value_parser = EndpointChoice::virtual_ip)]
+    virtual_ip: Option<EndpointChoice>,
+    /// Address of your own load balancer for the API. The port defaults to 6443.
+    #[arg(long, value_name = "HOST[:PORT]", group = "endpoint", value_parser = EndpointChoice::load_balancer)]
+    load_balancer: Option<EndpointChoice>,
+    /// Use neither a virtual IP nor a load balancer. The kubeconfig then names a single control plane node.
+    #[arg(long, group = "endpoint")]
+    no_endpoint: bool,
     /// Enroll and accept this host, add it to the cluster, and commit. Can be repeated. No other machine is added.
     #[arg(long, value_name = "[NAME=]ADDRESS")]
     add: Vec<NewMachine>,
@@ -99,19 +122,28 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     connection: Connection,
     #[command(flatten, next_help_heading = "Credentials for a private repository")]
-    login: login::Arguments,
+    login: Box<login::Arguments>,
 }
 
 pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     if arguments.upgrade {
-        return upgrade(&arguments.folder, arguments.dry_run);
+        return upgrade(
+            &arguments.folder,
+            arguments.distribution.as_ref(),
+            arguments.dry_run,
+        );
     }
     create(arguments).await.map(|()| ExitCode::SUCCESS)
 }
 
 /// Prints the diff to standard output, so that it can be saved as a patch, and everything else to standard error.
-fn upgrade(start: &Path, dry_run: bool) -> anyhow::Result<ExitCode> {
+fn upgrade(
+    start: &Path,
+    distribution: Option<&Distribution>,
+    dry_run: bool,
+) -> anyhow::Result<ExitCode> {
     let upgrade = Upgrade::find(start)?;
+    init::distribution_of(&upgrade.directory, distribution)?;
     let (plan, directory) = (&upgrade.plan, upgrade.directory.display());
     if !dry_run {
         upgrade.apply()?;
@@ -159,12 +191,17 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
         let of_environment = || std::env::var(variable).ok().filter(|it| !it.is_empty());
         given.or_else(of_environment).unwrap_or(default.to_owned())
     };
+    let is_interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let options = Options {
         cluster: arguments.cluster,
         login: arguments.login.read(arguments.repository.as_ref())?,
         repository: arguments.repository,
         add: arguments.add,
         control_plane: arguments.control_plane,
+        distribution: arguments.distribution,
+        endpoint: (arguments.virtual_ip.or(arguments.load_balancer))
+            .or(arguments.no_endpoint.then_some(EndpointChoice::NONE)),
+        ask: is_interactive.then_some(confirm::read_answer as Ask),
         authorized_keys: own_keys(),
         nixpkgs: input(arguments.nixpkgs, "NICO_INIT_NIXPKGS", NIXPKGS),
         disko: input(arguments.disko, "NICO_INIT_DISKO", DISKO),
@@ -183,6 +220,7 @@ async fn create(arguments: Arguments) -> anyhow::Result<()> {
         screen.say(note)?;
     }
     screen.say(&report::roles(&outcome.cluster, &outcome.added))?;
+    screen.say(&report::settings(&outcome))?;
     screen.say(&erased_disks(&management, &directory, &outcome).await)?;
     let request = arguments
         .sync
@@ -219,6 +257,10 @@ async fn erased_disks(management: &Management, directory: &Path, outcome: &Outco
             format!("\nwarning: cannot check whether disks will be erased: {error:#}")
         }
     }
+}
+
+fn distribution_name() -> impl TypedValueParser<Value = Distribution> {
+    PossibleValuesParser::new(Distribution::NAMES).try_map(|name| name.parse::<Distribution>())
 }
 
 /// Clusters are named as Machines are.

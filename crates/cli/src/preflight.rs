@@ -26,6 +26,9 @@ use crate::output::Screen;
 /// Checks that the manifests are valid, that the Git remote can be read with NICO's credentials, and that the NICO
 /// server has `nixos-anywhere` if it needs it. Uncommitted files and commits that are not pushed are warnings.
 ///
+/// If the cluster has a virtual IP, checks that it is in the subnet of the control plane nodes, and asks one of them
+/// whether another device has it.
+///
 /// Evaluates the latest commit and checks that each machine has a configuration and a reset configuration (the
 /// flake output `minimal`), that both accept NICO's SSH key, and that the inputs are locked. For a machine that
 /// keeps its disks, both systems are compared with what the running host needs to boot. For a machine that will be

@@ -38,6 +38,20 @@ pub(super) fn roles(cluster: &KubernetesCluster, added: &[String]) -> String {
     )
 }
 
+/// Names the distribution and the endpoint, below the [`roles`].
+pub(super) fn settings(outcome: &Outcome) -> String {
+    let endpoint = match &outcome.cluster.spec.control_plane_endpoint {
+        Some(it) if it.virtual_ip => format!("{} (virtual IP)", it.host),
+        Some(it) => format!("{}, port {} (load balancer)", it.host, it.port),
+        None => "none (the kubeconfig names one control plane node)".to_owned(),
+    };
+    format!(
+        "  Distribution:   {}\n  API endpoint:   {}",
+        printable(&outcome.distribution.to_string()),
+        printable(&endpoint)
+    )
+}
+
 /// Explains how the repository in `directory` is deployed. The commands work in the current directory.
 pub(super) fn next_steps(directory: &Path, outcome: &Outcome, delivery: Delivery) -> String {
     let mut text = String::new();
@@ -126,6 +140,7 @@ mod tests {
             notes: Vec::new(),
             cluster: serde_json::from_value(json!({"metadata": {"name": "home"}, "spec": spec}))
                 .unwrap(),
+            distribution: "k0s".parse().unwrap(),
             added: vec!["b".to_owned()],
             objects: Vec::new(),
             deploy_key: None,

@@ -1,4 +1,4 @@
-//! `nico init --upgrade`, without a cluster, a kubeconfig or Git.
+//! `nico init --upgrade` and the options of `nico init`, without a cluster, a kubeconfig or Git.
 
 use std::fs;
 use std::path::Path;
@@ -59,7 +59,30 @@ fn an_upgrade_prints_its_diff_and_fails_until_conflicts_are_resolved() {
         &["--dry-run"][..],
         &["--dry-run", "--cluster=lab"],
         &["--upgrade", "--nixpkgs=other"],
+        &["--upgrade", "--virtual-ip=10.0.0.10"],
     ] {
         assert_eq!(init(root, arguments).0, 2, "{arguments:?}");
+    }
+
+    let (code, _, stderr) = init(root, &["--upgrade", "--distribution=rke2"]);
+    assert!(code == 1 && stderr.contains("from k3s to rke2"), "{stderr}");
+    assert_eq!(init(root, &["--upgrade", "--distribution=k3s"]).0, 0);
+}
+
+#[test]
+fn an_invalid_distribution_or_endpoint_is_a_usage_error() {
+    let directory = tempfile::tempdir().unwrap();
+    for (arguments, words) in [
+        ("--distribution=talos", "k3s, rke2, k0s, kubeadm"),
+        ("--virtual-ip=10.0.0.10/24", "without a prefix length"),
+        ("--load-balancer=https://api.example", "expected a DNS name"),
+        (
+            "--virtual-ip=10.0.0.10 --no-endpoint",
+            "cannot be used with",
+        ),
+        ("--virtual-ip=10.0.0.10 --load-balancer=a", "cannot be used"),
+    ] {
+        let (code, _, stderr) = init(directory.path(), &Vec::from_iter(arguments.split(' ')));
+        assert!(code == 2 && stderr.contains(words), "{arguments}: {stderr}");
     }
 }

@@ -12,7 +12,7 @@ use nico_api::Machine;
 use nico_cluster_plan::plan::topology::quote;
 
 use super::template::{self, Files};
-use super::{Options, host, outdated};
+use super::{Distribution, Options, host, outdated};
 use crate::error::Error;
 use crate::fleet::Fleet;
 
@@ -37,6 +37,7 @@ pub(super) async fn generate(
     fleet: &Fleet,
     directory: &Path,
     options: &Options,
+    distribution: &Distribution,
     machines: &[Machine],
     notes: &mut Vec<String>,
 ) -> Result<Flake, Error> {
@@ -44,7 +45,10 @@ pub(super) async fn generate(
         let text = text.replace(&quote(NIXPKGS), &quote(&options.nixpkgs));
         (path, text.replace(&quote(DISKO), &quote(&options.disko)))
     };
-    let mut files: Files = template::current().into_iter().map(with_inputs).collect();
+    let mut files: Files = template::current(distribution)
+        .into_iter()
+        .map(with_inputs)
+        .collect();
     let has_file = |it: &Machine| {
         directory
             .join(format!("hosts/{}.nix", it.name_any()))
@@ -71,16 +75,27 @@ pub(super) async fn generate(
     Ok(Flake { files, originals })
 }
 
+/// Lets the controllers of a new k0s flake run Pods, which a cluster without workers needs. Returns a note if it did.
+pub(super) fn run_pods_on_controllers(directory: &Path, files: &mut Files) -> Option<String> {
+    const MODULE: &str = "modules/k0s.nix";
+    let text = (files.get_mut(MODULE)).filter(|_| !directory.join(MODULE).exists())?;
+    *text = text.replace("controllersRunPods = false;", "controllersRunPods = true;");
+    Some(format!(
+        "set controllersRunPods in {MODULE}, because the cluster has no workers"
+    ))
+}
+
 /// Writes the files that do not exist yet, and returns their paths. `notes_edits` adds a note for each existing file
 /// that differs.
 pub(super) fn write_missing<'a>(
     directory: &Path,
     files: &'a Files,
+    distribution: &Distribution,
     notes_edits: bool,
     notes: &mut Vec<String>,
 ) -> Result<Vec<&'a str>, Error> {
     // In an outdated flake, every generated file differs, and one note says why.
-    let (outdated, generated) = (outdated(directory), template::current());
+    let (outdated, generated) = (outdated(directory), template::current(distribution));
     let mut written = Vec::new();
     for (path, content) in files {
         let file = directory.join(path);
@@ -116,4 +131,24 @@ pub(super) fn write(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
     }
     partial.persist(file)?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_k0s_module_is_changed_for_a_cluster_without_workers() {
+        let directory = tempfile::tempdir().unwrap();
+        let is_changed = |name: &str| {
+            let generated = template::current(&name.parse().unwrap());
+            let mut files = generated.clone();
+            let note = run_pods_on_controllers(directory.path(), &mut files);
+            assert_eq!(note.is_some(), files != generated);
+            note.is_some()
+        };
+        assert!(is_changed("k0s") && !is_changed("k3s"));
+        write(&directory.path().join("modules/k0s.nix"), "{ }").unwrap();
+        assert!(!is_changed("k0s"));
+    }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use kube::ResourceExt;
 use kube::api::DynamicObject;
+use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::{KubernetesCluster, Machine};
 use serde_json::{Value, json};
 
@@ -165,6 +166,17 @@ impl Manifests {
         )
     }
 
+    /// Adds `controlPlaneEndpoint` to a cluster. Returns what the user has to do if that is not possible.
+    pub(super) fn add_endpoint(
+        &mut self,
+        (path, cluster): &(String, KubernetesCluster),
+        endpoint: &Endpoint,
+    ) -> Option<String> {
+        let edited = yaml_edit::add_endpoint(&self.files[path], &cluster.name_any(), endpoint);
+        let task = format!("set spec.controlPlaneEndpoint to {}", json!(endpoint));
+        self.set_or_ask(path, edited, &task)
+    }
+
     /// Returns those of `machines` that have no manifest.
     pub(super) fn missing<'a>(&self, machines: &'a [Machine]) -> Vec<&'a Machine> {
         let known = self.objects("Machine").into_iter();
@@ -241,6 +253,22 @@ mod tests {
             .unwrap();
         assert_eq!(json!(cluster.spec.secret_delivery), "Host");
         assert!(!cluster.spec.delivers_ssh_key());
+    }
+
+    #[test]
+    fn an_endpoint_is_added_to_a_generated_cluster() {
+        for (host, virtual_ip) in [("10.0.0.10", true), ("fd00::", true), ("no", false)] {
+            let mut manifests = with_cluster(&[machine("a", ""), machine("b", "")]);
+            let cluster = manifests.cluster("home").unwrap().unwrap();
+            let endpoint = Endpoint {
+                host: host.to_owned(),
+                port: 6443,
+                virtual_ip,
+            };
+            assert_eq!(manifests.add_endpoint(&cluster, &endpoint), None, "{host}");
+            let (_, cluster) = manifests.cluster("home").unwrap().unwrap();
+            assert_eq!(cluster.spec.control_plane_endpoint, Some(endpoint));
+        }
     }
 
     #[test]

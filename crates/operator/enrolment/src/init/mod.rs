@@ -2,6 +2,8 @@
 //! get additions. Other existing files are never changed, except by an [`Upgrade`].
 
 mod credentials;
+mod distribution;
+mod endpoint;
 mod files;
 mod host;
 mod machines;
@@ -23,6 +25,8 @@ use nico_api::names::GitUrl;
 use crate::error::Error;
 use crate::fleet::Fleet;
 pub use credentials::{DeployKey, Login};
+pub use distribution::Distribution;
+pub use endpoint::{Ask, EndpointChoice};
 pub use files::{DISKO, NIXPKGS};
 pub use machines::NewMachine;
 pub use manifests::DIRECTORY as MANIFESTS;
@@ -30,7 +34,7 @@ use manifests::{Manifests, listed_machines};
 use repository::Repository;
 pub use repository::RepositoryState;
 use target::Target;
-pub use upgrade::{Change, Plan, Upgrade, outdated};
+pub use upgrade::{Change, Plan, Upgrade, distribution_of, outdated};
 
 /// Settings of the repository to create or extend.
 pub struct Options {
@@ -45,6 +49,12 @@ pub struct Options {
     pub add: Vec<NewMachine>,
     /// Names of the control plane nodes. If empty, they are chosen automatically.
     pub control_plane: Vec<String>,
+    /// The distribution of a new flake, by default k3s. An existing flake must have this one.
+    pub distribution: Option<Distribution>,
+    /// The endpoint for a cluster that has none.
+    pub endpoint: Option<EndpointChoice>,
+    /// Asks the user for an endpoint if the control plane needs one and there is no choice yet.
+    pub ask: Option<Ask>,
     /// SSH public keys of the users who may log in as root.
     pub authorized_keys: Vec<String>,
     /// Flake reference of nixpkgs.
@@ -59,6 +69,8 @@ pub struct Outcome {
     pub notes: Vec<String>,
     /// The cluster as its manifest describes it now.
     pub cluster: KubernetesCluster,
+    /// The distribution of the flake.
+    pub distribution: Distribution,
     /// The machines that were added to an existing cluster's manifest.
     pub added: Vec<String>,
     /// The manifests of the cluster and of all Machines.
@@ -82,9 +94,10 @@ pub fn file_url(directory: &Path) -> String {
 ///
 /// # Errors
 /// If no accepted and inspected machine is available, a host cannot be surveyed, the credentials do not fit the URL,
-/// a manifest is invalid, or a file cannot be written.
+/// the distribution or the endpoint cannot be used, a manifest is invalid, or a file cannot be written.
 pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Result<Outcome, Error> {
     let (mut notes, mut repository) = (Vec::new(), Repository::open(directory).await);
+    let distribution = distribution_of(directory, options.distribution.as_ref())?;
     let mut manifests = Manifests::read(directory)?;
     let target = Target::choose(
         &manifests,
@@ -115,7 +128,36 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
     roles::check_names(&enrolled, &machines)?;
     let branch = repository.branch().await;
     notes.extend(target.edit(&mut manifests, options, &machines, &branch)?);
-    let flake = files::generate(fleet, directory, options, &machines, &mut notes).await?;
+    let edited_cluster = |manifests: &Manifests| {
+        let cluster = manifests.cluster(&target.name);
+        cluster.map(|it| it.expect("the cluster was read or added"))
+    };
+    let (previous, planned) = (target.existing.as_ref(), edited_cluster(&manifests)?);
+    let previous = previous.map(|(_, it)| it);
+    let endpoint = endpoint::choose(
+        fleet,
+        options,
+        &distribution,
+        previous,
+        &planned.1,
+        &manifests,
+        &mut notes,
+    )
+    .await?;
+    notes.extend(endpoint.and_then(|it| manifests.add_endpoint(&planned, &it)));
+    let (_, cluster) = edited_cluster(&manifests)?;
+    let mut flake = files::generate(
+        fleet,
+        directory,
+        options,
+        &distribution,
+        &machines,
+        &mut notes,
+    )
+    .await?;
+    if cluster.spec.data_plane().size() == 0 {
+        notes.extend(files::run_pods_on_controllers(directory, &mut flake.files));
+    }
 
     let deploy_key = match secret {
         Some(secret) => secret.store(fleet).await?,
@@ -124,7 +166,13 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
     let edited = Vec::from_iter(manifests.changes().map(|(path, _)| path));
     // A commit would include the user's unfinished edits of these files.
     let may_commit = !enrolled.is_empty() && !repository.has_changes(&edited).await;
-    let mut paths = files::write_missing(directory, &flake.files, enrolled.is_empty(), &mut notes)?;
+    let mut paths = files::write_missing(
+        directory,
+        &flake.files,
+        &distribution,
+        enrolled.is_empty(),
+        &mut notes,
+    )?;
     for (path, text) in manifests.changes() {
         let file = directory.join(path);
         let previous = std::fs::read(&file).ok();
@@ -149,22 +197,15 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         host::keep_originals(directory, name, originals)?;
     }
 
-    let (_, cluster) = manifests
-        .cluster(&target.name)?
-        .expect("the cluster was read or added");
     let mut added = listed_machines(&cluster);
-    added.retain(|name| {
-        target
-            .existing
-            .as_ref()
-            .is_some_and(|(_, it)| !listed_machines(it).contains(name))
-    });
+    added.retain(|name| previous.is_some_and(|it| !listed_machines(it).contains(name)));
     let mut objects = manifests.objects("KubernetesCluster");
     objects.retain(|(_, it)| it.name_any() == target.name);
     objects.extend(manifests.objects("Machine"));
     Ok(Outcome {
         notes,
         cluster,
+        distribution,
         added,
         objects: objects.into_iter().map(|(_, it)| it).collect(),
         deploy_key,

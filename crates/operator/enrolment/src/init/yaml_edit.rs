@@ -3,6 +3,7 @@
 //! Each function proposes insertions for the usual layouts, and returns the first one after which the file parses to
 //! exactly the intended objects. For any other layout it returns `None`.
 
+use nico_api::kubernetes_cluster::Endpoint;
 use nico_yaml::Node;
 use serde_json::{Value, json};
 
@@ -14,7 +15,7 @@ pub(super) fn add_member(text: &str, cluster: &str, plane: &str, machine: &str) 
     let spellings = [machine.to_owned(), format!("\"{machine}\"")];
     let proposals = spellings.iter().flat_map(|name| match list {
         Some(list) => lines.with_item(list, name),
-        None => lines.with_plane(&spec, plane, name),
+        None => lines.with_field(&spec, &format!("{plane}:\n  machines:\n  - {name}")),
     });
     first_correct(text, cluster, proposals, |spec| {
         let machines = &mut spec[plane]["machines"];
@@ -32,6 +33,25 @@ pub(super) fn add_credentials(text: &str, cluster: &str, secret: &str) -> Option
     let new = format!("{indent}credentialsRef:\n{indent}  name: {secret}");
     first_correct(text, cluster, [lines.insert(line + 1, &new)], |spec| {
         spec["credentialsRef"] = json!({"name": secret});
+    })
+}
+
+/// Adds `spec.controlPlaneEndpoint` to a cluster.
+pub(super) fn add_endpoint(text: &str, cluster: &str, endpoint: &Endpoint) -> Option<String> {
+    let (spec, lines) = (spec(text, cluster)?, Lines::new(text));
+    let mut rest = format!("port: {}", endpoint.port);
+    if endpoint.virtual_ip {
+        rest += "\n  virtualIP: true";
+    }
+    let spellings = [endpoint.host.clone(), json!(endpoint.host).to_string()];
+    let proposals = spellings.iter().flat_map(|host| {
+        lines.with_field(
+            &spec,
+            &format!("controlPlaneEndpoint:\n  host: {host}\n  {rest}"),
+        )
+    });
+    first_correct(text, cluster, proposals, |spec| {
+        spec["controlPlaneEndpoint"] = json!(endpoint);
     })
 }
 
@@ -123,8 +143,8 @@ impl<'a> Lines<'a> {
         proposals
     }
 
-    /// Proposes a new plane with one machine, below the control plane.
-    fn with_plane(&self, spec: &Node, plane: &str, name: &str) -> Vec<String> {
+    /// Proposes the lines of a new `field` of the spec, below the control plane.
+    fn with_field(&self, spec: &Node, field: &str) -> Vec<String> {
         let Some(last) = spec.get("controlPlane").and_then(last_line_of) else {
             return Vec::new();
         };
@@ -133,7 +153,7 @@ impl<'a> Lines<'a> {
             return Vec::new();
         };
         let indent = self.indent(key);
-        let new = format!("{indent}{plane}:\n{indent}  machines:\n{indent}  - {name}");
+        let new = String::from_iter(field.lines().map(|line| format!("{indent}{line}\n")));
         vec![self.insert(last + 1, &new), self.insert(key, &new)]
     }
 }

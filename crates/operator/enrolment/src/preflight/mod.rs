@@ -7,6 +7,7 @@ mod findings;
 mod names;
 mod remote;
 mod systems;
+pub(crate) mod virtual_ip;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,6 +31,7 @@ use crate::init;
 use crate::programs::{AUTHOR, git, nix};
 pub use names::{check_manifests, invalid_fields};
 pub use remote::{Source, check_remote};
+use virtual_ip::ControlPlane;
 
 /// The result of one check.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
@@ -73,11 +75,25 @@ pub async fn check(
         let findings = check_remote(fleet, directory, &source, manifests).await;
         findings.into_iter().for_each(&mut report);
     }
+    if cluster.spec.adopted {
+        report(Finding::Warning(
+            "the systems of an adopted cluster are not checked here; use `nico adopt --dry-run` before the adoption, \
+             and `nico plan --working-tree` after it"
+                .to_owned(),
+        ));
+        return Ok(());
+    }
     if let Some(exposure) = Exposure::of(&cluster.spec) {
         report(Finding::Warning(exposure.to_string()));
     }
     let mut all = fleet.machines().list(&ListParams::default()).await?.items;
     apply_machines(&mut all, manifests, fleet.namespace());
+    let endpoint = cluster.spec.control_plane_endpoint.as_ref();
+    if let Some(endpoint) = endpoint.filter(|it| it.virtual_ip) {
+        let control_plane = ControlPlane::survey(fleet, cluster, &all, manifests).await;
+        let findings = control_plane.check(&endpoint.host).await;
+        findings.into_iter().for_each(&mut report);
+    }
     let planes = [
         cluster.spec.control_plane.clone(),
         cluster.spec.data_plane(),

@@ -91,7 +91,7 @@ fn an_edit_that_does_not_fit_the_previous_version_is_rejected() {
 
 #[test]
 fn every_generated_file_names_its_path_and_version() {
-    for (path, text) in current() {
+    for (path, text) in current(&Distribution::default()) {
         let stamp = text.lines().last().and_then(read_stamp);
         assert_eq!(stamp, Some((path.as_str(), VERSIONS.len())));
     }

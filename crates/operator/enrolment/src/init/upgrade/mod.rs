@@ -11,6 +11,7 @@ mod tests;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::distribution::{self, Distribution};
 use super::files::write;
 use super::template::{Files, VERSIONS};
 use crate::error::Error;
@@ -86,6 +87,30 @@ impl Upgrade {
         }
         Ok(())
     }
+}
+
+/// Returns the distribution of the flake in `directory`. If there is no flake yet, that is the `requested` one, or k3s.
+///
+/// # Errors
+/// If the flake has another distribution than the requested one, or a generated file cannot be read.
+pub fn distribution_of(
+    directory: &Path,
+    requested: Option<&Distribution>,
+) -> Result<Distribution, Error> {
+    let mut files = Files::new();
+    let modules = Distribution::NAMES.map(|it| format!("modules/{it}.nix"));
+    for path in [distribution::FILE, "flake.nix"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(modules)
+    {
+        let file = directory.join(&path);
+        if file.exists() {
+            let content = fs::read(&file).map_err(Error::file(&file))?;
+            files.insert(path, String::from_utf8_lossy(&content).into_owned());
+        }
+    }
+    Distribution::choose(requested, Distribution::of(&files))
 }
 
 /// Returns advice for the user if the flake in `directory` has generated modules of an earlier version.

@@ -5,6 +5,7 @@ use similar::TextDiff;
 use super::merge::{has_conflict, merge};
 use super::origin::{Origin, Origins, UserFile, recognize};
 use crate::error::Error;
+use crate::init::Distribution;
 use crate::init::template::{Files, stamped};
 
 /// Settings whose values an upgrade never changes: it must not switch the NixOS release or the format of stored data.
@@ -71,13 +72,14 @@ pub(super) fn plan(versions: &[Files], contents: &Files) -> Result<Option<Plan>,
     let mut planner = Planner {
         versions,
         contents,
+        distribution: Distribution::of(contents).unwrap_or_default(),
         plan: Plan::default(),
     };
     if anchor.version == 1 && !contents.contains_key(DEFAULT_HOST) {
         planner.change(DEFAULT_HOST, Some(default_host(&origins)));
     }
     for (path, new) in current {
-        if origins.contains_key(path.as_str()) {
+        if origins.contains_key(path.as_str()) || !planner.distribution.has(path) {
             continue;
         }
         let users = files.iter().find(|file| file.path == path);
@@ -104,6 +106,7 @@ pub(super) fn plan(versions: &[Files], contents: &Files) -> Result<Option<Plan>,
 struct Planner<'a> {
     versions: &'a [Files],
     contents: &'a Files,
+    distribution: Distribution,
     plan: Plan,
 }
 
@@ -121,11 +124,13 @@ impl Planner<'_> {
 
     fn create(&mut self, path: &str, text: &str) {
         self.plan.is_outdated |= !is_readme(path);
-        self.change(path, Some(stamped(text, path, self.versions.len())));
+        let text = self.distribution.adapt(path, text);
+        self.change(path, Some(stamped(&text, path, self.versions.len())));
     }
 
     fn upgrade(&mut self, path: &str, file: &UserFile<'_>, base: &str, new: &str) {
-        let [base, new] = [base, new].map(|text| with_preserved_values(text, &file.text));
+        let [base, new] = [base, new].map(|text| self.distribution.adapt(path, text));
+        let [base, new] = [base, new].map(|text| with_preserved_values(&text, &file.text));
         self.plan.is_outdated |= base != new && !is_readme(path);
         if has_conflict(&file.text) {
             // Another merge would nest the markers. The file keeps its version until the user resolves them.

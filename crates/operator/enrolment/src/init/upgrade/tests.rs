@@ -3,13 +3,17 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use tempfile::TempDir;
 
 use super::*;
-use crate::init::template::{current, stamped};
+use crate::init::template::{self, stamped};
 
 /// The last version that had no stamps.
 const UNSTAMPED: usize = 7;
 
 fn version(number: usize) -> Files {
-    VERSIONS[number - 1].clone()
+    Distribution::default().select(&VERSIONS[number - 1])
+}
+
+fn current() -> Files {
+    template::current(&Distribution::default())
 }
 
 fn edit(files: &mut Files, path: &str, old: &str, new: &str) {
@@ -102,6 +106,34 @@ fn every_version_becomes_the_current_one() {
             assert_eq!(files.remove("hosts/default.nix").is_some(), number == 1);
             assert_eq!(files, current(), "{number}");
         }
+    }
+}
+
+#[test]
+fn an_upgrade_keeps_the_distribution_and_adds_no_files_of_another() {
+    let mut next = VERSIONS.last().unwrap().clone();
+    edit(
+        &mut next,
+        distribution::FILE,
+        "\n\"k3s\"",
+        "\n# New.\n\"k3s\"",
+    );
+    for name in Distribution::NAMES {
+        next.insert(format!("modules/{name}/new.sh"), "true\n".to_owned());
+        edit(&mut next, &format!("modules/{name}.nix"), "# ", "# New. ");
+    }
+    let versions = [&VERSIONS[..], &[next.clone()]].concat();
+    for name in Distribution::NAMES {
+        let distribution: Distribution = name.parse().unwrap();
+        let files = template::current(&distribution);
+        assert_eq!(upgraded(&files), files, "{name}");
+        let plan = plan::plan(&versions, &files).unwrap().unwrap();
+        let mut expected = distribution.select(&next);
+        for (path, text) in &mut expected {
+            *text = stamped(text, path, versions.len());
+        }
+        assert_eq!(apply(&files, &plan.changes), expected, "{name}");
+        assert_eq!(plan.notes, [""; 0], "{name}");
     }
 }
 

@@ -18,7 +18,7 @@ const SYSTEM: &str = include_str!("system.nix");
 fn evaluate(module: &str, hardware: &str, whole: bool) -> Result<Declared, String> {
     let input = |name| std::env::var(name).unwrap_or_else(|_| panic!("set {name} to a directory"));
     let directory = tempfile::tempdir().unwrap();
-    let mut files = template::current();
+    let mut files = template::current(&crate::init::Distribution::default());
     for (path, text) in [
         ("hosts/a.nix", module),
         ("hosts/hardware/a.nix", hardware),
