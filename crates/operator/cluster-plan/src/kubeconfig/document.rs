@@ -11,6 +11,7 @@ use kube::config::{AuthInfo, Cluster, Context, NamedAuthInfo, NamedCluster, Name
 use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::names::MachineName;
 
+use super::files;
 use super::validity::Validity;
 
 /// A kubeconfig that was read from a machine and rewritten to work from the operator's host.
@@ -58,6 +59,9 @@ pub enum DocumentError {
         "the kubeconfig authenticates with {0}, which works only on that machine; embed a client certificate and key, or a token"
     )]
     NotSelfContained(&'static str),
+    /// The content of a certificate or key file is not available.
+    #[error("the kubeconfig refers to the file {0:?}, which is missing or empty")]
+    MissingFile(String),
 }
 
 /// A parsed kubeconfig as it was found on a machine.
@@ -110,7 +114,7 @@ impl Contents {
     /// # Errors
     /// If the kubeconfig is invalid, or works only on the machine that it came from.
     pub fn read(text: &str) -> Result<Self, DocumentError> {
-        let parts = Parts::of(text)?;
+        let parts = Parts::of(&parse(text)?)?;
         Ok(Self::of(text.to_owned(), &parts.cluster, &parts.user))
     }
 
@@ -154,11 +158,9 @@ impl fmt::Debug for Contents {
 }
 
 impl Parts {
-    /// Parses a kubeconfig.
-    fn of(text: &str) -> Result<Self, DocumentError> {
-        let document: kube::config::Kubeconfig =
-            serde_saphyr::from_str(text).map_err(|error| DocumentError::Syntax(syntax(&error)))?;
-        let context = context(&document)?;
+    /// Takes the fields of the current context.
+    fn of(document: &kube::config::Kubeconfig) -> Result<Self, DocumentError> {
+        let context = context(document)?;
         let cluster = document
             .clusters
             .iter()
@@ -187,7 +189,10 @@ impl Parts {
                         .certificate_authority_data
                         .clone()
                         .filter(|data| !data.is_empty())
-                        .ok_or(DocumentError::Unverified)?,
+                        .ok_or_else(|| {
+                            let path = cluster.certificate_authority.clone();
+                            path.map_or(DocumentError::Unverified, DocumentError::MissingFile)
+                        })?,
                 ),
                 ..Cluster::default()
             },
@@ -199,10 +204,13 @@ impl Parts {
 }
 
 impl Found {
-    /// Parses a kubeconfig that was read from `machine`.
+    /// Parses a kubeconfig that was read from `machine`, and embeds the files that
+    /// [`read_kubeconfig`](nico_distribution::script::read_kubeconfig) prints after it.
     pub fn parse(text: &str, machine: &MachineName) -> Result<Self, DocumentError> {
+        let mut document = parse(text)?;
+        files::embed(&mut document, text);
         Ok(Self {
-            parts: Parts::of(text)?,
+            parts: Parts::of(&document)?,
             machine: machine.clone(),
         })
     }
@@ -288,6 +296,10 @@ impl Found {
     }
 }
 
+fn parse(text: &str) -> Result<kube::config::Kubeconfig, DocumentError> {
+    serde_saphyr::from_str(text).map_err(|error| DocumentError::Syntax(syntax(&error)))
+}
+
 fn context(document: &kube::config::Kubeconfig) -> Result<&Context, DocumentError> {
     let named = match &document.current_context {
         Some(name) if !name.is_empty() => document
@@ -324,10 +336,13 @@ fn self_contained(user: &AuthInfo) -> Result<AuthInfo, DocumentError> {
     }
     Err(if user.exec.is_some() {
         DocumentError::NotSelfContained("an exec plugin")
-    } else if user.client_certificate.is_some()
-        || user.client_key.is_some()
-        || user.token_file.is_some()
+    } else if let Some(path) = user
+        .client_certificate
+        .as_ref()
+        .or(user.client_key.as_ref())
     {
+        DocumentError::MissingFile(path.clone())
+    } else if user.token_file.is_some() {
         DocumentError::NotSelfContained("a file")
     } else if user.auth_provider.is_some() {
         DocumentError::NotSelfContained("an authentication provider")
@@ -495,7 +510,7 @@ mod tests {
     fn an_unusable_kubeconfig_is_rejected_with_its_cause() {
         let with = |user| kubeconfig("https://10.0.0.1:6443", user);
         assert_eq!(
-            refused(&with("{client-certificate: /a, client-key: /b}")),
+            refused(&with("{tokenFile: /a}")),
             DocumentError::NotSelfContained("a file")
         );
         assert_eq!(
@@ -520,6 +535,29 @@ mod tests {
             }
         ));
         assert!(matches!(refused("a: [b"), DocumentError::Syntax(_)));
+    }
+
+    #[test]
+    fn files_are_embedded_only_from_what_the_machine_sent() {
+        let document = r#"{"clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443",
+            "certificate-authority":"/etc/passwd"}}],"contexts":[{"name":"c","context":
+            {"cluster":"c","user":"u"}}],"users":[{"name":"u","user":
+            {"client-certificate":"my admin.pem","client-key":"/pki/key.pem"}}]}"#;
+        let mut text = document.to_owned() + "\n";
+        for (path, content) in [
+            ("/etc/passwd", "Q0E="),
+            ("my admin.pem", "Q0VSVA=="),
+            ("/pki/key.pem", "S0VZ"),
+        ] {
+            assert_eq!(refused(&text), DocumentError::MissingFile(path.to_owned()));
+            text = format!("{text}#nico-file {content} {path}\n");
+        }
+        let server = ("10.0.0.1".to_owned(), 6443);
+        let embedded = Found::parse(&text, &name("cp-01")).unwrap();
+        assert_eq!(
+            embedded.rewrite("home", &server, None),
+            found("https://10.0.0.1:6443").rewrite("home", &server, None)
+        );
     }
 
     #[test]

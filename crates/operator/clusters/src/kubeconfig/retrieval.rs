@@ -11,7 +11,7 @@ use nico_api::Machine;
 use nico_api::kubernetes_cluster::Endpoint;
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
-use nico_distribution::Distribution;
+use nico_distribution::script;
 use nico_runtime::category::{Categorized, Category};
 
 use super::certificate::{self, CertificateNameError};
@@ -21,30 +21,7 @@ use super::{DocumentError, Found, Kubeconfig};
 /// Timeout for connecting to the workload cluster's API server, and for each response.
 const API_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A script that prints the location of the kubeconfig, followed by its content. It exits with
-/// [`NOT_FOUND`] if there is none.
-static FIND: LazyLock<String> = LazyLock::new(|| {
-    let known = Distribution::ALL
-        .map(Distribution::kubeconfig_path)
-        .join(" ");
-    format!(
-        r#"for file in {known} /root/.kube/config /etc/kubernetes/kubeconfig; do
-  if [ -s "$file" ]; then
-    printf '%s\n' "$file"
-    exec cat "$file"
-  fi
-done
-if command -v kubectl >/dev/null 2>&1 && kubectl config current-context >/dev/null 2>&1; then
-  printf 'kubectl config view\n'
-  exec kubectl config view --raw --flatten
-fi
-exit {NOT_FOUND}
-"#
-    )
-});
-
-/// Exit code of [`FIND`] if there is no kubeconfig.
-const NOT_FOUND: u32 = 44;
+static FIND: LazyLock<String> = LazyLock::new(script::read_kubeconfig);
 
 /// The error returned when no working kubeconfig can be retrieved from a machine.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +39,14 @@ pub enum RetrievalError {
     NotFound {
         /// The machine.
         machine: MachineName,
+    },
+    /// The kubeconfig that the flake names does not exist.
+    #[error("{machine} has no kubeconfig at {path} yet, the path in its kubeconfig-path")]
+    NotWritten {
+        /// The machine.
+        machine: MachineName,
+        /// The path that the flake names.
+        path: String,
     },
     /// The script failed.
     #[error(
@@ -121,7 +106,9 @@ impl RetrievalError {
     /// Returns the reason for the `KubeconfigAvailable` condition.
     pub fn reason(&self) -> ClusterReason {
         match self {
-            Self::NotFound { .. } | Self::Host { .. } => ClusterReason::KubeconfigNotFound,
+            Self::NotFound { .. } | Self::NotWritten { .. } | Self::Host { .. } => {
+                ClusterReason::KubeconfigNotFound
+            }
             Self::Failed { .. } | Self::Invalid { .. } => ClusterReason::KubeconfigInvalid,
             Self::Server { .. } | Self::NotProven { .. } => ClusterReason::KubeconfigNotProven,
         }
@@ -132,7 +119,7 @@ impl Categorized for RetrievalError {
     fn category(&self) -> Category {
         match self {
             Self::Host { source, .. } => source.category(),
-            Self::NotFound { .. } => Category::Waiting,
+            Self::NotFound { .. } | Self::NotWritten { .. } => Category::Waiting,
             Self::Invalid { .. } => Category::InvalidInput,
             Self::Failed { .. } | Self::Server { .. } | Self::NotProven { .. } => {
                 Category::Transient
@@ -221,9 +208,17 @@ async fn find(
                 machine: name.clone(),
                 source,
             })?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    let (path, document) = text.split_once('\n').unwrap_or((&text, ""));
     match output.status {
         0 => {}
-        NOT_FOUND => {
+        script::NO_KUBECONFIG if path.starts_with('/') => {
+            return Err(RetrievalError::NotWritten {
+                machine: name.clone(),
+                path: path.to_owned(),
+            });
+        }
+        script::NO_KUBECONFIG => {
             return Err(RetrievalError::NotFound {
                 machine: name.clone(),
             });
@@ -236,8 +231,6 @@ async fn find(
             });
         }
     }
-    let text = String::from_utf8_lossy(&output.stdout);
-    let (path, document) = text.split_once('\n').unwrap_or((&text, ""));
     Found::parse(document, name).map_err(|source| RetrievalError::Invalid {
         machine: name.clone(),
         path: path.to_owned(),
