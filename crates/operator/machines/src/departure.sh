@@ -25,7 +25,8 @@ has_systemd() {
 # NixOS, which are in /etc.
 stop() {
   changed='' known=''
-  for unit in $units; do
+  # The flake may name the services of another distribution.
+  for unit in $units $(sed 's/\.service//g' /etc/nico/kubernetes/units 2>/dev/null); do
     if [ ! -e "$drop_ins/$unit.service.d/$drop_in" ]; then
       mkdir -p "$drop_ins/$unit.service.d" &&
         printf '%s\n' '[Unit]' '# Never true: this control plane is being taken out of its cluster.' \
@@ -42,10 +43,10 @@ stop() {
 
 allow() {
   changed=''
-  for unit in $units; do
-    [ -e "$drop_ins/$unit.service.d/$drop_in" ] || continue
-    rm -f "$drop_ins/$unit.service.d/$drop_in"
-    rmdir "$drop_ins/$unit.service.d" 2>/dev/null
+  for file in "$drop_ins"/*.service.d/"$drop_in"; do
+    [ -e "$file" ] || continue
+    rm -f "$file"
+    rmdir "${file%/*}" 2>/dev/null
     changed=yes
   done
   [ -z "$changed" ] || systemctl daemon-reload

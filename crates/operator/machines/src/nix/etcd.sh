@@ -18,6 +18,14 @@ has_unit() {
   return 1
 }
 
+# Prints a line like those of $etcd_layouts if the new system describes its own distribution.
+named_etcd_layout() {
+  hooks=$system/etc/nico/kubernetes
+  [ -f "$hooks/etcd-client" ] && [ -f "$hooks/units" ] || return 0
+  echo "$(sed -n 's/^ *data-directory=//p' "$hooks/etcd-client" | sed -n '$p')" \
+    "$(sed 's/\.service//g' "$hooks/units" | tr '\n' ' ')"
+}
+
 # Whether the new system runs Kubernetes with etcd data that SYSTEM would not run. An empty SYSTEM
 # means that there is nothing to go back to.
 would_abandon_etcd() {
@@ -30,6 +38,7 @@ would_abandon_etcd() {
     fi
   done <<END
 $etcd_layouts
+$(named_etcd_layout)
 END
   return 1
 }

@@ -91,7 +91,7 @@ async fn wait_until_installed(operations: &Api<Guarded>) {
             _ => return,
         };
         if logged.replace(advice) != Some(advice) {
-            tracing::warn!("reboots and etcd member removals are unavailable: {advice}");
+            tracing::warn!("reboots, joins and etcd member removals are unavailable: {advice}");
         }
         tokio::time::sleep(INSTALL_INTERVAL).await;
     }
@@ -139,7 +139,14 @@ impl Reconciler {
                 (step, session)
             }
         };
-        let requeue = execute(&self.context, operation, step, session.as_ref()).await;
+        let requeue = execute(
+            &self.context,
+            &self.access,
+            &observed,
+            step,
+            session.as_ref(),
+        )
+        .await;
         if let Some(session) = session {
             session.close().await;
         }

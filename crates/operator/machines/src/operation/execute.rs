@@ -8,15 +8,15 @@ use kube::{Api, ResourceExt};
 use nico_api::labels::{OPERATION_CONTROLLER, ORIGINAL_UID};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{MachineOperation, MachineOperationStatus};
-use nico_distribution::script;
-use nico_process::{Redactor, tail};
-use nico_runtime::causes::chain;
+use nico_distribution::{JoinCredentials, script};
 use nico_runtime::context::Context;
 use nico_runtime::events::{Event, EventKind};
-use nico_ssh::{Session, quote};
+use nico_ssh::{Access, Session, quote};
 use serde_json::json;
 
-use super::plan::{Command, CommandError, INTERVAL, Step, status_after};
+use super::join::join;
+use super::plan::{Command, CommandError, INTERVAL, Observed, Step, status_after};
+use super::remote::Task;
 use crate::nix::host;
 
 /// Timeout for restarting Kubernetes. It is long because, on a control plane node, the systemd unit
@@ -36,10 +36,12 @@ const RESTART_MARKER: &str = "/run/nio-restarted";
 /// Returns a conflict if the operation changed since it was read, or any other API error.
 pub(super) async fn execute(
     context: &Context,
-    operation: &MachineOperation,
+    access: &Access,
+    observed: &Observed,
     step: Step,
     session: Option<&Session>,
 ) -> Result<Option<Duration>, kube::Error> {
+    let operation = &observed.operation;
     let namespace = operation.namespace().unwrap_or_default();
     let api: Api<MachineOperation> = Api::namespaced(context.client.clone(), &namespace);
     let name = operation.name_any();
@@ -55,7 +57,7 @@ pub(super) async fn execute(
         Step::Report(status) => report(context, &api, operation, status).await,
         Step::Run(command) => {
             let session = session.expect("a command is planned only for a reachable host");
-            let result = run(session, operation, &command).await;
+            let result = run(access, session, observed, &command).await;
             // The operation may have changed while the command ran, for example by a new annotation. Read it
             // again, so that a write conflict does not discard the command's result.
             let current = api.get_opt(&name).await?;
@@ -123,38 +125,41 @@ fn as_controller() -> PatchParams {
 }
 
 async fn run(
+    access: &Access,
     session: &Session,
-    operation: &MachineOperation,
+    observed: &Observed,
     command: &Command,
 ) -> Result<(), CommandError> {
-    let (task, script, timeout) = match command {
+    let (task, script) = match command {
         Command::Reboot { boot_id } => {
             let rebooted = host::reboot(session, boot_id).await;
             return rebooted.map_err(|error| CommandError::Failed(error.to_string()));
         }
+        Command::Join { role, .. } => {
+            let through = observed.through.as_ref();
+            let through = through.expect("a join is planned only through a Machine that exists");
+            return join(access, session, through, *role).await;
+        }
         Command::RestartKubernetes => {
-            let script = restart_once(&operation.uid().unwrap_or_default());
-            ("restart Kubernetes", script, RESTART_TIMEOUT)
+            let task = Task {
+                description: "restart Kubernetes",
+                label: "RestartKubernetes",
+                timeout: RESTART_TIMEOUT,
+            };
+            let uid = observed.operation.uid().unwrap_or_default();
+            (task, restart_once(&uid))
         }
         Command::RemoveEtcdMember(member) => {
-            let script = script::remove_etcd_member(*member);
-            ("remove the etcd member", script, REMOVE_TIMEOUT)
+            let task = Task {
+                description: "remove the etcd member",
+                label: "RemoveEtcdMember",
+                timeout: REMOVE_TIMEOUT,
+            };
+            (task, script::remove_etcd_member(*member))
         }
     };
-    // The script ignores its argument, the operation type. The argument only identifies the script in
-    // errors and in the process list.
-    let shell = format!("sh -s -- {:?}", operation.spec.type_);
-    let output = session.run_as_root(&shell, script.as_bytes(), timeout);
-    let output = output
-        .await
-        .map_err(|error| CommandError::Interrupted(format!("Cannot {task}: {}", chain(&error))))?;
-    if output.success() {
-        return Ok(());
-    }
-    let stderr = tail(&output.stderr, &Redactor::default());
-    let status = output.status;
-    let message = format!("Cannot {task} (exit code {status}): {stderr}");
-    Err(CommandError::Failed(message))
+    let output = task.run(session, &script).await?;
+    task.check(&output, &JoinCredentials::default())
 }
 
 /// Returns a script that restarts Kubernetes unless the operation `uid` has already done so.

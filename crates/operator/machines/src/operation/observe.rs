@@ -27,6 +27,10 @@ pub(super) async fn observe(
     };
     let machines: Api<Machine> = Api::namespaced(client.clone(), namespace);
     let machine = machines.get_opt(&operation.spec.machine_ref.name).await?;
+    let through = match &operation.spec.join {
+        Some(join) => machines.get_opt(&join.through.name).await?,
+        None => None,
+    };
     let (mut lock, mut conflict) = (None, None);
     if let Some(machine) = &machine
         && operation.spec.type_.is_disruptive()
@@ -46,6 +50,7 @@ pub(super) async fn observe(
     let observed = Observed {
         operation,
         machine,
+        through,
         conflict,
     };
     Ok(Some((observed, lock)))

@@ -10,7 +10,10 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::{Machine, MachineOperation, MachineOperationStatus, labels};
+use nico_distribution::JoinRole;
 use nico_etcd::MemberId;
+
+mod join;
 
 /// A running operation fails after this time.
 const TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -36,6 +39,8 @@ const ACTIVATING: &str = "Waiting for the activation on the machine to finish";
 pub(super) struct Observed {
     pub(super) operation: MachineOperation,
     pub(super) machine: Option<Machine>,
+    /// The Machine in `spec.join.through`.
+    pub(super) through: Option<Machine>,
     /// Other work on the host that blocks a disruptive operation.
     pub(super) conflict: Option<Conflict>,
 }
@@ -92,6 +97,8 @@ pub(super) enum Command {
     RestartKubernetes,
     /// Removes the etcd member if it still exists.
     RemoveEtcdMember(MemberId),
+    /// Joins with new credentials from the Machine `through`, if the host still waits for them.
+    Join { through: String, role: JoinRole },
 }
 
 /// A command that did not succeed.
@@ -127,13 +134,15 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         Some(_) => {}
     }
     let Some(machine) = &observed.machine else {
-        let name = &operation.spec.machine_ref.name;
-        let cause = format!("Machine {name} does not exist in this namespace");
+        let cause = does_not_exist(&operation.spec.machine_ref.name);
         return report(unreachable(operation, &cause, now));
     };
     if let Some(duplicate) = machine.duplicate() {
         let message = format!("Cannot change Machine {}: {duplicate}", machine.name_any());
         return report(finished(operation, OperationPhase::Failed, &message, now));
+    }
+    if let Some(status) = stopped_join(observed, machine, now) {
+        return report(status);
     }
     if operation.phase() == OperationPhase::Running {
         return Plan::InspectHost(machine);
@@ -150,6 +159,27 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
         None => return Plan::InspectHost(machine),
     };
     report(waiting(operation, &message, now))
+}
+
+/// Returns the status of a `Join` that must not proceed. This is checked before every attempt, because
+/// a Machine can leave its cluster while the operation runs.
+fn stopped_join(
+    observed: &Observed,
+    machine: &Machine,
+    now: Timestamp,
+) -> Option<MachineOperationStatus> {
+    let operation = &observed.operation;
+    let join = operation.spec.join.as_ref()?;
+    let Some(through) = &observed.through else {
+        let cause = does_not_exist(&join.through.name);
+        return Some(unreachable(operation, &cause, now));
+    };
+    if let Some(refusal) = join::refusal(machine, through, join::role(join)) {
+        let message = format!("Not run: {refusal}");
+        return Some(finished(operation, OperationPhase::Failed, &message, now));
+    }
+    let is_unavailable = through.is_in_maintenance();
+    is_unavailable.then(|| unreachable(operation, &in_maintenance(through), now))
 }
 
 /// Returns whether the operation would disrupt a cluster's node without that cluster's approval.
@@ -185,12 +215,14 @@ pub(super) fn plan_for_host(
     if machine.is_in_maintenance() {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));
     }
-    if is_disruptive && host.is_activating {
+    // An activation may replace the hooks of a join, or be rolled back to a system without them.
+    let is_join = operation.spec.type_ == OperationType::Join;
+    if (is_disruptive || is_join) && host.is_activating {
         return Step::Report(waiting(operation, ACTIVATING, now));
     }
-    let Some(command) = command(operation, host) else {
-        let message = "spec.etcdMember is not the hexadecimal ID of a member";
-        return Step::Report(finished(operation, OperationPhase::Failed, message, now));
+    let command = match command(operation, host) {
+        Ok(command) => command,
+        Err(cause) => return Step::Report(finished(operation, OperationPhase::Failed, cause, now)),
     };
     if !is_running {
         return Step::Report(MachineOperationStatus {
@@ -222,6 +254,7 @@ pub(super) fn status_after(
         (Command::RemoveEtcdMember(member), Ok(())) => {
             succeeded(&format!("The etcd member {member} has been removed"))
         }
+        (Command::Join { .. }, Ok(())) => succeeded("The host has joined the cluster"),
         // A host that is already shutting down refuses another reboot.
         (Command::Reboot { .. }, Err(CommandError::Failed(cause)))
         | (_, Err(CommandError::Interrupted(cause))) => waiting(operation, &cause, now),
@@ -237,16 +270,26 @@ pub(super) fn status_after(
     }
 }
 
-fn command(operation: &MachineOperation, host: &Host) -> Option<Command> {
-    Some(match operation.spec.type_ {
+/// Returns the command, or the fault in the spec.
+fn command(operation: &MachineOperation, host: &Host) -> Result<Command, &'static str> {
+    let spec = &operation.spec;
+    Ok(match spec.type_ {
         OperationType::Reboot => Command::Reboot {
             boot_id: host.boot_id.clone(),
         },
         OperationType::RestartKubernetes => Command::RestartKubernetes,
         OperationType::RemoveEtcdMember => {
-            Command::RemoveEtcdMember(operation.spec.etcd_member.as_ref()?.parse().ok()?)
+            let member = spec.etcd_member.as_ref().and_then(|id| id.parse().ok());
+            let fault = "spec.etcdMember is not the hexadecimal ID of a member";
+            Command::RemoveEtcdMember(member.ok_or(fault)?)
         }
-        OperationType::Join => return None,
+        OperationType::Join => {
+            let join = spec.join.as_ref().ok_or("spec.join is missing")?;
+            Command::Join {
+                through: join.through.name.clone(),
+                role: join::role(join),
+            }
+        }
     })
 }
 
@@ -255,7 +298,12 @@ fn describe(command: &Command) -> String {
         Command::Reboot { .. } => "Rebooting the host".to_owned(),
         Command::RestartKubernetes => "Restarting Kubernetes".to_owned(),
         Command::RemoveEtcdMember(member) => format!("Removing the etcd member {member}"),
+        Command::Join { through, .. } => format!("Joining the cluster through {through}"),
     }
+}
+
+fn does_not_exist(machine: &str) -> String {
+    format!("Machine {machine} does not exist in this namespace")
 }
 
 fn in_maintenance(machine: &Machine) -> String {
@@ -264,7 +312,7 @@ fn in_maintenance(machine: &Machine) -> String {
 
 /// Returns the status of an operation whose host is unreachable. A reboot or restart that has already
 /// started waits for the full `TIMEOUT`. Any other operation fails after `REACH_TIMEOUT`, even a running
-/// etcd member removal, because it is better to retry the removal on another control plane node.
+/// join or etcd member removal, because it is better to retry it with another control plane node.
 fn unreachable(
     operation: &MachineOperation,
     cause: &str,

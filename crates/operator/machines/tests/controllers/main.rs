@@ -6,6 +6,7 @@
     reason = "test helpers report failures by panicking"
 )]
 
+mod adoption;
 mod attempts;
 mod boot;
 mod build_on_target;
@@ -15,9 +16,11 @@ mod holds;
 mod host_files;
 mod installs;
 mod join_token;
+mod joins;
 mod logins;
 mod machines;
 mod operations;
+mod other_distribution;
 mod real_installer;
 mod reference_defects;
 mod refusals;

@@ -1,11 +1,23 @@
 use k8s_openapi::jiff::SignedDuration;
+use nico_api::machine_operation;
+use nico_api::references::LocalReference;
 use nico_api::{MachineOperationSpec, MachineSpec};
 
 use super::*;
-use OperationType::{Reboot, RemoveEtcdMember, RestartKubernetes};
+use OperationType::{Join, Reboot, RemoveEtcdMember, RestartKubernetes};
 
 fn at(seconds: i64) -> Timestamp {
     Timestamp::UNIX_EPOCH + SignedDuration::from_secs(seconds)
+}
+
+fn claimed(name: &str, cluster: &str, uid: &str, role: &str) -> Machine {
+    let mut machine = Machine::new(name, MachineSpec::default());
+    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    let claim = [(labels::CLUSTER, cluster), (labels::ROLE, role)];
+    machine.labels_mut().extend(claim.map(owned));
+    let annotation = owned((labels::CLUSTER_UID, uid));
+    machine.annotations_mut().extend([annotation]);
+    machine
 }
 
 /// An operation created at second 0, with its Machine and host.
@@ -30,6 +42,7 @@ impl Case {
             observed: Observed {
                 operation,
                 machine: Some(Machine::new("m", MachineSpec::default())),
+                through: None,
                 conflict: None,
             },
             host: Ok(Host {
@@ -38,6 +51,16 @@ impl Case {
             }),
         };
         case.annotate(labels::ORIGINAL_UID, "uid");
+        if type_ == Join {
+            case.observed.operation.spec.join = Some(machine_operation::Join {
+                through: LocalReference {
+                    name: "cp".to_owned(),
+                },
+                role: machine_operation::JoinRole::Worker,
+            });
+            case.observed.machine = Some(claimed("m", "home", "1", "worker"));
+            case.observed.through = Some(claimed("cp", "home", "1", "control-plane"));
+        }
         facts.split_whitespace().for_each(|fact| case.add(fact));
         case
     }
@@ -72,6 +95,20 @@ impl Case {
                 let machine_labels = observed.machine.as_mut().unwrap().labels_mut();
                 machine_labels.insert(labels::CLUSTER.to_owned(), "home".to_owned());
             }
+            "unclaimed" => observed.machine = Some(Machine::new("m", MachineSpec::default())),
+            "foreign" => observed.machine = Some(claimed("m", "lab", "2", "worker")),
+            "recreated" => observed.machine = Some(claimed("m", "home", "2", "worker")),
+            "as-control-plane" => {
+                let join = observed.operation.spec.join.as_mut().unwrap();
+                join.role = machine_operation::JoinRole::ControlPlane;
+            }
+            "no-join" => observed.operation.spec.join = None,
+            "no-source" => observed.through = None,
+            "unclaimed-source" => {
+                observed.through = Some(Machine::new("cp", MachineSpec::default()))
+            }
+            "worker-source" => observed.through = Some(claimed("cp", "home", "1", "worker")),
+            "source-maintenance" => observed.through.as_mut().unwrap().spec.maintenance = true,
             "applying" => observed.conflict = Some(Conflict::Activation),
             "other" => observed.conflict = Some(Conflict::Operation("other".to_owned())),
             "contended" => observed.conflict = Some(Conflict::Starting),
@@ -169,6 +206,38 @@ fn a_reboot_is_retried_only_while_the_boot_id_is_unchanged() {
         (Reboot, "running no-machine", 900, "Failed: Timed out"),
         (RestartKubernetes, "running", 1, "Run(RestartKubernetes)"),
         (RestartKubernetes, "running rebooted", 1, "Succeeded"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn credentials_go_only_to_a_machine_of_the_same_cluster_and_for_its_role() {
+    let elsewhere = "Failed: Not run: Machine cp is not a control plane of cluster";
+    check(&[
+        (Join, "", 0, "Running: Joining the cluster through cp"),
+        (Join, "running", 1, "Run(Join { through: \"cp\", role: Worker })"),
+        (Join, "unclaimed", 0, "Failed: Not run: Machine m belongs to no cluster"),
+        (Join, "unclaimed unclaimed-source", 0, "Failed: Not run: Machine m belongs to no cluster"),
+        (Join, "foreign", 0, elsewhere),
+        (Join, "running foreign", 1, elsewhere),
+        (Join, "recreated", 0, elsewhere),
+        (Join, "unclaimed-source", 0, elsewhere),
+        (Join, "worker-source", 0, elsewhere),
+        (Join, "as-control-plane", 0, "Failed: Not run: Machine m does not have the role control-plane"),
+        (Join, "running no-join", 1, "Failed: spec.join is missing"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_join_waits_for_its_host_but_not_long_for_its_control_plane() {
+    check(&[
+        (Join, "guard", 9000, "Pending: Waiting for the activation"),
+        (Join, "running rebooted", 1, "Run(Join"),
+        (Join, "no-source", 59, "Pending: Machine cp does not exist"),
+        (Join, "running no-source", 60, "Failed: Machine cp does not exist"),
+        (Join, "source-maintenance", 59, "Pending: Machine cp is in maintenance"),
+        (Join, "source-maintenance", 60, "Failed: Machine cp is in maintenance"),
     ]);
 }
 
