@@ -1,6 +1,7 @@
 //! Runs the [health check](crate::plan::health_check) on nodes whose update or reboot has finished.
 
 use nico_api::kubernetes_cluster::Change;
+use nico_distribution::ApiServer;
 
 use crate::action::Action;
 use crate::observed::Workload;
@@ -118,11 +119,10 @@ pub(super) fn problem(
     if !machine.node_is_ready() {
         return machine.waits_for();
     }
-    if let Some(error) = machine
-        .host
-        .error
-        .as_ref()
-        .filter(|_| input.distribution.is_some())
+    // The hooks of a flake can make the API servers of any distribution checkable.
+    let is_checked = |other: &MachineState| other.host.api_server != ApiServer::Unknown;
+    if let Some(error) = &machine.host.error
+        && (input.distribution.is_some() || input.machines.iter().any(is_checked))
     {
         return Some(format!("its API server cannot be checked: {error}"));
     }
