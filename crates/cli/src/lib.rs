@@ -122,6 +122,8 @@ enum Command {
     History(clusters::history::Arguments),
     Rollback(clusters::rollback::Arguments),
     Delete(clusters::delete::Arguments),
+    Adopt(Box<clusters::adopt::Arguments>),
+    Release(clusters::release::Arguments),
     Plan(plan::Arguments),
     #[cfg(feature = "health")]
     Health(Box<health::Arguments>),
@@ -225,6 +227,8 @@ pub fn nico() -> ExitCode {
         Command::History(arguments) => block_on(clusters::history::run(arguments)).map(done),
         Command::Rollback(arguments) => block_on(clusters::rollback::run(arguments)).map(done),
         Command::Delete(arguments) => block_on(clusters::delete::run(arguments)).map(done),
+        Command::Adopt(arguments) => block_on(clusters::adopt::run(*arguments)).map(done),
+        Command::Release(arguments) => block_on(clusters::release::run(arguments)).map(done),
         Command::Status(arguments) => status::run(&arguments),
         Command::Plan(arguments) => plan::run(&arguments),
         #[cfg(feature = "gitops")]

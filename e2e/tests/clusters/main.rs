@@ -1,9 +1,11 @@
 //! Clusters from nothing to Ready, their rollouts, and the commands that show them.
 
+mod adoption;
 mod bring_up;
 mod contention;
 mod creation;
 mod demo;
+mod distributions;
 mod etcd_rollouts;
 mod examples;
 mod health_command;

@@ -9,14 +9,15 @@ use kube::{Resource, ResourceExt};
 use nico_api::{NixosConfiguration, labels};
 use nico_enrolment::edits::{self, Editable};
 
-use super::{Object, announce, check_absent_from_git};
+use super::{Object, announce, check_absent_from_git, release};
 use crate::connection::{Connection, Management};
 use crate::output::Screen;
 
 /// Delete a cluster and all its data, or a NixosConfiguration.
 ///
 /// The machines of a cluster get their reset configuration, which deletes all Kubernetes data, and are then free
-/// for another cluster. The command says what will happen and asks first.
+/// for another cluster. The command says what will happen and asks first. An adopted cluster is not reset, but released
+/// as with `nico release`.
 ///
 /// An object that the NICO server syncs must be removed from Git first. This command then confirms the removal.
 #[derive(Args)]
@@ -52,6 +53,9 @@ async fn cluster(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
     );
     let management = arguments.connection.open_for_changes().await?;
     let cluster = management.cluster(name).await?;
+    if cluster.spec.adopted {
+        return release::release(&management, &cluster, false, arguments.yes).await;
+    }
     if cluster.metadata.deletion_timestamp.is_none() {
         let statuses = cluster.status.iter();
         let machines = Vec::from_iter(statuses.flat_map(|it| it.applied_machines.keys().cloned()));
@@ -108,7 +112,6 @@ async fn configuration(arguments: &Arguments, name: &str) -> anyhow::Result<()> 
     delete(&management, &configuration, arguments.wait, "nico machines").await
 }
 
-/// Deletes the object that the user has confirmed, and not a successor of the same name.
 async fn delete<K>(
     management: &Management,
     object: &K,
@@ -118,23 +121,41 @@ async fn delete<K>(
 where
     K: Editable + Resource<Scope = NamespaceResourceScope> + Send + 'static,
 {
-    let (api, name, screen) = (management.api::<K>(), object.name_any(), Screen::new());
-    let same = DeleteParams::default().preconditions(Preconditions {
-        uid: object.uid(),
-        resource_version: None,
-    });
-    match api.delete(&name, &same).await {
-        Err(kube::Error::Api(status)) if status.code == 404 => {}
-        deleted => drop(deleted.with_context(|| format!("cannot delete {name}"))?),
-    }
+    let (name, screen) = (object.name_any(), Screen::new());
+    delete_exactly(management, object).await?;
     screen.say(&format!(
         "Deleting {name}. Follow it with `{view} --watch`."
     ))?;
     if waits {
-        let uid = object.uid().unwrap_or_default();
-        let gone = await_condition(api, &name, conditions::is_deleted(&uid)).await;
-        gone.with_context(|| format!("cannot wait for the deletion of {name}, which continues"))?;
+        wait_until_deleted(management, object).await?;
         screen.say(&format!("{name} deleted"))?;
     }
+    Ok(())
+}
+
+/// Deletes the object that the user has confirmed, and not a successor of the same name.
+pub(super) async fn delete_exactly<K>(management: &Management, object: &K) -> anyhow::Result<()>
+where
+    K: Editable + Resource<Scope = NamespaceResourceScope>,
+{
+    let name = object.name_any();
+    let same = DeleteParams::default().preconditions(Preconditions {
+        uid: object.uid(),
+        resource_version: None,
+    });
+    match management.api::<K>().delete(&name, &same).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => {}
+        deleted => drop(deleted.with_context(|| format!("cannot delete {name}"))?),
+    }
+    Ok(())
+}
+
+pub(super) async fn wait_until_deleted<K>(management: &Management, object: &K) -> anyhow::Result<()>
+where
+    K: Editable + Resource<Scope = NamespaceResourceScope> + Send + 'static,
+{
+    let (name, uid) = (object.name_any(), object.uid().unwrap_or_default());
+    let gone = await_condition(management.api::<K>(), &name, conditions::is_deleted(&uid)).await;
+    gone.with_context(|| format!("cannot wait for the deletion of {name}, which continues"))?;
     Ok(())
 }

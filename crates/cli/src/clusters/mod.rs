@@ -1,9 +1,12 @@
-//! The daily commands for a cluster: `pause`, `resume`, `reconcile`, `history`, `rollback` and `delete`.
+//! The commands for a cluster's lifecycle: `pause`, `resume`, `reconcile`, `history`, `rollback`, `delete`, `adopt`
+//! and `release`.
 
+pub(crate) mod adopt;
 pub(crate) mod delete;
 pub(crate) mod history;
 pub(crate) mod pause;
 pub(crate) mod reconcile;
+pub(crate) mod release;
 pub(crate) mod rollback;
 
 use std::str::FromStr;

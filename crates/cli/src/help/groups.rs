@@ -38,6 +38,8 @@ pub(crate) const LISTED: &[Group] = &[
             "history",
             "rollback",
             "delete",
+            "adopt",
+            "release",
         ],
     },
     Group {

@@ -30,7 +30,7 @@ pub(super) struct Maintenance {
 ///
 /// A member of a cluster is drained and reset, which deletes its Kubernetes data. The command waits for that, and
 /// then deletes the Machine. If you interrupt it, the machine still leaves the cluster; repeat the command to
-/// delete the Machine. A host that is in no cluster is not changed.
+/// delete the Machine. A host that is in no cluster, or in an adopted one, is not changed.
 ///
 /// If the cluster or the Machine is managed from Git, remove the machine there first.
 #[derive(Args)]
@@ -113,6 +113,10 @@ fn describe(removal: &Removal) -> String {
     let machine = &removal.machine;
     let effect = match &removal.cluster {
         None => "the host is not changed, and still accepts NICO's SSH key".to_owned(),
+        Some(cluster) if cluster.spec.adopted => format!(
+            "NICO stops managing it; the host is not changed, and stays a member of the adopted cluster {}",
+            cluster.name_any()
+        ),
         Some(cluster) if removal.is_forced => format!(
             "its Node is deleted from cluster {}, but the host is not reset; power it off, or it may rejoin",
             cluster.name_any()

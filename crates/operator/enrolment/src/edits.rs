@@ -261,7 +261,8 @@ pub async fn record(events: &Events, object: &impl Editable, reason: &'static st
     events.publish(object, event).await;
 }
 
-pub(crate) fn post_params() -> PostParams {
+/// Returns the parameters of a manual change, whose fields stay editable.
+pub fn post_params() -> PostParams {
     PostParams {
         field_manager: Some(EDITOR.to_owned()),
         ..PostParams::default()

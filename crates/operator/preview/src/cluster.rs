@@ -326,7 +326,10 @@ fn leaving(observed: &Observed, machines: &[Machine<'_>]) -> Vec<MachinePreview>
     let report = |configuration: &NixosConfiguration| MachinePreview {
         name: configuration.spec.machine_ref.name.clone(),
         role: role(configuration).to_owned(),
-        outcome: Outcome::Remove,
+        outcome: match observed.cluster.spec.adopted {
+            true => Outcome::Release,
+            false => Outcome::Remove,
+        },
         running_commit: running_spec(configuration).map(|it| it.reference),
         ..MachinePreview::default()
     };

@@ -5,12 +5,14 @@
 //!
 //! - [`report`]: the result; [`render`]: the result as text and as Markdown
 //! - `clusters`: finds the clusters to preview; `cluster`: previews one of them
+//! - `adoption`: evaluates the systems for `nico adopt`
 //! - `source`: fetches commits and copies the working tree
 //! - `evaluate`: runs Nix; `system`, `derivations`: read its output; no I/O
 //! - `manifests`: applies changed manifests to a copy of the cluster's state; no I/O
 //! - `compare`: compares two systems; no I/O
 //! - `rollout`: lets the operator's planner roll out the change to a simulated cluster; no I/O
 
+mod adoption;
 mod cluster;
 mod clusters;
 mod compare;
@@ -24,6 +26,7 @@ mod rollout;
 mod source;
 mod system;
 
+pub use adoption::systems_to_adopt;
 pub use clusters::{Request, preview};
 pub use error::Error;
 pub use source::Target;

@@ -91,6 +91,8 @@ pub enum Outcome {
     Install,
     /// The machine leaves the cluster, and is reset.
     Remove,
+    /// NICO stops managing the machine of an adopted cluster, and does not change it.
+    Release,
     /// The machine's new system does not evaluate.
     Error,
 }

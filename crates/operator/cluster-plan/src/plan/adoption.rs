@@ -71,7 +71,7 @@ pub(super) fn verify(
 }
 
 /// Whether NICO has started to configure the machines of an adopted cluster.
-pub fn has_begun(observed: &Observed) -> bool {
+fn has_begun(observed: &Observed) -> bool {
     let status = observed.cluster.status.as_ref();
     !observed.configurations.is_empty() || status.is_some_and(|status| status.revision.is_some())
 }
@@ -142,6 +142,10 @@ fn problem(inventory: &Inventory<'_>, name: &MachineName, role: Role) -> Option<
         return Some("cannot be inspected over SSH".to_owned());
     };
     match view.node {
+        _ if view.is_nodeless && !inventory.is_up(name) => {
+            Some("is not a healthy member of the cluster's etcd".to_owned())
+        }
+        _ if view.is_nodeless => in_another_etcd(inventory, host),
         // A worker cannot initialize a cluster, so it is safe to let it join.
         None if role == Role::Worker && host.is_empty() && has_begun(observed) => None,
         None => Some(format!(
@@ -155,8 +159,7 @@ fn problem(inventory: &Inventory<'_>, name: &MachineName, role: Role) -> Option<
         Some(node) if !node.ready => {
             Some(format!("has a Node that is not Ready: {}", node.message))
         }
-        Some(_) => in_another_etcd(inventory, host)
-            .map(|other| format!("is not in the same etcd cluster as {other}")),
+        Some(_) => in_another_etcd(inventory, host),
     }
 }
 
@@ -182,8 +185,8 @@ fn wrong_role(host: &Inspection, role: Role) -> Option<String> {
     }
 }
 
-/// Another machine whose etcd does not list the member of `host`.
-fn in_another_etcd<'a>(inventory: &'a Inventory<'_>, host: &Inspection) -> Option<&'a MachineName> {
+/// Names another machine whose etcd does not list the member of `host`.
+fn in_another_etcd(inventory: &Inventory<'_>, host: &Inspection) -> Option<String> {
     let LocalEtcd::Running(own) = &host.etcd else {
         return None;
     };
@@ -193,7 +196,7 @@ fn in_another_etcd<'a>(inventory: &'a Inventory<'_>, host: &Inspection) -> Optio
         };
         // A learner does not serve the member list.
         let is_listed = other.members.is_empty() || other.members.iter().any(|it| it.id == own.id);
-        (!is_listed).then_some(name)
+        (!is_listed).then(|| format!("is not in the same etcd cluster as {name}"))
     })
 }
 

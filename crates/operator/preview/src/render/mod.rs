@@ -29,7 +29,7 @@ fn groups(cluster: &ClusterPreview) -> Vec<Vec<&MachinePreview>> {
     groups.sort_by_key(|group| match group[0].outcome {
         Outcome::Error => 0,
         Outcome::Install | Outcome::Remove => 1,
-        Outcome::Join | Outcome::Update => 2,
+        Outcome::Join | Outcome::Update | Outcome::Release => 2,
         Outcome::Unchanged => 3,
     });
     groups
@@ -90,6 +90,7 @@ fn summary(cluster: &ClusterPreview) -> String {
         (with(Outcome::Join), "to add"),
         (with(Outcome::Install), "to erase and add"),
         (with(Outcome::Remove), "to remove"),
+        (with(Outcome::Release), "to release"),
         (with(Outcome::Unchanged), "unchanged"),
     ];
     let parts = parts.iter().filter(|(count, _)| *count > 0);
@@ -108,6 +109,7 @@ fn outcome(group: &[&MachinePreview]) -> String {
         Outcome::Join => "join the cluster".to_owned(),
         Outcome::Install => "ERASE THE DISKS, install NixOS and join the cluster".to_owned(),
         Outcome::Remove => "leave the cluster and reset".to_owned(),
+        Outcome::Release => "stay in the cluster, but no longer managed by NICO".to_owned(),
         Outcome::Error => "evaluation fails".to_owned(),
     }
 }

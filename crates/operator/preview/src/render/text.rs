@@ -104,7 +104,7 @@ impl Page {
         let (machine, changes) = (group[0], &group[0].changes);
         let tone = match machine.outcome {
             Outcome::Error | Outcome::Install | Outcome::Remove => Tone::Bad,
-            Outcome::Update | Outcome::Join => Tone::Strong,
+            Outcome::Update | Outcome::Join | Outcome::Release => Tone::Strong,
             Outcome::Unchanged => Tone::Faint,
         };
         self.heading(
