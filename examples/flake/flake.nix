@@ -39,13 +39,14 @@
           throw "hosts/${name}.nix is missing: create it with the disks and the boot loader of ${name}, and add it to Git. See README.md.";
 
       system =
-        node: module: extraModules:
+        node: module:
         nixpkgs.lib.nixosSystem {
           system = "x86_64-linux";
           specialArgs = { inherit cluster disko node; };
-          modules = extraModules ++ [
+          modules = [
             (hostFile node.name)
             (import ./modules/evaluation.nix nixpkgs.legacyPackages)
+            (if module == kubernetes then ./modules/virtual-ip.nix else { })
             ./modules/disk-space.nix
             ./modules/pod-interfaces.nix
             ./modules/base.nix
@@ -56,11 +57,11 @@
       outputsOf = node: [
         {
           inherit (node) name;
-          value = system node kubernetes [ ./modules/virtual-ip.nix ];
+          value = system node kubernetes;
         }
         {
           name = "minimal-${node.name}";
-          value = system node ./modules/empty.nix [ ];
+          value = system node ./modules/empty.nix;
         }
       ];
     in
@@ -68,7 +69,7 @@
       nixosConfigurations = builtins.listToAttrs (builtins.concatMap outputsOf members) // {
         # The reset configuration for machines that are not in cluster.nix. It is not specific to a
         # machine, so hosts/default.nix must fit all of them.
-        minimal = system { name = "minimal"; } ./modules/empty.nix [ ];
+        minimal = system { name = "minimal"; } ./modules/empty.nix;
       };
     };
 }

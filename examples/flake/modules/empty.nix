@@ -1,24 +1,23 @@
 # The reset configuration for a machine that belongs to no cluster. It keeps SSH access and removes
 # all cluster data.
 { config, pkgs, ... }:
-let
-  distribution = import ../distribution.nix;
-  # k0s and kubeadm have no such script.
-  killall =
-    {
-      k3s = "${pkgs.k3s}/bin/k3s-killall.sh";
-      rke2 = "${pkgs.rke2}/bin/rke2-killall.sh";
-    }
-    .${distribution} or "";
-in
 {
   system.activationScripts.leaveCluster = {
     # Until the etc step has run, files in /etc still link to the previous system.
     deps = [ "etc" ];
-    text = ''
-      PATH="$PATH:${pkgs.iproute2}/bin:${pkgs.iptables}/bin:${pkgs.procps}/bin" \
-        DISTRIBUTION=${distribution} ${pkgs.runtimeShell} ${./leave-cluster.sh} ${killall}
-    '';
+    text =
+      let
+        distribution = import ../distribution.nix;
+        # k0s and kubeadm have no such script.
+        killall = {
+          k3s = "${pkgs.k3s}/bin/k3s-killall.sh";
+          rke2 = "${pkgs.rke2}/bin/rke2-killall.sh";
+        };
+      in
+      ''
+        PATH="$PATH:${pkgs.iproute2}/bin:${pkgs.iptables}/bin:${pkgs.procps}/bin" \
+          DISTRIBUTION=${distribution} ${pkgs.runtimeShell} ${./leave-cluster.sh} ${killall.${distribution} or ""}
+      '';
   };
 
   assertions = [
@@ -31,7 +30,7 @@ in
       message = "The reset configuration deletes RKE2's data, so it cannot run RKE2: remove services.rke2.enable from hosts/.";
     }
     {
-      assertion = distribution == "kubeadm" -> !config.virtualisation.containerd.enable;
+      assertion = import ../distribution.nix == "kubeadm" -> !config.virtualisation.containerd.enable;
       message = "The reset configuration deletes containerd's data, so it cannot run containerd: remove virtualisation.containerd.enable from hosts/.";
     }
   ];
