@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, ensure};
 use nico_api::kubernetes_cluster::{KubernetesClusterStatus, conditions};
 use nico_api::{condition, labels};
-use nico_e2e::{Lab, nico_binary};
+use nico_e2e::{Lab, nico_binary, say};
 use nico_sandbox::kubeadm::{self, Kubeadm, Settings};
 use nico_sandbox::stack::Stack;
 use nico_sandbox::{FIVE_HOSTS, Sandbox, manifests};
@@ -19,15 +19,13 @@ const DEADLINE: Duration = Duration::from_secs(720);
 /// A sixth host, which is in no cluster at first.
 pub const SPARE: &str = "cp-04";
 
-/// Starts six hosts with their Machines, the load balancer and the operator.
+/// Starts six hosts with their Machines, and the operator.
 pub async fn start(kubeadm: &Kubeadm) -> Result<Lab> {
     let stack = block_in_place(|| {
         let mut sandbox = Sandbox::create(&nico_binary()?)?;
         kubeadm.install(&mut sandbox)?;
         sandbox.add_hosts(&[FIVE_HOSTS, &[(SPARE, 14)]].concat())?;
-        let mut stack = Stack::start(sandbox, &[])?;
-        stack.start_load_balancer()?;
-        anyhow::Ok(stack)
+        anyhow::Ok(Stack::start(sandbox, &[])?)
     })?;
     let mut lab = Lab::on(stack).await?;
     lab.restart_operator()?;
@@ -155,8 +153,16 @@ pub fn run_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
 
+/// Waits until a shell command succeeds on a host.
+pub async fn wait_on(lab: &Lab, host: &str, command: &str) -> Result<String> {
+    let look = async || run_on(lab, host, command);
+    let output = poll(DEADLINE / 3, |_| Duration::from_millis(200), look).await;
+    output.map_err(|last| anyhow!("waited {:?}: {last:?}", DEADLINE / 3))
+}
+
 pub async fn ensure_that_no_request_failed(lab: &Lab) -> Result<()> {
     let count = kubectl(lab, &["logs", "daemonset/client", "--tail=1"]).await?;
+    say(count.trim());
     ensure!(
         count.trim().ends_with(" requests, 0 failed"),
         "the client reports: {count}"

@@ -1,4 +1,4 @@
-//! Three scenarios in sequence on one cluster, because forming it takes minutes.
+//! Scenarios in sequence on one cluster, because forming it takes minutes.
 
 use std::time::Instant;
 
@@ -8,7 +8,10 @@ use nico_sandbox::kubeadm::{Kubeadm, Settings};
 use serde_json::json;
 
 use crate::cluster::{self, SPARE, kubectl, run_on};
+use crate::{credentials, virtual_ip};
 
+const CONTROL_PLANES: [&str; 3] = ["cp-01", "cp-02", "cp-03"];
+const AFTER_REPLACEMENT: [&str; 3] = ["cp-01", "cp-02", SPARE];
 const WORKERS: [&str; 2] = ["w-01", "w-02"];
 
 const MEMBER_LIST: &str = "cd /etc/kubernetes/pki/etcd && \
@@ -16,8 +19,8 @@ const MEMBER_LIST: &str = "cd /etc/kubernetes/pki/etcd && \
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "takes about twelve minutes; run it with ./scripts/test --long"]
-async fn a_cluster_survives_a_broken_kubelet_an_upgrade_and_the_replacement_of_a_control_plane()
--> Result<()> {
+async fn a_cluster_survives_a_broken_kubelet_an_upgrade_a_late_join_and_a_power_loss() -> Result<()>
+{
     let Some(kubeadm) = kubeadm_or_skip() else {
         return Ok(());
     };
@@ -33,13 +36,20 @@ async fn a_cluster_survives_a_broken_kubelet_an_upgrade_and_the_replacement_of_a
             old.commit(lab.stack.sandbox().repository(), "Start with 1.33")?;
         }
         cluster::form(lab).await?;
+        virtual_ip::holder(lab, &CONTROL_PLANES).await?;
         passed("formed");
         a_worker_whose_kubelet_cannot_start_is_rolled_back(lab, &old).await?;
         passed("a broken kubelet was rolled back");
         an_upgrade_reaches_every_component(lab, &new).await?;
         passed("upgraded");
-        a_replaced_control_plane_leaves_no_etcd_member(lab).await?;
+        credentials::expire(lab).await?;
+        passed("all tokens and the uploaded certificates have expired");
+        a_control_plane_joins_although_its_first_attempt_is_killed(lab).await?;
+        the_replaced_control_plane_leaves_no_etcd_member(lab).await?;
         passed("a control plane was replaced");
+        virtual_ip::kubectl_works_soon_after_the_holder_loses_power(lab, &AFTER_REPLACEMENT)
+            .await?;
+        passed("the holder of the virtual IP is back after a power loss");
         Ok(())
     })
     .await
@@ -126,7 +136,7 @@ async fn an_upgrade_reaches_every_component(lab: &Lab, settings: &Settings) -> R
         kubelets == [&*version; 5].join(" "),
         "the kubelets are {kubelets}"
     );
-    for host in ["cp-01", "cp-02", "cp-03"] {
+    for host in CONTROL_PLANES {
         let answer = run_on(
             lab,
             host,
@@ -160,13 +170,26 @@ async fn an_upgrade_reaches_every_component(lab: &Lab, settings: &Settings) -> R
     cluster::ensure_that_no_request_failed(lab).await
 }
 
-async fn a_replaced_control_plane_leaves_no_etcd_member(lab: &Lab) -> Result<()> {
-    let machines = ["cp-01", "cp-02", SPARE];
-    cluster::patch(
-        lab,
-        &json!({"spec": {"controlPlane": {"machines": machines}}}),
-    )
-    .await?;
+async fn a_control_plane_joins_although_its_first_attempt_is_killed(lab: &Lab) -> Result<()> {
+    let spec = json!({"controlPlane": {"machines": AFTER_REPLACEMENT}});
+    cluster::patch(lab, &json!({"spec": spec})).await?;
+    // The worst moment: etcd already counts on this member.
+    let kill = "test -e /var/lib/etcd/member && systemctl kill --signal KILL kubeadm-join && \
+        touch /var/lib/etcd/witness";
+    cluster::wait_on(lab, SPARE, kill).await?;
+    let needs_join = "/etc/nico/kubernetes/needs-join";
+    run_on(lab, SPARE, needs_join).context("the join had finished before it was killed")?;
+
+    cluster::wait_on(lab, SPARE, &format!("! {needs_join}")).await?;
+    run_on(lab, SPARE, "rm /var/lib/etcd/witness").context("the node was reset")?;
+    let secrets = "ls /run/kubeadm/c* /etc/kubernetes/bootstrap-kubelet.conf 2>/dev/null";
+    cluster::wait_on(lab, SPARE, &format!("! {secrets} | grep .")).await?;
+    let created = credentials::list(lab).await?;
+    ensure!(!created.is_empty(), "{SPARE} joined without a new token");
+    Ok(())
+}
+
+async fn the_replaced_control_plane_leaves_no_etcd_member(lab: &Lab) -> Result<()> {
     cluster::wait_for(lab, "cp-03 is replaced", |status| {
         cluster::is_settled(status)
             && status.applied_machines.contains_key(SPARE)
@@ -185,7 +208,10 @@ async fn a_replaced_control_plane_leaves_no_etcd_member(lab: &Lab) -> Result<()>
         members.push(name);
     }
     members.sort_unstable();
-    ensure!(members == machines, "the etcd members are {members:?}");
+    ensure!(
+        members == AFTER_REPLACEMENT,
+        "the etcd members are {members:?}"
+    );
 
     let nodes = kubectl(
         lab,

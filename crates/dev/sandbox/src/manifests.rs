@@ -35,16 +35,14 @@ pub fn cluster(sandbox: &Sandbox) -> String {
         .replace("examples/flake", flake::SUBDIRECTORY)
 }
 
-/// The same cluster for the [kubeadm flake](crate::kubeadm), with a short health check.
+/// The same cluster for the [kubeadm flake](crate::kubeadm), with a virtual IP and a short health check.
 pub fn kubeadm_cluster(sandbox: &Sandbox) -> String {
-    let endpoint = sandbox.network().control_plane_endpoint();
     format!(
-        "{}  controlPlaneEndpoint: {{host: {}, port: {}}}
+        "{}  controlPlaneEndpoint: {{host: {}, virtualIP: true}}
   rollout: {{minHealthyTime: 5s}}
 ",
         cluster(sandbox),
-        endpoint.ip(),
-        endpoint.port()
+        sandbox.network().virtual_ip()
     )
 }
 

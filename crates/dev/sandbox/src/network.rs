@@ -9,7 +9,7 @@
 //! Their bridge is therefore not connected to this machine, which reaches only the management address.
 
 use std::io::Read;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use crate::command::{CommandError, run, run_with_input};
@@ -119,6 +119,20 @@ impl Network {
         ip_in(&bridge, &format!("link set port{number} {direction}\n"))
     }
 
+    /// Removes the virtual IPs of a host. Its namespace outlives its processes, and would go on answering
+    /// for them.
+    pub(crate) fn remove_virtual_ips(&self, host: &str) -> Result<(), NetworkError> {
+        let namespace = state::namespace(&self.id, Some(host));
+        let list = ["-netns", &namespace, "-brief", "address", "show", "eth0"];
+        let addresses = run("ip", &list)?;
+        for address in addresses.split_whitespace() {
+            if address.ends_with("/32") {
+                ip_in(&namespace, &format!("address delete {address} dev eth0\n"))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns whether the SSH server of the host with this number answers.
     pub(crate) fn answers_as_ssh(&self, number: u8) -> bool {
         let address = self.address(number);
@@ -161,9 +175,9 @@ impl Network {
         Ipv4Addr::new(10, 77, self.subnet, 2)
     }
 
-    /// Where the load balancer for the API servers of the hosts listens, if the sandbox has one.
-    pub fn control_plane_endpoint(&self) -> SocketAddr {
-        (self.management(), 7443).into()
+    /// An address that no host has, for the control plane endpoint.
+    pub fn virtual_ip(&self) -> Ipv4Addr {
+        self.address(100)
     }
 
     /// The address of this machine as the hosts see it.

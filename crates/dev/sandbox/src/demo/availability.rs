@@ -2,15 +2,45 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use http::Request;
+use kube::{Client, Config};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::timeout;
 
 use crate::host::Host;
-use crate::load_balancer::ReadinessProbe;
 
 const INTERVAL: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Asks one API server for `/readyz`, without verifying its certificate.
+struct ReadinessProbe(Client);
+
+impl ReadinessProbe {
+    /// `identity` names the files of a client certificate and its key; without it the probe is anonymous.
+    fn new(server: SocketAddr, identity: Option<[String; 2]>) -> io::Result<Self> {
+        let url = format!("https://{server}").parse();
+        let mut config = Config::new(url.map_err(io::Error::other)?);
+        config.accept_invalid_certs = true;
+        // Otherwise each client loads the certificate authorities of the machine.
+        config.root_cert = Some(Vec::new());
+        config.default_retry = false;
+        if let Some([certificate, key]) = identity {
+            config.auth_info.client_certificate = Some(certificate);
+            config.auth_info.client_key = Some(key);
+        }
+        Client::try_from(config).map(Self).map_err(io::Error::other)
+    }
+
+    async fn is_ready(&self) -> bool {
+        let request = Request::get("/readyz").body(Vec::new());
+        let response = self.0.request_text(request.expect("the path is valid"));
+        matches!(timeout(TIMEOUT, response).await, Ok(Ok(_)))
+    }
+}
 
 /// The results of the probes of one API server.
 #[derive(Clone, Copy, Debug, Default)]

@@ -244,6 +244,7 @@ impl Host {
 
     /// Cuts the power: every process of the host ends at once, what it wrote stays.
     pub fn power_off(&mut self) {
+        let was_on = self.power.is_some();
         if let Some(mut child) = self.power.take()
             && let Err(error) = child.kill().and_then(|()| child.wait())
         {
@@ -251,6 +252,9 @@ impl Host {
         }
         if let Err(error) = control_group::remove(&std::mem::take(&mut self.groups)) {
             tracing::warn!(host = self.options.name, %error, "cannot clean up the host completely");
+        }
+        if was_on && let Err(error) = self.network.remove_virtual_ips(self.name()) {
+            tracing::warn!(host = self.options.name, %error, "cannot remove the host's virtual IPs");
         }
     }
 

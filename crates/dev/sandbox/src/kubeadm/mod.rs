@@ -1,4 +1,5 @@
-//! Real Kubernetes on the hosts of a sandbox: kubeadm, the kubelet, containerd, kube-proxy and etcd.
+//! Real Kubernetes on the hosts of a sandbox: kubeadm, the kubelet, containerd, kube-proxy and etcd,
+//! behind a virtual IP that keepalived holds. The scripts are those of `examples/flake`.
 //!
 //! The binaries come from the `PATH` and are mounted into the hosts under `/opt/kubernetes`. The
 //! images of the control plane hold only links to them, and containerd mounts that directory into
@@ -24,21 +25,38 @@ pub use settings::Settings;
 /// whose log counts its requests to that Service.
 pub const WORKLOAD: &str = include_str!("workload.yaml");
 
+/// A file of the flake that `nico init` writes, at the same path.
+macro_rules! module {
+    ($path:literal) => {
+        (
+            concat!("modules/", $path),
+            include_str!(concat!("../../../../../examples/flake/modules/", $path)),
+        )
+    };
+}
+
 const FLAKE: &[(&str, &str)] = &[
     ("configuration.nix", include_str!("flake/configuration.nix")),
     ("flake.nix", include_str!("flake/flake.nix")),
     ("leave.sh", include_str!("flake/leave.sh")),
     ("node.nix", include_str!("flake/node.nix")),
-    ("node.sh", include_str!("flake/node.sh")),
+    module!("kubeadm/configuration.nix"),
+    module!("kubeadm/join.sh"),
+    module!("kubeadm/needs-join.sh"),
+    module!("kubeadm/node.sh"),
+    module!("leave-cluster.sh"),
+    module!("virtual-ip/check.sh"),
+    module!("virtual-ip/keepalived.sh"),
 ];
 
 /// Binaries that hosts get in `/opt/kubernetes/bin`, and where they come from.
-const BINARIES: [(&str, &str); 6] = [
+const BINARIES: [(&str, &str); 7] = [
     ("containerd", "the Debian package containerd"),
     ("containerd-shim-runc-v2", "the Debian package containerd"),
     ("ctr", "the Debian package containerd"),
     ("etcd", "the Debian package etcd-server"),
     ("etcdctl", "the Debian package etcd-client"),
+    ("keepalived", "the Debian package keepalived"),
     ("runc", "the Debian package runc"),
 ];
 

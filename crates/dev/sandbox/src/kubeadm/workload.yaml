@@ -10,10 +10,29 @@ spec:
       containers:
         - name: web
           image: localhost/sandbox/busybox:1
-          command: [sh, -c, "mkdir /www; hostname >/www/index.html; trap exit TERM; httpd -f -p 8080 -h /www & wait"]
-          readinessProbe: {httpGet: {path: /, port: 8080}, periodSeconds: 2, timeoutSeconds: 3}
-          # Serves until kube-proxy has removed the endpoint.
-          lifecycle: {preStop: {exec: {command: [sleep, "4"]}}}
+          command:
+            - sh
+            - -c
+            - |
+              mkdir /www && hostname >/www/index.html && touch /www/ready
+              trap exit TERM
+              httpd -f -vv -p 8080 -h /www 2>/log & wait
+          readinessProbe: {httpGet: {path: /ready, port: 8080}, periodSeconds: 2, timeoutSeconds: 3}
+          # Serves until no request has arrived for four seconds. On a busy machine, a fixed delay can end
+          # before kube-proxy has removed the endpoint.
+          lifecycle:
+            preStop:
+              exec:
+                command:
+                  - sh
+                  - -c
+                  - |
+                    quiet=0
+                    while [ $quiet -lt 4 ]; do
+                      before=$(grep -c 'url:/$' /log)
+                      sleep 1
+                      if [ "$(grep -c 'url:/$' /log)" = "$before" ]; then quiet=$((quiet + 1)); else quiet=0; fi
+                    done
 ---
 apiVersion: v1
 kind: Service
@@ -46,6 +65,8 @@ spec:
       containers:
         - name: client
           image: localhost/sandbox/busybox:1
+          # Without a request it has the lowest priority, and its own delay would count as a failure.
+          resources: {requests: {cpu: 100m}}
           readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 2}
           command:
             - sh
@@ -58,6 +79,6 @@ spec:
               sent=0 failed=0
               while sleep 0.2; do
                 sent=$((sent + 1))
-                request || failed=$((failed + 1))
-                echo "$sent requests, $failed failed"
+                error=$(request 2>&1) || failed=$((failed + 1)) last="; the last at $(date +%T): $error"
+                echo "$sent requests, $failed failed$last"
               done

@@ -69,7 +69,6 @@ pub struct Stack {
     // Dropped in this order: the operator loses its API last.
     operator: Option<Daemon>,
     apiserver: Daemon,
-    load_balancer: Option<Daemon>,
     environment: Vec<(String, String)>,
     operator_kubeconfig: Option<PathBuf>,
     sandbox: Sandbox,
@@ -115,7 +114,6 @@ impl Stack {
         Ok(Self {
             operator: None,
             apiserver,
-            load_balancer: None,
             environment: environment
                 .iter()
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
@@ -123,36 +121,6 @@ impl Stack {
             operator_kubeconfig: None,
             sandbox,
         })
-    }
-
-    /// Starts the [load balancer](crate::load_balancer) for port 6443 of the present hosts; returns
-    /// when it listens.
-    ///
-    /// # Errors
-    /// When it does not start.
-    pub fn start_load_balancer(&mut self) -> Result<(), StackError> {
-        let sandbox = &self.sandbox;
-        let endpoint = sandbox.network().control_plane_endpoint();
-        let servers = sandbox
-            .hosts()
-            .iter()
-            .map(|host| format!("{}:6443", host.address()));
-        let mut command = in_network(sandbox);
-        command
-            .arg(sandbox.nico())
-            .args([
-                "sandbox",
-                "load-balancer",
-                "--listen",
-                &endpoint.to_string(),
-            ])
-            .args(servers);
-        let log = sandbox.directory().join("log/load-balancer.log");
-        let mut daemon = Daemon::start(sandbox.id(), &log, &mut command)?;
-        let is_listening = || TcpStream::connect_timeout(&endpoint, Duration::from_secs(1)).is_ok();
-        wait_until_ready("the load balancer", &mut daemon, is_listening)?;
-        self.load_balancer = Some(daemon);
-        Ok(())
     }
 
     /// Lets the operator use another kubeconfig than the administrator's when it starts.
@@ -275,7 +243,6 @@ impl Stack {
     pub fn remove(mut self) -> Result<(), crate::SandboxError> {
         self.stop_operator();
         drop(self.apiserver);
-        drop(self.load_balancer);
         self.sandbox.remove()
     }
 }

@@ -1,5 +1,6 @@
 # kubeadm on the hosts of `nico sandbox`, without nixpkgs. Edit settings.nix and push to start a rollout.
 #
+# modules/ has the files that `nico init --distribution kubeadm` writes.
 # The operator puts `cluster.nix` beside this file. Without it the flake still has `minimal`.
 {
   description = "A kubeadm cluster for the hosts of `nico sandbox`";
@@ -27,7 +28,7 @@
         builder = "/bin/sh";
         args = [
           "-c"
-          "/bin/mkdir $out && /bin/ln -s /opt/kubernetes/${settings.version} $out/bin"
+          "/bin/mkdir -p $out/bin && for name in kubeadm kubectl kubelet; do /bin/ln -s /opt/kubernetes/${settings.version}/$name $out/bin; done"
         ];
       };
 
@@ -57,7 +58,10 @@
           minimal = configuration {
             name = "minimal";
             hostName = "nixos";
-            activation = "sh ${./leave.sh}";
+            activation = ''
+              DISTRIBUTION=kubeadm sh ${./modules/leave-cluster.sh}
+              sh ${./leave.sh}
+            '';
           };
         };
     };

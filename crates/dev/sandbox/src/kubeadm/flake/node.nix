@@ -1,4 +1,4 @@
-# The system of one node: containerd, the kubelet, and a unit that runs kubeadm.
+# The system of one node: containerd, the kubelet, keepalived, and the units that run kubeadm.
 {
   cluster,
   kubernetes,
@@ -33,6 +33,15 @@ let
       sed -e 's|"mounts": \[|&${binaries},|' -e '/RLIMIT_NOFILE/,/}/s/1024/4096/' >/run/base-spec.json
   '';
 
+  # Of all releases, because an upgrade replaces kube-proxy on a worker before it reaches that worker.
+  importImages = builtins.toFile "import-images.sh" ''
+    [ ! -e /var/lib/containerd/imported ] || exit 0
+    for archive in /opt/images/*.tar; do
+      ctr --namespace k8s.io images import "$archive" || exit
+    done
+    touch /var/lib/containerd/imported
+  '';
+
   kubelet = ''
     [Unit]
     Description=kubelet
@@ -53,51 +62,82 @@ let
     RestartSec=3
   '';
 
-  kubeadmFiles = import ./configuration.nix {
-    inherit
-      cluster
-      node
-      role
-      settings
-      ;
+  isControlPlane = role == "control-plane";
+  configuration = import ./modules/kubeadm/configuration.nix {
+    inherit cluster isControlPlane node;
+    inherit (settings) version;
+    settings = import ./configuration.nix { inherit (settings) apiServerFlags; };
   };
-  inputs = builtins.hashString "sha256" (kubelet + builtins.toJSON kubeadmFiles);
+  environment = builtins.mapAttrs (name: value: "${name}=${value}") configuration.environment;
+  kubeadmService = ''
+    Type=oneshot
+    Environment=PATH=${kubernetes}/bin:${path} ${toString (builtins.attrValues environment)}
+  '';
+
+  virtualIP."virtual-ip.service" = unit ''
+    [Unit]
+    Description=Virtual IP of the Kubernetes API
+
+    [Service]
+    Environment=PATH=${path} VIRTUAL_IP=${cluster.vip} CHECK=${./modules/virtual-ip/check.sh}
+    ExecStart=/bin/sh ${./modules/virtual-ip/keepalived.sh}
+    Restart=always
+    RestartSec=2
+    RuntimeDirectory=virtual-ip
+  '';
 in
 {
   inherit (node) name;
 
-  units."containerd.service" = unit ''
-    [Unit]
-    Description=containerd
+  packages = [ kubernetes ];
 
-    [Service]
-    Type=notify
-    Environment=PATH=${path}
-    ExecStartPre=/bin/sh ${baseSpec}
-    ExecStart=/opt/nico/bin/with-cgroups containerd
-    KillMode=process
-    Delegate=yes
-    Restart=always
-  '';
+  units = (if isControlPlane && cluster.virtualIP or false then virtualIP else { }) // {
+    "containerd.service" = unit ''
+      [Unit]
+      Description=containerd
 
-  units."kubelet.service" = unit kubelet;
+      [Service]
+      Type=notify
+      Environment=PATH=${path}
+      ExecStartPre=/bin/sh ${baseSpec}
+      ExecStart=/opt/nico/bin/with-cgroups containerd
+      ExecStartPost=/bin/sh ${importImages}
+      TimeoutStartSec=5min
+      KillMode=process
+      Delegate=yes
+      Restart=always
+    '';
 
-  # The activation waits for this unit and fails with it. INPUTS makes it run again after a change.
-  units."kubeadm.service" = unit ''
-    [Unit]
-    Description=Initialize, join, upgrade or reconfigure this node
-    After=containerd.service kubelet.service
+    "kubelet.service" = unit kubelet;
 
-    [Service]
-    Type=oneshot
-    RemainAfterExit=yes
-    Environment=PATH=${kubernetes}/bin:${path} HOME=/root
-    Environment=ROLE=${role} VERSION=${settings.version} INPUTS=${inputs}
-    ExecStart=/bin/sh ${./node.sh}
-  '';
+    # The activation waits for this unit and fails with it.
+    "kubeadm.service" = unit ''
+      [Unit]
+      Description=Initialize, upgrade and configure the Kubernetes node
+      After=containerd.service kubelet.service
+      X-Restart-Triggers=${builtins.hashString "sha256" kubelet}
+
+      [Service]
+      ${kubeadmService}
+      RemainAfterExit=yes
+      ExecStart=/bin/sh ${./modules/kubeadm/node.sh}
+    '';
+
+    "kubeadm-join.service".text = ''
+      [Unit]
+      Description=Join the Kubernetes cluster
+      After=containerd.service
+      X-RestartIfChanged=false
+
+      [Service]
+      ${kubeadmService}
+      ExecStart=/bin/sh ${./modules/kubeadm/node.sh} join
+    '';
+  };
 
   # Routes to all possible nodes, so that no system changes when a machine joins or leaves.
   activation = ''
+    [ -e /var/run ] || ln -s ../run /var/run
     {
       echo "route replace 10.96.0.0/12 dev eth0"
       for number in $(seq 3 254); do
@@ -107,8 +147,9 @@ in
     } | ip -batch -
   '';
 
-  etc = kubeadmFiles // {
-    "kubeadm/first-command" = if cluster.join.name == node.name then "init" else "join";
+  etc = configuration.etc // {
+    "nico/kubernetes/join" = builtins.readFile ./modules/kubeadm/join.sh;
+    "nico/kubernetes/needs-join" = builtins.readFile ./modules/kubeadm/needs-join.sh;
 
     "cni/net.d/10-sandbox.conflist" = builtins.toJSON {
       cniVersion = "1.0.0";
