@@ -105,7 +105,7 @@ impl Case {
             "no-join" => observed.operation.spec.join = None,
             "no-source" => observed.through = None,
             "unclaimed-source" => {
-                observed.through = Some(Machine::new("cp", MachineSpec::default()))
+                observed.through = Some(Machine::new("cp", MachineSpec::default()));
             }
             "worker-source" => observed.through = Some(claimed("cp", "home", "1", "worker")),
             "source-maintenance" => observed.through.as_mut().unwrap().spec.maintenance = true,
