@@ -6,7 +6,7 @@ umask 077
 
 token=/run/k0s-join-token
 unit=k0s$(cat /etc/k0s/role).service
-deadline=$(($(date +%s) + 540))
+started=$(date +%s)
 
 main_process() {
     systemctl show --property=MainPID --value "$unit"
@@ -14,7 +14,7 @@ main_process() {
 
 fail() {
     journalctl --sync || true
-    echo "$1: $(journalctl --quiet --output=cat --lines=1 "_SYSTEMD_UNIT=$unit")" >&2
+    echo "$1: $(journalctl --quiet --output=cat --lines=1 "--since=@$started" "_SYSTEMD_UNIT=$unit")" >&2
     rm -f $token
     # A machine that already has data continues without the token.
     ! /etc/nico/kubernetes/needs-join || systemctl stop "$unit"
@@ -29,6 +29,8 @@ if [ ! -s $token.new ]; then
 fi
 mv $token.new $token
 
+# systemd limits how often a unit starts.
+systemctl reset-failed "$unit" || true
 # Not a restart: an earlier attempt may have added the etcd member and be about to start it.
 systemctl start "$unit" || fail "cannot start $unit"
 process=$(main_process)
@@ -36,7 +38,7 @@ until k0s status >/dev/null 2>&1; do
     if [ "$process" = 0 ] || [ "$(main_process)" != "$process" ]; then
         fail "k0s exited before it had joined"
     fi
-    [ "$(date +%s)" -lt $deadline ] || fail "k0s has not joined after 9 minutes"
+    [ "$(date +%s)" -lt $((started + 540)) ] || fail "k0s has not joined after 9 minutes"
     sleep 1
 done
 rm -f $token
