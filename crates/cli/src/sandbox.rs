@@ -6,14 +6,14 @@ mod netmaker;
 #[cfg(feature = "talos")]
 mod talos;
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand, ValueEnum};
+use nico_sandbox::distribution::Distribution;
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::real_k3s::RealK3s;
-use nico_sandbox::{DemoOptions, Kubernetes, UpOptions, load_balancer, tools, tutorial};
+use nico_sandbox::{DemoOptions, K3sError, Kubernetes, UpOptions, tools, tutorial};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -52,10 +52,13 @@ enum Command {
     Talos(talos::Arguments),
     /// Run a simulated k3s.
     #[command(hide = true, name = "k3s")]
-    K3s(K3s),
-    /// Run the load balancer for the API servers of a sandbox.
-    #[command(hide = true)]
-    LoadBalancer(LoadBalancer),
+    K3s(Simulation),
+    /// Run a simulated RKE2.
+    #[command(hide = true, name = "rke2")]
+    Rke2(Simulation),
+    /// Run a simulated k0s.
+    #[command(hide = true, name = "k0s")]
+    K0s(Simulation),
     /// Register a simulated Node and send its heartbeats (deprecated).
     #[command(hide = true)]
     Kubelet(deprecated::Kubelet),
@@ -94,26 +97,22 @@ struct Up {
 enum KubernetesKind {
     /// A simulated k3s that runs no Pods.
     Simulated,
+    /// A simulated RKE2 that runs no Pods.
+    #[value(name = "simulated-rke2")]
+    SimulatedRke2,
+    /// A simulated k0s that runs no Pods. Its controllers have no Node.
+    #[value(name = "simulated-k0s")]
+    SimulatedK0s,
     /// Real Kubernetes with kubeadm and containerd, from the binaries in the PATH.
     Kubeadm,
 }
 
 #[derive(Args)]
-struct LoadBalancer {
-    /// Address and port to listen on.
-    #[arg(long, value_name = "ADDR:PORT")]
-    listen: SocketAddr,
-    /// Addresses of the API servers.
-    #[arg(value_name = "ADDR:PORT")]
-    servers: Vec<SocketAddr>,
-}
-
-#[derive(Args)]
-struct K3s {
+struct Simulation {
     /// Version to report.
     #[arg(long)]
     release: String,
-    /// Arguments for k3s.
+    /// Arguments for the simulated program.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
@@ -144,12 +143,17 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<()> {
             Command::Netmaker(arguments) => netmaker::run(&arguments).await,
             #[cfg(feature = "talos")]
             Command::Talos(arguments) => talos::run(arguments).await,
-            Command::LoadBalancer(LoadBalancer { listen, servers }) => {
-                let listener = tokio::net::TcpListener::bind(listen).await;
-                let listener = listener.with_context(|| format!("cannot listen on {listen}"))?;
-                Ok(load_balancer::serve(listener, &servers).await?)
+            Command::K3s(Simulation { release, arguments }) => exit_like(
+                nico_sandbox::k3s(&release, &arguments).await,
+                K3sError::code,
+            ),
+            Command::Rke2(Simulation { release, arguments }) => exit_like(
+                nico_sandbox::rke2(&release, &arguments).await,
+                K3sError::code,
+            ),
+            Command::K0s(Simulation { release, arguments }) => {
+                exit_like(nico_sandbox::k0s(&release, &arguments).await, |_| 1)
             }
-            Command::K3s(K3s { release, arguments }) => k3s(&release, &arguments).await,
         }
     })
 }
@@ -165,6 +169,8 @@ async fn up(arguments: &Up) -> anyhow::Result<()> {
     let kubernetes = match (&arguments.k3s, arguments.kubernetes) {
         (Some(path), _) => Kubernetes::K3s(real_k3s(path)?),
         (None, KubernetesKind::Simulated) => Kubernetes::Simulated,
+        (None, KubernetesKind::SimulatedRke2) => Kubernetes::Simulation(Distribution::Rke2),
+        (None, KubernetesKind::SimulatedK0s) => Kubernetes::Simulation(Distribution::K0s),
         (None, KubernetesKind::Kubeadm) => Kubernetes::Kubeadm(
             Kubeadm::detect().context("cannot run real Kubernetes on this host")?,
         ),
@@ -185,10 +191,10 @@ fn clean() -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn k3s(release: &str, arguments: &[String]) -> anyhow::Result<()> {
-    if let Err(error) = nico_sandbox::k3s(release, arguments).await {
-        // It has said why, in the form of its log.
-        std::process::exit(error.code().into());
+/// Exits with the code of a simulation that failed. It has said why, in the form of its log.
+fn exit_like<E>(result: Result<(), E>, code: fn(&E) -> u8) -> anyhow::Result<()> {
+    if let Err(error) = result {
+        std::process::exit(code(&error).into());
     }
     Ok(())
 }

@@ -5,9 +5,10 @@
 //!
 //! - [`Sandbox`]: hosts ([`host`]) on a network of their own ([`network`]), and a Git repository
 //!   with a flake that needs no nixpkgs ([`flake`]); removed as a whole ([`state`])
-//! - [`k3s`](k3s()): a stand-in for k3s that refuses, keeps and forgets what the real one does
+//! - [`k3s`](k3s()), [`rke2`], [`k0s`](k0s()): simulations that refuse, keep and forget what the real ones do;
+//!   [`distribution`] selects one of them, or a real release
 //! - [`containers`], [`kubeadm`], [`real_k3s`]: real containers and real Kubernetes on the hosts
-//! - [`stack`]: API server, operator and [`load_balancer`] as processes
+//! - [`stack`]: API server and operator as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
 //! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
 //!   no root
@@ -32,14 +33,15 @@ mod control_group;
 mod daemon;
 mod demo;
 mod deprecated;
+pub mod distribution;
 pub mod flake;
 #[cfg(feature = "flux")]
 pub mod flux;
 pub mod host;
+mod k0s;
 mod k3s;
 pub mod kubeadm;
 pub mod kubectl;
-pub mod load_balancer;
 pub mod manifests;
 #[cfg(feature = "netmaker")]
 pub mod netmaker;
@@ -68,5 +70,6 @@ pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
 pub use deprecated::{
     EtcdError, EtcdOptions, KubeletError, KubeletOptions, Peer, Role, etcd, kubelet,
 };
-pub use k3s::{K3sError, k3s};
+pub use k0s::{K0sError, k0s};
+pub use k3s::{K3sError, k3s, rke2};
 pub use sandbox::{FIVE_HOSTS, Sandbox, SandboxError, clean};

@@ -13,11 +13,11 @@ use crate::host::{Host, HostError};
 /// shims in /run/containerd, which it shares with Docker; they stay until the next boot.
 const FILES: &str = "\
 find /etc/rancher /run/flannel /run/k3s /var/lib/cni /var/lib/kubelet /var/lib/nio /var/lib/rancher \
-  /etc/kubernetes /run/containerd /var/lib/containerd /var/lib/etcd \
+  /etc/kubernetes /run/containerd /var/lib/containerd /var/lib/etcd /etc/k0s /run/k0s /var/lib/k0s \
   -mindepth 1 ! -type d ! -path '/run/containerd/runc/*' ! -path '/run/containerd/s/*' 2>/dev/null || true";
 const TRACES: &str = "\
-ls /sys/class/net | grep -x -e cni0 -e flannel.1 -e 'veth.*'
-grep /var/lib/kubelet/ /proc/self/mounts
+ls /sys/class/net | grep -x -e cni0 -e flannel.1 -e kube-bridge -e 'veth.*'
+grep -e /var/lib/kubelet/ -e /var/lib/k0s/ /proc/self/mounts
 { iptables-save; iptables-legacy-save; } | grep -e KUBE- -e CNI- || true";
 
 /// How the names of the programs begin that each host runs.

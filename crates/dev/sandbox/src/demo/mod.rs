@@ -18,6 +18,7 @@ use tokio::task;
 use narrator::Narrator;
 use terminal::Style;
 
+use crate::distribution::Distribution;
 use crate::flake::RepositoryError;
 use crate::host::HostError;
 use crate::kubeadm::Kubeadm;
@@ -33,6 +34,8 @@ use crate::tools::{self, MissingTools};
 pub enum Kubernetes {
     /// The simulated k3s, which runs no Pods.
     Simulated,
+    /// The simulation of any distribution.
+    Simulation(Distribution),
     /// Real Kubernetes, installed by kubeadm.
     Kubeadm(Kubeadm),
     /// The real k3s.
@@ -138,7 +141,7 @@ pub async fn demo(options: DemoOptions) -> Result<(), DemoError> {
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
     let (kubernetes, announcement) = task::block_in_place(|| choose_kubernetes(&options));
     let steps = match kubernetes {
-        Kubernetes::Simulated => 7,
+        Kubernetes::Simulated | Kubernetes::Simulation(_) => 7,
         Kubernetes::Kubeadm(_) | Kubernetes::K3s(_) => 8,
     };
     let mut narrator = Narrator::new(steps, stop);

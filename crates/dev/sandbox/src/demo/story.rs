@@ -74,6 +74,9 @@ impl Narrator {
             let mut sandbox = Sandbox::create(nico)?;
             match kubernetes {
                 Kubernetes::Simulated => {}
+                Kubernetes::Simulation(distribution) => {
+                    distribution.simulate(sandbox.repository())?
+                }
                 Kubernetes::Kubeadm(kubeadm) => kubeadm.install(&mut sandbox)?,
                 Kubernetes::K3s(k3s) => k3s.install(&mut sandbox)?,
             }
@@ -94,9 +97,6 @@ impl Narrator {
         let begun =
             self.step("A management cluster: `nico apiserver` and `nico operator`, two processes");
         let mut stack = task::block_in_place(|| Stack::start(sandbox, &[]))?;
-        if let Kubernetes::Kubeadm(_) = kubernetes {
-            task::block_in_place(|| stack.start_load_balancer())?;
-        }
         self.check_interrupt()?;
         let kubectl = stack.kubectl();
         let crds = kubectl.directory().join("crds");
@@ -131,7 +131,9 @@ impl Narrator {
         let begun = self.step("The workload cluster, with the kubeconfig from its Secret");
         self.use_cluster(stack).await?;
         match kubernetes {
-            Kubernetes::Simulated => self.terminal.done(begun.elapsed(), "five Ready Nodes"),
+            Kubernetes::Simulated | Kubernetes::Simulation(_) => {
+                self.terminal.done(begun.elapsed(), "five Ready Nodes");
+            }
             Kubernetes::Kubeadm(kubeadm) => {
                 self.deploy_workload(stack, begun).await?;
                 self.tell_of_rollouts(stack, kubeadm.settings()).await?;
@@ -204,7 +206,7 @@ impl Narrator {
             &manifests::machines(sandbox),
         )?;
         let cluster = match kubernetes {
-            Kubernetes::Simulated => manifests::cluster(sandbox),
+            Kubernetes::Simulated | Kubernetes::Simulation(_) => manifests::cluster(sandbox),
             Kubernetes::Kubeadm(_) => {
                 write(&directory.join("web.yaml"), kubeadm::WORKLOAD)?;
                 manifests::kubeadm_cluster(sandbox)

@@ -10,9 +10,10 @@
     { self }:
     let
       platform = import ./platform.nix;
-      package = import ./package.nix { inherit platform; };
+      distribution = import ./distribution.nix;
+      packages = import ./package.nix { inherit platform; };
       system = import ./system.nix { inherit platform; };
-      k3s = package.k3s (import ./kubernetes-version.nix);
+      package = packages.${distribution} (import ./kubernetes-version.nix);
 
       cluster =
         if builtins.pathExists ./cluster.nix then
@@ -56,9 +57,9 @@
         value = configuration (
           system (
             { name = node.name; }
-            // import ./k3s.nix {
+            // import (./. + "/${distribution}.nix") {
+              ${distribution} = package;
               inherit
-                k3s
                 token
                 cluster
                 role
@@ -67,6 +68,16 @@
             }
           )
         );
+      };
+
+      leaveCluster = "DISTRIBUTION=${distribution} sh ${./leave-cluster.sh}";
+      reset = {
+        k3s = ''
+          ${package}/bin/k3s-killall.sh
+          rm -rf /var/lib/rancher /etc/rancher /var/lib/kubelet /var/lib/cni /run/k3s /run/flannel
+        '';
+        rke2 = "${leaveCluster} ${package}/bin/rke2-killall.sh";
+        k0s = leaveCluster;
       };
     in
     {
@@ -80,10 +91,7 @@
           minimal = configuration (system {
             name = "minimal";
             hostName = "nixos";
-            activation = ''
-              ${k3s}/bin/k3s-killall.sh
-              rm -rf /var/lib/rancher /etc/rancher /var/lib/kubelet /var/lib/cni /run/k3s /run/flannel
-            '';
+            activation = reset.${distribution};
           });
         };
     };

@@ -1,9 +1,12 @@
 #!/bin/sh
 # Ends what k3s leaves running when it is stopped, as the script of this name that comes with k3s
-# (install.sh of k3s-io/k3s): containers, mounts, interfaces and rules. Data stay.
+# (install.sh of k3s-io/k3s): containers, mounts, interfaces and rules. Data stay. As
+# rke2-killall.sh, it does the same for RKE2.
 set -u
 
-for unit in /etc/systemd/system/k3s*.service; do
+program=$(basename "$0" -killall.sh)
+
+for unit in /etc/systemd/system/"$program"*.service; do
   [ ! -e "$unit" ] || [ ! -d /run/systemd/system ] || systemctl stop "${unit##*/}"
 done
 
@@ -17,7 +20,7 @@ tree() {
 }
 for process in /proc/[0-9]*; do
   case $(tr '\0' ' ' <"$process/cmdline" 2>/dev/null) in
-  */rancher/k3s/data/*/bin/containerd-shim*)
+  */rancher/"$program"/data/*/bin/containerd-shim*)
     # shellcheck disable=SC2046
     kill -KILL $(tree "${process#/proc/}") 2>/dev/null
     ;;
@@ -26,7 +29,7 @@ done
 
 cut -d ' ' -f 2 /proc/self/mounts | sort -r | while read -r path; do
   case $path in
-  /run/k3s/* | /var/lib/rancher/k3s/* | /var/lib/kubelet/pods/* | /var/lib/kubelet/plugins/* | */run/netns/cni-*)
+  /run/k3s/* | /var/lib/rancher/"$program"/* | /var/lib/kubelet/pods/* | /var/lib/kubelet/plugins/* | */run/netns/cni-*)
     umount "$path" && rm -rf "$path"
     ;;
   esac

@@ -1,7 +1,7 @@
 //! The Git repository of a sandbox: a flake that needs no nixpkgs, so that a system is
 //! evaluated, built and copied in well under a second.
 //!
-//! Its nodes run a stand-in for k3s. What it makes of the description of a cluster is what a careful user
+//! Its nodes run a stand-in for k3s, or [another distribution](crate::distribution). What it makes of the description of a cluster is what a careful user
 //! would write for NixOS.
 
 use std::fs;
@@ -13,6 +13,7 @@ use crate::state::{StateError, file_error};
 
 const FILES: &[(&str, &str)] = &[
     ("activate.sh", include_str!("activate.sh")),
+    ("distribution.nix", include_str!("distribution.nix")),
     ("flake.nix", include_str!("flake.nix")),
     ("k3s-flags.nix", include_str!("k3s-flags.nix")),
     ("k3s-killall.sh", include_str!("k3s-killall.sh")),
@@ -111,6 +112,9 @@ impl Repository {
     /// When the file cannot be written.
     pub fn write(&self, path: &str, content: &str) -> Result<(), RepositoryError> {
         let path = self.directory.join(SUBDIRECTORY).join(path);
+        if let Some(parent) = path.parent() {
+            fs::create_dir_all(parent).map_err(file_error("create", parent))?;
+        }
         Ok(fs::write(&path, content).map_err(file_error("write", &path))?)
     }
 

@@ -1,13 +1,13 @@
-# What stands in for the k3s package. Its store path is named as that of nixpkgs, so that the version
-# can be told from a closure.
+# The packages of the simulated distributions. Their store paths are named as those of nixpkgs, so that
+# the version can be told from a closure.
 { platform }:
-{
-  k3s =
-    version:
+let
+  package =
+    program: version:
     derivation {
-      name = "k3s-${version}";
+      name = "${program}-${version}";
       system = platform;
-      inherit version;
+      inherit program version;
       killall = ./k3s-killall.sh;
       builder = "/bin/sh";
       PATH = "/usr/bin:/bin";
@@ -15,10 +15,15 @@
         "-euc"
         ''
           mkdir -p "$out/bin"
-          printf '#!/bin/sh\nexec /opt/nico/bin/nico sandbox k3s --release %s -- "$@"\n' "$version" >"$out/bin/k3s"
-          cp "$killall" "$out/bin/k3s-killall.sh"
-          chmod 555 "$out/bin/k3s" "$out/bin/k3s-killall.sh"
+          printf '#!/bin/sh\nexec /opt/nico/bin/nico sandbox %s --release %s -- "$@"\n' "$program" "$version" >"$out/bin/$program"
+          [ "$program" = k0s ] || cp "$killall" "$out/bin/$program-killall.sh"
+          chmod 555 "$out"/bin/*
         ''
       ];
     };
+in
+{
+  k3s = package "k3s";
+  rke2 = package "rke2";
+  k0s = package "k0s";
 }

@@ -45,7 +45,7 @@ struct Route {
 }
 
 /// The addresses in the values of `--node-ip`, each of which may be a list.
-pub(super) fn parse(values: &[String]) -> Result<Vec<IpAddr>, AddressError> {
+pub(crate) fn parse(values: &[String]) -> Result<Vec<IpAddr>, AddressError> {
     let texts = values.iter().flat_map(|value| value.split(','));
     texts.map(parse_one).collect()
 }
@@ -72,7 +72,7 @@ fn parse_one(text: &str) -> Result<IpAddr, AddressError> {
 }
 
 /// The address of the interface with the default route, IPv4 first.
-pub(super) fn of_default_route() -> Result<IpAddr, AddressError> {
+pub(crate) fn of_default_route() -> Result<IpAddr, AddressError> {
     for family in ["-4", "-6"] {
         let routes = run("ip", &["-json", family, "route", "show", "default"])?;
         let routes: Vec<Route> = read(&routes);

@@ -14,10 +14,11 @@ use super::options::Options;
 use super::remote::{Remote, RemoteError};
 use super::supervisor::{NODE_NAME, NODE_PASSWORD};
 use super::token::{Credentials, Token};
-use super::{K3sError, Node, containers, internal, log};
+use super::{K3sError, Node, containers, internal, log, nodes, program};
 
 const PASSWORD: &str = "/etc/rancher/node/password";
-pub(super) const KUBECONFIG: &str = "/var/lib/rancher/k3s/agent/kubelet.kubeconfig";
+/// In the data directory.
+pub(super) const KUBECONFIG: &str = "agent/kubelet.kubeconfig";
 
 /// Between two tries to reach a server, and to get what it gives to nodes.
 const CONNECT: Duration = Duration::from_secs(2);
@@ -38,7 +39,10 @@ pub(super) async fn run(options: &Options, node: Node, token: &str) -> Result<()
     let remote = Remote::known_as(&url, "node", &password);
     let client = loop {
         let headers = [(NODE_NAME, node.name.as_str()), (NODE_PASSWORD, &own)];
-        match remote.get("/v1-k3s/client-kubelet.crt", &headers).await {
+        match remote
+            .get(&program().endpoint("client-kubelet.crt"), &headers)
+            .await
+        {
             Ok(answer) => break pair(&answer),
             Err(error) => log::info(format!(
                 "Waiting to retrieve agent configuration; server is not ready: {}",
@@ -47,33 +51,34 @@ pub(super) async fn run(options: &Options, node: Node, token: &str) -> Result<()
         }
         sleep(CONFIGURE).await;
     };
-    containers::start(node.address)
+    containers::start(program().name(), node.address)
         .await
         .map_err(K3sError::Containers)?;
     super::check_kubelet_flags(options)?;
-    let kubeconfig = kubeconfig(&url, &authority, &client);
-    certificates::write(Path::new(KUBECONFIG), &kubeconfig)?;
-    let address = url.trim_start_matches("https://");
-    let servers = Balancer::new(&kubeconfig, address, &known).await;
+    let address = program().api_beside(&url);
+    let kubeconfig = kubeconfig(&format!("https://{address}"), &authority, &client);
+    certificates::write(&program().data(KUBECONFIG), &kubeconfig)?;
+    let servers = Balancer::new(&kubeconfig, &address, &known).await;
     let servers = servers.map_err(internal)?;
     let kubelet = Kubelet {
+        registration: nodes::registration(&node, None),
         name: node.name,
         address: node.address,
         version: node.version,
-        member: None,
     };
     let discovery = Discovery {
         server,
         password: &password,
     };
-    kubelet.run(servers, Some(discovery)).await;
+    let discover = async |servers: &mut Balancer| servers.refresh(&discovery).await;
+    kubelet.run(servers, discover).await;
     Ok(())
 }
 
 /// Waits for a server; gives its URL and the certificate of its authority. Those that the agent knew
 /// before are asked as well.
 async fn connect(server: &str, known: &[String], token: &Token) -> (String, String) {
-    let known = known.iter().map(|address| format!("https://{address}"));
+    let known = known.iter().map(|api| program().supervisor_beside(api));
     let urls: Vec<String> = std::iter::once(server.to_owned()).chain(known).collect();
     loop {
         for url in &urls {

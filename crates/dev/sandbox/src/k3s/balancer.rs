@@ -2,30 +2,32 @@
 //!
 //! After `pkg/agent/loadbalancer` of k3s-io/k3s, which keeps them in the same file.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use serde::{Deserialize, Serialize};
 
-use super::certificates;
 use super::remote::{ANSWER, Remote};
+use super::{certificates, program};
 
-const FILE: &str = "/var/lib/rancher/k3s/agent/etc/k3s-agent-load-balancer.json";
+fn path() -> PathBuf {
+    program().data(&format!("agent/etc/{}-agent-load-balancer.json", program()))
+}
 
 /// The servers, the one that is asked first.
-pub(super) struct Balancer {
+pub(crate) struct Balancer {
     config: Config,
     client: Client,
     addresses: Vec<String>,
 }
 
 /// How an agent discovers servers.
-pub(super) struct Discovery<'a> {
+pub(crate) struct Discovery<'a> {
     /// The value of `--server`.
-    pub(super) server: &'a str,
+    pub(crate) server: &'a str,
     /// The password of the cluster.
-    pub(super) password: &'a str,
+    pub(crate) password: &'a str,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -38,7 +40,7 @@ struct File {
 
 /// Why the servers cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum BalancerError {
+pub(crate) enum BalancerError {
     #[error(transparent)]
     Kubeconfig(#[from] KubeconfigError),
     #[error(transparent)]
@@ -47,8 +49,8 @@ pub(super) enum BalancerError {
 
 /// The addresses that an agent knew before its start. It drops them for good when `--server` has changed
 /// (`updateConfig` in `config.go`).
-pub(super) fn remembered(server: &str) -> Vec<String> {
-    let text = std::fs::read_to_string(FILE).unwrap_or_default();
+pub(crate) fn remembered(server: &str) -> Vec<String> {
+    let text = std::fs::read_to_string(path()).unwrap_or_default();
     match serde_json::from_str::<File>(&text) {
         Ok(file) if file.server == server => file.addresses,
         _ => {
@@ -64,14 +66,14 @@ fn remember(server: &str, addresses: &[String]) {
         addresses: addresses.to_vec(),
     };
     let text = serde_json::to_string(&file).unwrap_or_default();
-    if let Err(error) = certificates::write(Path::new(FILE), &text) {
+    if let Err(error) = certificates::write(&path(), &text) {
         super::log::warn(error);
     }
 }
 
 impl Balancer {
     /// Starts with the server at `address`, which is `host:port` and is named in the kubeconfig.
-    pub(super) async fn new(
+    pub(crate) async fn new(
         kubeconfig: &str,
         address: &str,
         others: &[String],
@@ -93,12 +95,12 @@ impl Balancer {
     }
 
     /// A client for the server that is asked now.
-    pub(super) fn client(&self) -> &Client {
+    pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
     /// Asks another server from now on, if there is one.
-    pub(super) fn next(&mut self) {
+    pub(crate) fn next(&mut self) {
         self.addresses.rotate_left(1);
         let url = format!("https://{}", self.addresses[0]).parse();
         let made = url.ok().and_then(|url| {
@@ -111,16 +113,21 @@ impl Balancer {
     }
 
     /// Learns which servers there are now.
-    pub(super) async fn refresh(&mut self, discovery: &Discovery<'_>) {
-        let asked = &self.addresses[0];
-        let remote = Remote::known_as(&format!("https://{asked}"), "node", discovery.password);
-        let Ok(answer) = remote.get("/v1-k3s/apiservers", &[]).await else {
+    pub(crate) async fn refresh(&mut self, discovery: &Discovery<'_>) {
+        let supervisor = program().supervisor_beside(&self.addresses[0]);
+        let remote = Remote::known_as(&supervisor, "node", discovery.password);
+        let Ok(answer) = remote.get(&program().endpoint("apiservers"), &[]).await else {
             return;
         };
-        let mut addresses: Vec<String> = serde_json::from_str(&answer).unwrap_or_default();
+        self.replace(serde_json::from_str(&answer).unwrap_or_default());
+        remember(discovery.server, &self.addresses);
+    }
+
+    /// Takes other servers, and keeps the one that is asked now.
+    pub(crate) fn replace(&mut self, mut addresses: Vec<String>) {
+        let asked = &self.addresses[0];
         addresses.retain(|address| address != asked);
         addresses.insert(0, asked.clone());
-        remember(discovery.server, &addresses);
         self.addresses = addresses;
     }
 }

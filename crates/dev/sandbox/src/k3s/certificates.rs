@@ -21,7 +21,7 @@ const CLIENT_YEARS: i64 = 1;
 
 /// Why a certificate cannot be made.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum CertificateError {
+pub(crate) enum CertificateError {
     #[error("cannot make a certificate: {0}")]
     Make(#[from] rcgen::Error),
     #[error(transparent)]
@@ -30,15 +30,19 @@ pub(super) enum CertificateError {
 
 /// Whom an authority vouches for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Servers,
     Clients,
     EtcdServers,
     EtcdPeers,
+    /// k0s has one authority for Kubernetes and one for etcd.
+    K0s,
+    K0sEtcd,
 }
 
 impl Kind {
-    pub(super) const ALL: [Self; 4] = [
+    /// Those of k3s.
+    pub(crate) const ALL: [Self; 4] = [
         Self::Servers,
         Self::Clients,
         Self::EtcdServers,
@@ -51,37 +55,41 @@ impl Kind {
             Self::Clients => "k3s-client-ca",
             Self::EtcdServers => "etcd-server-ca",
             Self::EtcdPeers => "etcd-peer-ca",
+            Self::K0s => "kubernetes-ca",
+            Self::K0sEtcd => "etcd-ca",
         }
     }
 
     /// The names of the files with its certificate and its key.
-    pub(super) fn files(self) -> [&'static str; 2] {
+    pub(crate) fn files(self) -> [&'static str; 2] {
         match self {
             Self::Servers => ["server-ca.crt", "server-ca.key"],
             Self::Clients => ["client-ca.crt", "client-ca.key"],
             Self::EtcdServers => ["etcd/server-ca.crt", "etcd/server-ca.key"],
             Self::EtcdPeers => ["etcd/peer-ca.crt", "etcd/peer-ca.key"],
+            Self::K0s => ["ca.crt", "ca.key"],
+            Self::K0sEtcd => ["etcd/ca.crt", "etcd/ca.key"],
         }
     }
 }
 
 /// A certificate and its key, in PEM.
 #[derive(Clone)]
-pub(super) struct Pair {
-    pub(super) certificate: String,
-    pub(super) key: String,
+pub(crate) struct Pair {
+    pub(crate) certificate: String,
+    pub(crate) key: String,
 }
 
 /// Who signs certificates.
-pub(super) struct Authority {
+pub(crate) struct Authority {
     /// Its own certificate, in PEM.
-    pub(super) certificate: String,
+    pub(crate) certificate: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl Authority {
     /// Reads an authority from a folder, where it is made if it is not there.
-    pub(super) fn keep(folder: &Path, kind: Kind) -> Result<Self, CertificateError> {
+    pub(crate) fn keep(folder: &Path, kind: Kind) -> Result<Self, CertificateError> {
         let [certificate, key] = kind.files().map(|file| folder.join(file));
         if !key.exists() {
             let pair = KeyPair::generate()?;
@@ -97,7 +105,7 @@ impl Authority {
     }
 
     /// The certificate of a server with these names and addresses.
-    pub(super) fn server(&self, names: Vec<String>) -> Result<Pair, CertificateError> {
+    pub(crate) fn server(&self, names: Vec<String>) -> Result<Pair, CertificateError> {
         let mut server = CertificateParams::new(names)?;
         server.distinguished_name = named("k3s");
         server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -105,7 +113,7 @@ impl Authority {
     }
 
     /// A certificate for both ends of a connection, as etcd needs it.
-    pub(super) fn peer(&self, names: Vec<String>) -> Result<Pair, CertificateError> {
+    pub(crate) fn peer(&self, names: Vec<String>) -> Result<Pair, CertificateError> {
         let mut peer = CertificateParams::new(names)?;
         peer.distinguished_name = named("etcd");
         peer.extended_key_usages = vec![
@@ -116,7 +124,7 @@ impl Authority {
     }
 
     /// The certificate of a client: the user is its common name, the group its organization.
-    pub(super) fn client(&self, user: &str, group: &str) -> Result<Pair, CertificateError> {
+    pub(crate) fn client(&self, user: &str, group: &str) -> Result<Pair, CertificateError> {
         let mut client = CertificateParams::new(Vec::new())?;
         client.distinguished_name = named(user);
         client
@@ -175,7 +183,7 @@ fn limit(parameters: &mut CertificateParams, years: i64) {
 }
 
 /// Writes a file that only its owner can read.
-pub(super) fn write(path: &Path, text: &str) -> Result<(), StateError> {
+pub(crate) fn write(path: &Path, text: &str) -> Result<(), StateError> {
     use std::io::Write;
     use std::os::unix::fs::OpenOptionsExt;
     let write = || {
@@ -190,7 +198,7 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), StateError> {
 }
 
 /// A kubeconfig as k3s writes it, in YAML.
-pub(super) fn kubeconfig(server: &str, authority: &str, client: &Pair) -> String {
+pub(crate) fn kubeconfig(server: &str, authority: &str, client: &Pair) -> String {
     let encode = |pem: &str| BASE64_STANDARD.encode(pem);
     format!(
         "apiVersion: v1\n\

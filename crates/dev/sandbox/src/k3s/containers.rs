@@ -1,4 +1,4 @@
-//! Containers and files on a host that stay when k3s is stopped.
+//! Containers and files on a host that stay when k3s, RKE2 or k0s is stopped.
 
 use std::net::IpAddr;
 use std::process::Stdio;
@@ -8,13 +8,14 @@ use tokio::process::Command;
 const SCRIPT: &str = include_str!("containers.sh");
 
 /// Starts the container of this node and makes its interfaces and rules, where they are not there.
-pub(super) async fn start(node: IpAddr) -> Result<(), String> {
+pub(crate) async fn start(distribution: &str, node: IpAddr) -> Result<(), String> {
     let last = match node {
         IpAddr::V4(address) => address.octets()[3],
         IpAddr::V6(_) => 1,
     };
     let done = Command::new("sh")
-        .args(["-c", SCRIPT, "containerd", &format!("10.42.{last}.1/24")])
+        .args(["-c", SCRIPT, "containerd", distribution])
+        .arg(format!("10.42.{last}.1/24"))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .output();

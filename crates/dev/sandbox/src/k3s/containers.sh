@@ -1,8 +1,14 @@
-# What an agent of k3s leaves on its host when it is stopped: a container, with its shim and a mount,
+# What a node leaves on its host when it is stopped: a container, with its shim and a mount,
 # interfaces, rules. Starts what is not there. Of a container there are its processes only.
+#
+# Arguments: the distribution, and the address of the bridge.
 set -eu
-bin=/var/lib/rancher/k3s/data/current/bin
-mkdir -p "$bin" /run/k3s/containerd /var/lib/cni/networks
+if [ "$1" = k0s ]; then
+  bin=/var/lib/k0s/bin run=/run/k0s kubelet=/var/lib/k0s/kubelet bridge=kube-bridge
+else
+  bin=/var/lib/rancher/$1/data/current/bin run=/run/k3s kubelet=/var/lib/kubelet bridge=cni0
+fi
+mkdir -p "$bin" "$run/containerd" /var/lib/cni/networks
 
 # As the real one has it: the shim is found by its path.
 shim=$bin/containerd-shim-runc-v2
@@ -23,10 +29,11 @@ for process in /proc/[0-9]*; do
   ! is_shim "$process" || running=yes
 done
 if [ -z "$running" ]; then
-  setsid "$shim" -namespace k8s.io -id pause </dev/null >/dev/null 2>&1 &
+  # The command line begins as that of the real shim, and not with the interpreter.
+  setsid bash -c 'exec -a "$0 -namespace k8s.io -id pause" sh "$0"' "$shim" </dev/null >/dev/null 2>&1 &
 fi
 
-volume=/var/lib/kubelet/pods/pause/volumes/kubernetes.io~projected/kube-api-access
+volume=$kubelet/pods/pause/volumes/kubernetes.io~projected/kube-api-access
 if ! mountpoint -q "$volume"; then
   mkdir -p "$volume"
   mount -t tmpfs -o size=64k tmpfs "$volume"
@@ -35,12 +42,12 @@ fi
 has() {
   [ -e "/sys/class/net/$1" ]
 }
-if ! has cni0; then
-  ip link add cni0 type bridge
-  ip address add "$1" dev cni0
-  ip link set cni0 up
+if ! has "$bridge"; then
+  ip link add "$bridge" type bridge
+  ip address add "$2" dev "$bridge"
+  ip link set "$bridge" up
 fi
-if ! has flannel.1; then
+if [ "$1" != k0s ] && ! has flannel.1; then
   ip link add flannel.1 type vxlan id 1 dev eth0 dstport 8472 nolearning
   ip link set flannel.1 up
 fi

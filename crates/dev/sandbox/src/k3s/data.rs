@@ -4,18 +4,16 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::certificates;
-use super::etcd::{Etcd, Gateway, peer_url};
+use super::etcd::{self, Etcd, Gateway, peer_url};
 use super::membership::{self, Info};
 use super::options::Options;
 use super::remote::Remote;
 use super::token::{Token, bootstrap_key};
-use super::{K3sError, Node, io, log};
+use super::{K3sError, Node, io, log, program};
 use crate::state::StateError;
-
-const DIRECTORY: &str = "/var/lib/rancher/k3s/server";
 
 /// How a server starts.
 pub(super) enum Start {
@@ -40,13 +38,13 @@ pub(super) struct Data {
 
 impl Data {
     pub(super) fn new() -> Self {
-        let root = Path::new(DIRECTORY);
+        let root = program().data("server");
         Self {
-            root: root.to_owned(),
             tls: root.join("tls"),
             etcd: root.join("db/etcd"),
             key: root.join("db/bootstrap-key"),
             passwd: root.join("cred/passwd"),
+            root,
         }
     }
 
@@ -106,7 +104,9 @@ impl Data {
     }
 
     fn write_passwd(&self, password: &str) -> Result<(), StateError> {
-        let text = format!("{password},node,node,k3s:agent\n{password},server,server,k3s:server\n");
+        let name = program();
+        let text =
+            format!("{password},node,node,{name}:agent\n{password},server,server,{name}:server\n");
         certificates::write(&self.passwd, &text)
     }
 
@@ -114,7 +114,8 @@ impl Data {
     pub(super) fn password(&self) -> Option<String> {
         let text = fs::read_to_string(&self.passwd).ok()?;
         let mut lines = text.lines();
-        let password = lines.find_map(|line| line.strip_suffix(",server,server,k3s:server"));
+        let suffix = format!(",server,server,{}:server", program());
+        let password = lines.find_map(|line| line.strip_suffix(suffix.as_str()));
         password.map(str::to_owned)
     }
 
@@ -148,7 +149,9 @@ impl Data {
             .check_authority(&authority)
             .map_err(K3sError::Preparing)?;
         log::info("Managed etcd cluster not yet initialized");
-        let answer = remote.get("/v1-k3s/server-bootstrap", &[]).await;
+        let answer = remote
+            .get(&program().endpoint("server-bootstrap"), &[])
+            .await;
         let answer = answer.map_err(|error| K3sError::Preparing(error.to_string()))?;
         let files: BTreeMap<String, String> = serde_json::from_str(&answer)
             .map_err(|error| K3sError::Preparing(error.to_string()))?;
@@ -190,8 +193,15 @@ impl Data {
         let cluster = cluster
             .as_ref()
             .map(|(members, state)| (&**members, *state));
-        Etcd::start(member, node.address, &self.etcd, &self.tls, cluster)
-            .map_err(io("start etcd, which is in Debian's package etcd-server"))
+        Etcd::start(
+            member,
+            node.address,
+            &self.etcd,
+            &self.tls,
+            &etcd::K3S,
+            cluster,
+        )
+        .map_err(io("start etcd, which is in Debian's package etcd-server"))
     }
 
     /// Adds this server to the etcd of another one as a learner, and returns all members.

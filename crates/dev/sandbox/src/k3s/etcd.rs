@@ -1,6 +1,6 @@
 //! The member of etcd that is part of a server: Debian's `etcd`, as a child process.
 //!
-//! Clients and peers need certificates, in the files that k3s uses. The simulation itself calls etcd's
+//! Clients and peers need certificates, in the files that k3s or k0s uses. The simulation itself calls etcd's
 //! JSON gateway.
 
 use std::collections::HashMap;
@@ -28,7 +28,7 @@ use super::log;
 use super::membership::Member;
 use crate::state;
 
-pub(super) const LOCAL_URL: &str = "https://127.0.0.1:2379";
+pub(crate) const LOCAL_URL: &str = "https://127.0.0.1:2379";
 
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
@@ -43,7 +43,7 @@ const STOP: Duration = Duration::from_secs(10);
 const REMOVED: &str = "permanently removed from the cluster";
 
 /// The URL by which members reach the one at this address.
-pub(super) fn peer_url(address: IpAddr) -> String {
+pub(crate) fn peer_url(address: IpAddr) -> String {
     url(address, PEER_PORT)
 }
 
@@ -53,21 +53,40 @@ fn url(address: IpAddr, port: u16) -> String {
 
 /// A certificate for etcd: its CA, and the stem of its files in the `tls` directory.
 #[derive(Clone, Copy)]
-pub(super) struct Identity(Kind, &'static str);
+pub(crate) struct Identity(Kind, &'static str);
 
-pub(super) const CLIENT: Identity = Identity(Kind::EtcdServers, "etcd/client");
-const SERVER: Identity = Identity(Kind::EtcdServers, "etcd/server-client");
-const PEER: Identity = Identity(Kind::EtcdPeers, "etcd/peer-server-client");
+/// How a distribution sets up its member.
+pub(crate) struct Layout {
+    pub(crate) client: Identity,
+    server: Identity,
+    peer: Identity,
+    /// Whether clients can connect from other hosts.
+    is_exposed: bool,
+}
+
+pub(crate) const K3S: Layout = Layout {
+    client: Identity(Kind::EtcdServers, "etcd/client"),
+    server: Identity(Kind::EtcdServers, "etcd/server-client"),
+    peer: Identity(Kind::EtcdPeers, "etcd/peer-server-client"),
+    is_exposed: true,
+};
+
+pub(crate) const K0S: Layout = Layout {
+    client: Identity(Kind::K0sEtcd, "apiserver-etcd-client"),
+    server: Identity(Kind::K0sEtcd, "etcd/server"),
+    peer: Identity(Kind::K0sEtcd, "etcd/peer"),
+    is_exposed: false,
+};
 
 /// The files of an [`Identity`].
-pub(super) struct Paths {
-    pub(super) authority: String,
-    pub(super) certificate: String,
-    pub(super) key: String,
+pub(crate) struct Paths {
+    pub(crate) authority: String,
+    pub(crate) certificate: String,
+    pub(crate) key: String,
 }
 
 impl Identity {
-    pub(super) fn paths(self, tls: &Path) -> Paths {
+    pub(crate) fn paths(self, tls: &Path) -> Paths {
         let (Self(kind, stem), tls) = (self, tls.display());
         Paths {
             authority: format!("{tls}/{}", kind.files()[0]),
@@ -78,8 +97,12 @@ impl Identity {
 }
 
 /// Issues the certificates of the member at `address` and of its clients.
-pub(super) fn write_certificates(tls: &Path, address: IpAddr) -> Result<(), CertificateError> {
-    for identity in [CLIENT, SERVER, PEER] {
+pub(crate) fn write_certificates(
+    tls: &Path,
+    layout: &Layout,
+    address: IpAddr,
+) -> Result<(), CertificateError> {
+    for identity in [layout.client, layout.server, layout.peer] {
         let names = vec!["127.0.0.1".to_owned(), address.to_string()];
         let pair = Authority::keep(tls, identity.0)?.peer(names)?;
         let paths = identity.paths(tls);
@@ -90,7 +113,7 @@ pub(super) fn write_certificates(tls: &Path, address: IpAddr) -> Result<(), Cert
 }
 
 /// A member that runs here.
-pub(super) struct Etcd {
+pub(crate) struct Etcd {
     child: Child,
     /// Copies the log of the member, and returns whether that says that it was removed.
     log: Option<JoinHandle<bool>>,
@@ -98,7 +121,7 @@ pub(super) struct Etcd {
 
 /// How a member ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(crate) enum End {
     /// The others have removed it.
     Removed,
     /// Something else.
@@ -108,13 +131,17 @@ pub(super) enum End {
 impl Etcd {
     /// Starts the member. `cluster` has all members and `new` or `existing`; none for one that has
     /// data, in which this stands.
-    pub(super) fn start(
+    pub(crate) fn start(
         name: &str,
         address: IpAddr,
         data: &Path,
         tls: &Path,
+        layout: &Layout,
         cluster: Option<(&str, &str)>,
     ) -> std::io::Result<Self> {
+        let mut client_urls = vec![LOCAL_URL.to_owned()];
+        client_urls.extend(layout.is_exposed.then(|| url(address, CLIENT_PORT)));
+        let advertised = &client_urls[client_urls.len() - 1];
         let mut command = Command::new("setpriv");
         // In k3s it is a part of the process, and ends with it however that ends.
         command
@@ -126,16 +153,10 @@ impl Etcd {
                 "--initial-advertise-peer-urls={}",
                 peer_url(address)
             ))
-            .arg(format!(
-                "--listen-client-urls={LOCAL_URL},{}",
-                url(address, CLIENT_PORT)
-            ))
-            .arg(format!(
-                "--advertise-client-urls={}",
-                url(address, CLIENT_PORT)
-            ))
+            .arg(format!("--listen-client-urls={}", client_urls.join(",")))
+            .arg(format!("--advertise-client-urls={advertised}"))
             .args(["--logger=zap", "--log-level=warn", "--log-outputs=stderr"]);
-        for (prefix, identity) in [("", SERVER), ("peer-", PEER)] {
+        for (prefix, identity) in [("", layout.server), ("peer-", layout.peer)] {
             let paths = identity.paths(tls);
             command
                 .arg(format!("--{prefix}client-cert-auth"))
@@ -168,7 +189,7 @@ impl Etcd {
     }
 
     /// Ends the member, which hands over to another one if it leads.
-    pub(super) async fn stop(mut self) {
+    pub(crate) async fn stop(mut self) {
         if let Some(pid) = self.child.id() {
             state::kill("TERM", &[pid]);
         }
@@ -177,7 +198,7 @@ impl Etcd {
     }
 
     /// Waits until the member ends by itself.
-    pub(super) async fn ended(&mut self) -> std::io::Result<End> {
+    pub(crate) async fn ended(&mut self) -> std::io::Result<End> {
         let status = self.child.wait().await?;
         if let Some(log) = self.log.take()
             && log.await?
@@ -191,11 +212,11 @@ impl Etcd {
 /// Why a member does not do something, in its own words.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(super) struct Refused(String);
+pub(crate) struct Refused(String);
 
 /// A member that is asked.
 #[derive(Clone)]
-pub(super) struct Gateway {
+pub(crate) struct Gateway {
     client: Client,
     config: Config,
     /// The clients of other members by URL, which saves a TLS handshake for each request.
@@ -205,10 +226,10 @@ pub(super) struct Gateway {
 /// How a member sees itself.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Status {
+pub(crate) struct Status {
     header: Header,
     leader: String,
-    pub(super) is_learner: bool,
+    pub(crate) is_learner: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -218,19 +239,19 @@ struct Header {
 }
 
 impl Status {
-    pub(super) fn has_leader(&self) -> bool {
+    pub(crate) fn has_leader(&self) -> bool {
         !self.leader.is_empty() && self.leader != "0"
     }
 
-    pub(super) fn is_leader(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.has_leader() && self.leader == self.header.member_id
     }
 }
 
 impl Gateway {
     /// The member on this host.
-    pub(super) fn local(tls: &Path) -> Result<Self, Refused> {
-        let paths = CLIENT.paths(tls);
+    pub(crate) fn local(tls: &Path, layout: &Layout) -> Result<Self, Refused> {
+        let paths = layout.client.paths(tls);
         let authority = CertificateDer::from_pem_file(&paths.authority).map_err(refused)?;
         let mut config = Config::new(http::Uri::from_static(LOCAL_URL));
         config.root_cert = Some(vec![authority.to_vec()]);
@@ -245,7 +266,7 @@ impl Gateway {
     }
 
     /// The member with this URL for clients.
-    pub(super) fn at(&self, url: &str) -> Result<Self, Refused> {
+    pub(crate) fn at(&self, url: &str) -> Result<Self, Refused> {
         let mut other = self.clone();
         other.config.cluster_url = url.parse().map_err(refused)?;
         let mut clients = self.others.lock().unwrap_or_else(PoisonError::into_inner);
@@ -257,11 +278,11 @@ impl Gateway {
         Ok(other)
     }
 
-    pub(super) async fn status(&self) -> Result<Status, Refused> {
+    pub(crate) async fn status(&self) -> Result<Status, Refused> {
         self.ask("maintenance/status", json!({})).await
     }
 
-    pub(super) async fn members(&self) -> Result<Vec<Member>, Refused> {
+    pub(crate) async fn members(&self) -> Result<Vec<Member>, Refused> {
         #[derive(Deserialize)]
         struct List {
             members: Vec<Member>,
@@ -271,27 +292,27 @@ impl Gateway {
     }
 
     /// Adds a member without a vote. There may be one such at a time.
-    pub(super) async fn add_learner(&self, peer_url: &str) -> Result<(), Refused> {
+    pub(crate) async fn add_learner(&self, peer_url: &str) -> Result<(), Refused> {
         let request = json!({"peerURLs": [peer_url], "isLearner": true});
         self.ask::<Value>("cluster/member/add", request).await?;
         Ok(())
     }
 
     /// Gives a member a vote, which etcd does once it knows what the others know.
-    pub(super) async fn promote(&self, member: &Member) -> Result<(), Refused> {
+    pub(crate) async fn promote(&self, member: &Member) -> Result<(), Refused> {
         let request = json!({"ID": member.id.to_string()});
         self.ask::<Value>("cluster/member/promote", request).await?;
         Ok(())
     }
 
-    pub(super) async fn remove(&self, member: &Member) -> Result<(), Refused> {
+    pub(crate) async fn remove(&self, member: &Member) -> Result<(), Refused> {
         let request = json!({"ID": member.id.to_string()});
         self.ask::<Value>("cluster/member/remove", request).await?;
         Ok(())
     }
 
     /// The keys that begin so.
-    pub(super) async fn keys(&self, prefix: &str) -> Result<Vec<String>, Refused> {
+    pub(crate) async fn keys(&self, prefix: &str) -> Result<Vec<String>, Refused> {
         #[derive(Deserialize)]
         struct Range {
             #[serde(default)]
@@ -313,13 +334,13 @@ impl Gateway {
     }
 
     /// Writes a key, which says all.
-    pub(super) async fn put(&self, key: &str) -> Result<(), Refused> {
+    pub(crate) async fn put(&self, key: &str) -> Result<(), Refused> {
         let request = json!({"key": encode(key), "value": encode("")});
         self.ask::<Value>("kv/put", request).await?;
         Ok(())
     }
 
-    pub(super) async fn delete(&self, key: &str) -> Result<(), Refused> {
+    pub(crate) async fn delete(&self, key: &str) -> Result<(), Refused> {
         let request = json!({"key": encode(key)});
         self.ask::<Value>("kv/deleterange", request).await?;
         Ok(())

@@ -17,7 +17,7 @@ const KUBELET: &str = "\
     allowed-unsafe-sysctls cgroup-driver cgroups-per-qos cloud-provider cluster-dns cluster-domain \
     config config-dir container-log-max-files container-log-max-size cpu-manager-policy \
     enforce-node-allocatable event-qps eviction-hard eviction-soft eviction-soft-grace-period \
-    fail-swap-on feature-gates housekeeping-interval image-gc-high-threshold image-gc-low-threshold \
+    fail-swap-on feature-gates hostname-override housekeeping-interval image-gc-high-threshold image-gc-low-threshold \
     kube-reserved make-iptables-util-chains max-pods node-ip node-labels node-status-update-frequency \
     pod-max-pids protect-kernel-defaults provider-id read-only-port register-with-taints resolv-conf \
     root-dir serialize-image-pulls streaming-connection-idle-timeout system-reserved tls-cipher-suites \
@@ -26,15 +26,15 @@ const KUBELET: &str = "\
 /// A flag that a component does not have.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("unknown flag: --{0}")]
-pub(super) struct UnknownFlag(String);
+pub(crate) struct UnknownFlag(String);
 
 /// Checks the values of `--kube-apiserver-arg`.
-pub(super) fn check_api_server(arguments: &[String]) -> Result<(), UnknownFlag> {
+pub(crate) fn check_api_server(arguments: &[String]) -> Result<(), UnknownFlag> {
     check(arguments, API_SERVER)
 }
 
 /// Checks the values of `--kubelet-arg`.
-pub(super) fn check_kubelet(arguments: &[String]) -> Result<(), UnknownFlag> {
+pub(crate) fn check_kubelet(arguments: &[String]) -> Result<(), UnknownFlag> {
     check(arguments, KUBELET)
 }
 

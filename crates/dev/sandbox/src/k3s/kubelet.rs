@@ -20,9 +20,8 @@ use kube::api::{Api, Patch, PatchParams};
 use nico_runtime::backoff::Backoff;
 use tokio::time::Instant;
 
-use super::balancer::{Balancer, Discovery};
+use super::balancer::Balancer;
 use super::log;
-use super::nodes::{CONTROL_PLANE_ROLE, ETCD_ROLE, MEMBER_ADDRESS, MEMBER_NAME};
 
 /// The interval of status updates; a kubelet's is 10 s.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,20 +43,28 @@ const FIELD_MANAGER: &str = "kubelet";
 
 /// What a Node is.
 #[derive(Clone, Debug)]
-pub(super) struct Kubelet {
+pub(crate) struct Kubelet {
     /// Name of the Node.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Its `InternalIP`.
-    pub(super) address: IpAddr,
+    pub(crate) address: IpAddr,
     /// What it reports as its version, such as `v1.32.4+k3s1`.
-    pub(super) version: String,
-    /// The name of the member of etcd on this host; none on an agent.
-    pub(super) member: Option<String>,
+    pub(crate) version: String,
+    pub(crate) registration: Registration,
+}
+
+/// What a distribution adds to a Node.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Registration {
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) annotations: BTreeMap<String, String>,
+    pub(crate) provider_id: Option<String>,
 }
 
 impl Kubelet {
     /// Registers the Node, then renews its Lease and updates its status: at once, and periodically.
-    pub(super) async fn run(&self, mut servers: Balancer, discovery: Option<Discovery<'_>>) {
+    /// `discover` updates the servers after each status.
+    pub(crate) async fn run(&self, mut servers: Balancer, discover: impl AsyncFn(&mut Balancer)) {
         let started = Timestamp::now();
         let seconds = std::env::var(LEASE_INTERVAL_VARIABLE).ok();
         let seconds = seconds.and_then(|seconds| seconds.parse().ok());
@@ -75,9 +82,7 @@ impl Kubelet {
                 if status_due <= now {
                     self.update_status(servers.client(), started).await?;
                     status_due = now + STATUS_INTERVAL;
-                    if let Some(discovery) = &discovery {
-                        servers.refresh(discovery).await;
-                    }
+                    discover(&mut servers).await;
                 }
                 if lease_due <= now {
                     self.renew_lease(servers.client()).await?;
@@ -132,32 +137,26 @@ impl Kubelet {
     }
 
     fn node(&self) -> Node {
-        let map = |pairs: Vec<(&str, &str)>| -> BTreeMap<String, String> {
-            let pairs = pairs.into_iter();
-            pairs
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .collect()
-        };
-        let mut labels = vec![
+        let Registration {
+            mut labels,
+            annotations,
+            provider_id,
+        } = self.registration.clone();
+        let own = [
             ("kubernetes.io/hostname", self.name.as_str()),
             ("kubernetes.io/os", "linux"),
             ("kubernetes.io/arch", architecture()),
         ];
-        let address = self.address.to_string();
-        let mut annotations = Vec::new();
-        if let Some(member) = &self.member {
-            labels.extend([(CONTROL_PLANE_ROLE, "true"), (ETCD_ROLE, "true")]);
-            annotations.extend([(MEMBER_NAME, member.as_str()), (MEMBER_ADDRESS, &address)]);
-        }
+        labels.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
         Node {
             metadata: ObjectMeta {
                 name: Some(self.name.clone()),
-                labels: Some(map(labels)),
-                annotations: Some(map(annotations)),
+                labels: Some(labels),
+                annotations: Some(annotations),
                 ..ObjectMeta::default()
             },
             spec: Some(NodeSpec {
-                provider_id: Some(format!("k3s://{}", self.name)),
+                provider_id,
                 ..NodeSpec::default()
             }),
             status: None,
@@ -317,29 +316,19 @@ fn lease(name: &str, now: Timestamp) -> Lease {
 mod tests {
     use super::*;
 
-    fn kubelet(member: Option<&str>) -> Kubelet {
+    fn kubelet() -> Kubelet {
         Kubelet {
             name: "cp-01".to_owned(),
             address: IpAddr::from([10, 77, 0, 11]),
             version: "v1.32.4+k3s1".to_owned(),
-            member: member.map(str::to_owned),
+            registration: Registration::default(),
         }
-    }
-
-    #[test]
-    fn only_a_server_has_the_roles_of_one_and_names_its_member() {
-        let server = kubelet(Some("cp-01-0a1b2c3d")).node().metadata;
-        let labels = server.labels.unwrap();
-        assert!(labels.contains_key(CONTROL_PLANE_ROLE) && labels.contains_key(ETCD_ROLE));
-        assert_eq!(server.annotations.unwrap()[MEMBER_NAME], "cp-01-0a1b2c3d");
-        let agent = kubelet(None).node().metadata;
-        assert!(!agent.labels.unwrap().contains_key(CONTROL_PLANE_ROLE));
     }
 
     #[test]
     fn a_heartbeat_is_new_but_the_transition_stays() {
         let (started, now) = (Timestamp::UNIX_EPOCH, Timestamp::now());
-        let node = kubelet(None).status(&Machine::default(), started, now);
+        let node = kubelet().status(&Machine::default(), started, now);
         let conditions = node.status.unwrap().conditions.unwrap();
         let ready = conditions
             .iter()

@@ -23,22 +23,22 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 
 /// Who a certificate says that a client is; nobody without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Caller {
-    pub(super) user: Option<String>,
-    pub(super) groups: Vec<String>,
+pub(crate) struct Caller {
+    pub(crate) user: Option<String>,
+    pub(crate) groups: Vec<String>,
     /// Whether the connection comes from a loopback address.
-    pub(super) is_local: bool,
+    pub(crate) is_local: bool,
 }
 
 /// Connections after their handshake.
-pub(super) struct Listener {
+pub(crate) struct Listener {
     address: std::net::SocketAddr,
     accepted: mpsc::Receiver<(TlsStream<TcpStream>, Caller)>,
 }
 
 /// Why a server cannot listen.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ListenError {
+pub(crate) enum ListenError {
     #[error("cannot listen on port {port}: {source}")]
     Port { port: u16, source: std::io::Error },
     #[error("cannot use the certificates for TLS: {0}")]
@@ -47,7 +47,7 @@ pub(super) enum ListenError {
 
 impl Listener {
     /// Listens on all addresses, with the certificate of a server and the authority of clients.
-    pub(super) async fn bind(port: u16, server: &Pair, clients: &str) -> Result<Self, ListenError> {
+    pub(crate) async fn bind(port: u16, server: &Pair, clients: &str) -> Result<Self, ListenError> {
         let acceptor = TlsAcceptor::from(Arc::new(tls(server, clients)?));
         let failed = |source| ListenError::Port { port, source };
         // The first takes both families; not every kernel has it.

@@ -5,20 +5,20 @@ use std::io::{self, Write};
 
 use jiff::Timestamp;
 
-pub(super) fn info(message: impl Display) {
+pub(crate) fn info(message: impl Display) {
     write("info", message);
 }
 
-pub(super) fn warn(message: impl Display) {
+pub(crate) fn warn(message: impl Display) {
     write("warning", message);
 }
 
-pub(super) fn error(message: impl Display) {
+pub(crate) fn error(message: impl Display) {
     write("error", message);
 }
 
 /// The last line of a process that ends with it.
-pub(super) fn fatal(message: impl Display) {
+pub(crate) fn fatal(message: impl Display) {
     write("fatal", message);
 }
 
@@ -29,7 +29,7 @@ fn write(level: &str, message: impl Display) {
 }
 
 /// What a part says, in its own form.
-pub(super) fn line(text: &str) {
+pub(crate) fn line(text: &str) {
     // Where the journal does not take it, there is nobody to tell.
     let _ = writeln!(io::stderr(), "{text}");
 }

@@ -8,17 +8,17 @@ use serde::{Deserialize, Deserializer, Serialize};
 /// A member as etcd lists it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct Member {
+pub(crate) struct Member {
     #[serde(rename = "ID", deserialize_with = "member_id")]
-    pub(super) id: u64,
+    pub(crate) id: u64,
     /// Empty until the member has started once.
-    pub(super) name: String,
+    pub(crate) name: String,
     #[serde(rename = "peerURLs")]
-    pub(super) peer_urls: Vec<String>,
+    pub(crate) peer_urls: Vec<String>,
     #[serde(rename = "clientURLs")]
-    pub(super) client_urls: Vec<String>,
+    pub(crate) client_urls: Vec<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) is_learner: bool,
+    pub(crate) is_learner: bool,
 }
 
 /// etcd's JSON gateway writes an ID as a string, and k3s as a number.

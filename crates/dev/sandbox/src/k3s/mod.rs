@@ -4,33 +4,37 @@
 //! It refuses, forgets and leaves behind the same things as k3s: each module names the source that it
 //! follows. It runs no Pods.
 //!
+//! It also simulates RKE2, whose differences are in [`program`](mod@program) and [`options`]. The real RKE2 runs
+//! etcd and the API server as static Pods that outlive it; here they end with the process.
+//!
 //! - [`server`], [`agent`]: the course of the two commands
 //! - [`data`], [`etcd`], [`api_server`]: the parts of a server
 //! - [`rotation`]: another token for a running cluster
 //! - [`options`], [`flags`], [`token`], [`membership`]: the decisions, pure; [`address`]: where a node is found
-//! - [`supervisor`], with [`listener`] and [`proxy`]: what a server serves at port 6443
+//! - [`supervisor`], with [`listener`] and [`proxy`]: what a server serves at its ports
 //! - [`nodes`]: what the leading server does with Nodes
 //! - [`kubelet`], [`containers`]: a node as the cluster sees it, and as its host does
 
-mod address;
+pub(crate) mod address;
 mod agent;
-mod api_server;
-mod balancer;
-mod certificates;
-mod containers;
+pub(crate) mod api_server;
+pub(crate) mod balancer;
+pub(crate) mod certificates;
+pub(crate) mod containers;
 mod data;
-mod etcd;
-mod flags;
-mod kubelet;
-mod listener;
-mod log;
-mod membership;
+pub(crate) mod etcd;
+pub(crate) mod flags;
+pub(crate) mod kubelet;
+pub(crate) mod listener;
+pub(crate) mod log;
+pub(crate) mod membership;
 mod nodes;
 mod options;
-mod proxy;
-mod remote;
+mod program;
+pub(crate) mod proxy;
+pub(crate) mod remote;
 mod rotation;
-mod server;
+pub(crate) mod server;
 mod supervisor;
 mod token;
 
@@ -44,10 +48,11 @@ use nico_runtime::shutdown::{self, SecondSignal};
 use crate::state::StateError;
 use address::AddressError;
 use options::{Options, OptionsError, Role};
+use program::{Program, program};
 use token::TokenError;
 
 /// The file with the certificates of the API server, below the folder of those of k3s.
-const API_CERTIFICATES: &str = "api/certificates.pem";
+pub(crate) const API_CERTIFICATES: &str = "api/certificates.pem";
 
 /// Between two looks for the file with the token (`pkg/util/file.go`).
 const TOKEN_PERIOD: Duration = Duration::from_secs(2);
@@ -62,7 +67,7 @@ pub enum K3sError {
     #[error(transparent)]
     Token(#[from] TokenError),
     /// How the token is changed.
-    #[error("usage: k3s token rotate [--token OLD --new-token NEW]")]
+    #[error("usage: {} token rotate [--token OLD --new-token NEW]", program())]
     Usage,
     /// There is no token.
     #[error("--token is required")]
@@ -108,7 +113,7 @@ pub enum K3sError {
         how: String,
     },
     /// SIGTERM: a normal stop looks like a failure.
-    #[error("leaderelection lost for k3s")]
+    #[error("leaderelection lost for {}", program())]
     Stopped,
     /// A file.
     #[error(transparent)]
@@ -160,6 +165,15 @@ pub async fn k3s(release: &str, arguments: &[String]) -> Result<(), K3sError> {
     result
 }
 
+/// Like [`k3s`], for `rke2` with a version such as `1.32.4+rke2r1`. A process can run only one of the two.
+///
+/// # Errors
+/// As for [`k3s`].
+pub async fn rke2(release: &str, arguments: &[String]) -> Result<(), K3sError> {
+    Program::Rke2.select();
+    k3s(release, arguments).await
+}
+
 async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
     if let [command, rest @ ..] = arguments
         && command == "token"
@@ -167,16 +181,16 @@ async fn run(release: &str, arguments: &[String]) -> Result<(), K3sError> {
         return rotation::command(rest).await;
     }
     let stop = shutdown::on_signal(SecondSignal::EndsAtOnce).map_err(io("listen for signals"))?;
-    let config = std::fs::read_to_string(options::CONFIG).ok();
-    let options = Options::parse(arguments, config.as_deref())?;
-    log::info(format!("Starting k3s v{release}"));
+    let config = std::fs::read_to_string(program().etc("config.yaml")).ok();
+    let options = Options::parse(program(), arguments, config.as_deref())?;
+    log::info(format!("Starting {} v{release}", program()));
     let token = tokio::select! {
         token = read_token(&options) => token?,
         () = stop.cancelled() => return Err(K3sError::Stopped),
     };
     let addresses = address::parse(&options.node_ip)?;
     let node = Node {
-        name: node_name(&options)?,
+        name: node_name(options.node_name.as_deref())?,
         // Of two families the first is the one that others use.
         address: match addresses.first() {
             Some(address) => *address,
@@ -210,10 +224,10 @@ async fn read_token(options: &Options) -> Result<String, K3sError> {
     }
 }
 
-/// `--node-name`, else the host name as the kernel has it, in lower case.
-fn node_name(options: &Options) -> Result<String, K3sError> {
-    let name = match &options.node_name {
-        Some(name) => name.clone(),
+/// The given name, else the host name as the kernel has it, in lower case.
+pub(crate) fn node_name(given: Option<&str>) -> Result<String, K3sError> {
+    let name = match given {
+        Some(name) => name.to_owned(),
         None => std::fs::read_to_string(Path::new("/proc/sys/kernel/hostname"))
             .map_err(io("read the host name"))?,
     };
@@ -228,10 +242,10 @@ fn check_kubelet_flags(options: &Options) -> Result<(), K3sError> {
     })
 }
 
-fn internal(error: impl std::error::Error + 'static) -> K3sError {
+pub(crate) fn internal(error: impl std::error::Error + 'static) -> K3sError {
     K3sError::Internal(nico_runtime::causes::chain(&error))
 }
 
-fn io(what: &'static str) -> impl FnOnce(io::Error) -> K3sError {
+pub(crate) fn io(what: &'static str) -> impl FnOnce(io::Error) -> K3sError {
     move |source| K3sError::Io { what, source }
 }

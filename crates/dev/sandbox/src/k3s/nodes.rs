@@ -18,8 +18,9 @@ use serde_json::{Value, json};
 
 use super::balancer::Balancer;
 use super::etcd::{Gateway, Refused};
-use super::log;
+use super::kubelet::Registration;
 use super::membership::{Member, Standing};
+use super::{log, program};
 
 /// How often the leader looks; k3s does every 15 s.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -27,10 +28,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// Holds a Node until its member of etcd is gone.
 const FINALIZER: &str = "wrangler.cattle.io/managed-etcd-controller";
 
-pub(super) const MEMBER_NAME: &str = "etcd.k3s.cattle.io/node-name";
-pub(super) const MEMBER_ADDRESS: &str = "etcd.k3s.cattle.io/node-address";
-pub(super) const ETCD_ROLE: &str = "node-role.kubernetes.io/etcd";
-pub(super) const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
+const ETCD_ROLE: &str = "node-role.kubernetes.io/etcd";
+const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
 
 const VOTER: &str = "EtcdIsVoter";
 const SUPERVISOR: &str = "k3s";
@@ -57,6 +56,28 @@ impl PasswordError {
     }
 }
 
+/// The key of an annotation about the etcd member of a Node.
+fn member_annotation(name: &str) -> String {
+    format!("etcd.{}.cattle.io/{name}", program())
+}
+
+/// What a node adds to its Node. `member` is the name of the etcd member of a server.
+pub(super) fn registration(node: &super::Node, member: Option<String>) -> Registration {
+    let mut registration = Registration {
+        provider_id: Some(format!("{}://{}", program(), node.name)),
+        ..Registration::default()
+    };
+    if let Some(member) = member {
+        let roles = [CONTROL_PLANE_ROLE, ETCD_ROLE];
+        registration.labels = roles.map(|it| (it.to_owned(), "true".to_owned())).into();
+        registration.annotations.extend([
+            (member_annotation("node-name"), member),
+            (member_annotation("node-address"), node.address.to_string()),
+        ]);
+    }
+    registration
+}
+
 /// Checks the password of a node against the one with which its name first joined.
 pub(super) async fn ensure_password(
     client: &Client,
@@ -74,7 +95,7 @@ pub(super) async fn ensure_password(
         None => {
             let secret = serde_json::from_value(json!({
                 "metadata": {"name": name},
-                "type": "k3s.cattle.io/node-password", "immutable": true,
+                "type": format!("{}.cattle.io/node-password", program()), "immutable": true,
                 "stringData": {"hash": hash(node, password)},
             }));
             let secret = secret.map_err(kube::Error::SerdeError).map_err(api)?;
@@ -95,7 +116,7 @@ pub(super) async fn ensure_password(
 }
 
 fn secret_name(node: &str) -> String {
-    format!("{node}.node-password.k3s")
+    format!("{node}.node-password.{}", program())
 }
 
 fn hash(node: &str, password: &str) -> String {
@@ -195,7 +216,7 @@ async fn let_go(
     members: &[Member],
     node: &Node,
 ) -> Result<(), ManageError> {
-    let name = node.annotations().get(MEMBER_NAME);
+    let name = node.annotations().get(&member_annotation("node-name"));
     if let Some(member) = members.iter().find(|member| Some(&member.name) == name) {
         log::info(format!("Removing name={} from etcd", member.name));
         etcd.remove(member).await?;
@@ -240,7 +261,8 @@ async fn tell_standing(
     members: &[Member],
     node: &Node,
 ) -> Result<(), ManageError> {
-    let name = node.annotations().get(MEMBER_NAME).map(String::as_str);
+    let name = node.annotations().get(&member_annotation("node-name"));
+    let name = name.map(String::as_str);
     let member = members.iter().find(|member| Some(&*member.name) == name);
     let answers = match member.and_then(|member| member.client_urls.first()) {
         Some(url) => etcd.at(url)?.status().await.is_ok(),
@@ -290,4 +312,23 @@ async fn own_password(client: &Client, node: &Node, uid: &str) -> Result<bool, M
     let patch = json!({"metadata": {"ownerReferences": [owner]}});
     patch_if_there(&secrets, &name, &patch).await?;
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_server_has_the_roles_of_one_and_names_its_member() {
+        let node = crate::k3s::Node {
+            name: "cp-01".to_owned(),
+            address: IpAddr::from([10, 77, 0, 11]),
+            version: "v1.32.4+k3s1".to_owned(),
+        };
+        let server = registration(&node, Some("cp-01-0a1b2c3d".to_owned()));
+        assert!(server.labels.keys().eq([CONTROL_PLANE_ROLE, ETCD_ROLE]));
+        let member = &server.annotations["etcd.k3s.cattle.io/node-name"];
+        assert_eq!(member, "cp-01-0a1b2c3d");
+        assert!(registration(&node, None).labels.is_empty());
+    }
 }

@@ -2,14 +2,14 @@
 //! `/etc/rancher/k3s/config.yaml`.
 //!
 //! After `pkg/cli/cmds` and `pkg/configfilearg/parser.go` of k3s-io/k3s: what stands in the file comes
-//! before the command line, which therefore wins, and adds to lists.
+//! before the command line, which therefore wins, and adds to lists. RKE2's differences are those in
+//! `pkg/cli/cmds` of rancher/rke2.
 
 use std::path::PathBuf;
 
 use serde_json::Value;
 
-/// Where k3s looks for its configuration unless it is told otherwise.
-pub(super) const CONFIG: &str = "/etc/rancher/k3s/config.yaml";
+use super::program::Program;
 
 /// Options of k3s that change nothing here, and whether a value follows.
 const IGNORED: &[(&str, bool)] = &[
@@ -25,6 +25,10 @@ const IGNORED: &[(&str, bool)] = &[
     ("write-kubeconfig-mode", true),
 ];
 
+/// The options of k3s that RKE2 does not have, and the values of its `--cni`.
+const NOT_IN_RKE2: &[&str] = &["cluster-init", "flannel-backend", "flannel-iface"];
+const NETWORKS: &[&str] = &["calico", "canal", "cilium", "flannel", "multus", "none"];
+
 /// What a node of k3s is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
@@ -37,6 +41,7 @@ pub(super) enum Role {
 /// How k3s is to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Options {
+    program: Program,
     pub(super) role: Role,
     /// Found a cluster where there is no data.
     pub(super) cluster_init: bool,
@@ -64,21 +69,26 @@ pub enum OptionsError {
     NoValue(String),
     #[error("invalid value {value:?} for flag {option}")]
     Value { option: String, value: String },
-    #[error("{CONFIG} is not a mapping of options: {0}")]
+    #[error("config.yaml is not a mapping of options: {0}")]
     Config(String),
 }
 
 impl Options {
     /// Reads the arguments after `k3s`, and the text of the configuration file if there is one.
-    pub(super) fn parse(arguments: &[String], config: Option<&str>) -> Result<Self, OptionsError> {
+    pub(super) fn parse(
+        program: Program,
+        arguments: &[String],
+        config: Option<&str>,
+    ) -> Result<Self, OptionsError> {
         let role = match arguments.first().map(String::as_str) {
             Some("server") => Role::Server,
             Some("agent") => Role::Agent,
             _ => return Err(OptionsError::Command),
         };
         let mut options = Self {
+            program,
             role,
-            cluster_init: false,
+            cluster_init: program == Program::Rke2,
             server: None,
             token: None,
             token_file: None,
@@ -122,7 +132,16 @@ impl Options {
             value: value.unwrap_or_default().to_owned(),
         };
         let is_server = self.role == Role::Server;
+        let is_rke2 = self.program == Program::Rke2;
         match name {
+            _ if is_rke2 && NOT_IN_RKE2.contains(&name) => {
+                return Err(OptionsError::Unknown(option));
+            }
+            "cni" if is_rke2 && is_server => {
+                if !text()?.split(',').all(|it| NETWORKS.contains(&it)) {
+                    return Err(invalid());
+                }
+            }
             "cluster-init" if is_server => {
                 self.cluster_init = value.unwrap_or("true").parse().map_err(|_| invalid())?;
             }
@@ -180,8 +199,27 @@ mod tests {
     use super::*;
 
     fn parse(line: &str, config: &str) -> Result<Options, OptionsError> {
+        parse_as(Program::K3s, line, config)
+    }
+
+    fn parse_as(program: Program, line: &str, config: &str) -> Result<Options, OptionsError> {
         let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        Options::parse(&arguments, Some(config))
+        Options::parse(program, &arguments, Some(config))
+    }
+
+    #[test]
+    fn rke2_always_has_etcd_and_its_own_pod_networks() {
+        let rke2 = |line| parse_as(Program::Rke2, line, "cluster-init: false\n");
+        assert!(rke2("server --cni=multus,cilium").unwrap().cluster_init);
+        for line in [
+            "server --cluster-init",
+            "server --flannel-backend=none",
+            "server --cni=weave",
+            "agent --cni=canal",
+        ] {
+            assert!(rke2(line).is_err(), "{line}");
+        }
+        assert!(parse("server --cni=canal", "").is_err());
     }
 
     #[test]

@@ -19,16 +19,16 @@ const USER: &str = "impersonate-user";
 const GROUP: &str = "impersonate-group";
 
 /// The API server of this host.
-pub(super) struct Api {
+pub(crate) struct Api {
     /// May do everything.
-    pub(super) administrator: Client,
+    pub(crate) administrator: Client,
     /// Has no credentials, for requests that bring their own.
     anybody: Client,
 }
 
 impl Api {
     /// From the administrator's kubeconfig of the API server.
-    pub(super) async fn new(
+    pub(crate) async fn new(
         kubeconfig: &str,
     ) -> Result<Self, Box<dyn std::error::Error + Send + Sync>> {
         let kubeconfig = Kubeconfig::from_yaml(kubeconfig)?;
@@ -44,7 +44,7 @@ impl Api {
     }
 
     /// Has a request answered.
-    pub(super) async fn pass_on(&self, caller: &Caller, request: Request) -> Response {
+    pub(crate) async fn pass_on(&self, caller: &Caller, request: Request) -> Response {
         let (mut head, body) = request.into_parts();
         let client = match &caller.user {
             Some(user) => {

@@ -1,4 +1,4 @@
-//! Requests of nodes to servers besides the Kubernetes API, at the same port.
+//! Requests of nodes to servers besides the Kubernetes API.
 //!
 //! After `pkg/clientaccess/token.go` of k3s-io/k3s.
 
@@ -10,15 +10,17 @@ use http::Request;
 use http::header::AUTHORIZATION;
 use kube::{Client, Config};
 use nico_runtime::causes;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use serde::Serialize;
 use tokio::time::timeout;
 
 /// How long a server may take to answer.
-pub(super) const ANSWER: Duration = Duration::from_secs(10);
+pub(crate) const ANSWER: Duration = Duration::from_secs(10);
 
 /// Why a server gave nothing, in the words of k3s.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum RemoteError {
+pub(crate) enum RemoteError {
     #[error("{url}: {status}")]
     Status {
         url: String,
@@ -29,7 +31,7 @@ pub(super) enum RemoteError {
 }
 
 impl RemoteError {
-    pub(super) fn status(&self) -> Option<http::StatusCode> {
+    pub(crate) fn status(&self) -> Option<http::StatusCode> {
         match self {
             Self::Status { status, .. } => Some(*status),
             Self::Silent { .. } => None,
@@ -37,33 +39,36 @@ impl RemoteError {
     }
 }
 
-/// A client that tries each request once, and checks no certificate.
-fn client(uri: http::Uri) -> kube::Result<Client> {
+/// A client that tries each request once. Without an authority, it checks no certificate.
+fn client(uri: http::Uri, authority: Option<&str>) -> kube::Result<Client> {
     let mut config = Config::new(uri);
-    config.accept_invalid_certs = true;
+    config.accept_invalid_certs = authority.is_none();
     // Otherwise each client reads all authorities of the system.
-    config.root_cert = Some(Vec::new());
+    let roots = CertificateDer::pem_slice_iter(authority.unwrap_or_default().as_bytes());
+    config.root_cert = Some(roots.flatten().map(|it| it.to_vec()).collect());
     config.default_retry = false;
     Client::try_from(config)
 }
 
 /// A server, and who asks it.
-pub(super) struct Remote {
+pub(crate) struct Remote {
     url: String,
     credentials: Option<String>,
+    authority: Option<String>,
 }
 
 impl Remote {
     /// A server that is asked by nobody in particular.
-    pub(super) fn new(url: &str) -> Self {
+    pub(crate) fn new(url: &str) -> Self {
         Self {
             url: url.trim_end_matches('/').to_owned(),
             credentials: None,
+            authority: None,
         }
     }
 
     /// The same for `server` or `node`, the two users that know the password of a cluster.
-    pub(super) fn known_as(url: &str, user: &str, password: &str) -> Self {
+    pub(crate) fn known_as(url: &str, user: &str, password: &str) -> Self {
         let encoded = BASE64_STANDARD.encode(format!("{user}:{password}"));
         Self {
             credentials: Some(format!("Basic {encoded}")),
@@ -71,8 +76,17 @@ impl Remote {
         }
     }
 
+    /// A server with a certificate of `authority`, in PEM, that is asked with a bootstrap token.
+    pub(crate) fn with_bearer(url: &str, authority: &str, token: &str) -> Self {
+        Self {
+            credentials: Some(format!("Bearer {token}")),
+            authority: Some(authority.to_owned()),
+            ..Self::new(url)
+        }
+    }
+
     /// Asks for a path, with further headers.
-    pub(super) async fn get(
+    pub(crate) async fn get(
         &self,
         path: &str,
         headers: &[(&str, &str)],
@@ -81,10 +95,20 @@ impl Remote {
     }
 
     /// Sends something to a path.
-    pub(super) async fn put<T: Serialize>(&self, path: &str, body: &T) -> Result<(), RemoteError> {
+    pub(crate) async fn put<T: Serialize>(&self, path: &str, body: &T) -> Result<(), RemoteError> {
         let body = serde_json::to_vec(body).unwrap_or_default();
         self.send(Request::put(path), &[], body).await?;
         Ok(())
+    }
+
+    /// Sends something to a path, for its answer.
+    pub(crate) async fn post<T: Serialize>(
+        &self,
+        path: &str,
+        body: &T,
+    ) -> Result<String, RemoteError> {
+        let body = serde_json::to_vec(body).unwrap_or_default();
+        self.send(Request::post(path), &[], body).await
     }
 
     async fn send(
@@ -101,7 +125,8 @@ impl Remote {
         };
         let uri = self.url.parse();
         let uri = uri.map_err(|_| silent("this is no URL".to_owned()))?;
-        let client = client(uri).map_err(|error| silent(causes::chain(&error)))?;
+        let client = client(uri, self.authority.as_deref());
+        let client = client.map_err(|error| silent(causes::chain(&error)))?;
         if let Some(credentials) = &self.credentials {
             request = request.header(AUTHORIZATION, credentials);
         }

@@ -14,15 +14,15 @@ use super::data::Data;
 use super::etcd::{Gateway, Refused};
 use super::remote::Remote;
 use super::token::{Token, bootstrap_key};
-use super::{K3sError, certificates, log};
+use super::{K3sError, certificates, log, program};
 
-/// The path at which a server takes another token.
-pub(super) const PATH: &str = "/v1-k3s/token";
+/// The endpoint at which a server takes another token.
+pub(super) const ENDPOINT: &str = "token";
 
 /// Where the keys lie that tell under which token the data are.
 const KEYS: &str = "/bootstrap/";
 
-const LOCAL: &str = "https://127.0.0.1:6443";
+const LOCAL: &str = "127.0.0.1:6443";
 
 /// Between two looks at the key in etcd, which real servers have as soon as the rest of their data.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -48,13 +48,16 @@ pub(super) async fn command(arguments: &[String]) -> Result<(), K3sError> {
         _ => return Err(K3sError::Usage),
     };
     let (_, password) = Token::of_server(old.trim_end())?;
-    let server = Remote::known_as(LOCAL, "server", &password);
+    let server = Remote::known_as(&program().supervisor_beside(LOCAL), "server", &password);
     let rotation = Rotation { new_token };
     server
-        .put(PATH, &rotation)
+        .put(&program().endpoint(ENDPOINT), &rotation)
         .await
         .map_err(|error| K3sError::Preparing(error.to_string()))?;
-    log::info("Token rotated, restart k3s nodes with new token");
+    log::info(format!(
+        "Token rotated, restart {} nodes with new token",
+        program()
+    ));
     Ok(())
 }
 

@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::unix::net::UnixDatagram;
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -18,6 +17,7 @@ use super::kubelet::Kubelet;
 use super::listener::Listener;
 use super::membership::Member;
 use super::options::Options;
+use super::program::{API_PORT, program};
 use super::proxy::Api;
 use super::remote::ANSWER;
 use super::supervisor::Supervisor;
@@ -26,8 +26,6 @@ use super::{
     K3sError, Node, agent, api_server, containers, flags, internal, io, log, nodes, rotation,
 };
 
-const KUBECONFIG: &str = "/etc/rancher/k3s/k3s.yaml";
-const PORT: u16 = 6443;
 const LOCAL: &str = "127.0.0.1:6443";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -72,21 +70,23 @@ async fn serve(
     let start = data.prepare(options, &token, &password).await?;
     let clients = Authority::keep(&data.tls, Kind::Clients).map_err(internal)?;
     let servers = Authority::keep(&data.tls, Kind::Servers).map_err(internal)?;
-    etcd::write_certificates(&data.tls, node.address).map_err(internal)?;
+    etcd::write_certificates(&data.tls, &etcd::K3S, node.address).map_err(internal)?;
     let serving = servers.server(names(options, &node)).map_err(internal)?;
     // The real k3s exits on an unknown flag, which is easy to notice. This one fails as kubeadm does:
     // the port stays closed, while the unit, the etcd member and the Node all look healthy.
     let api_flags = flags::check_api_server(&options.kube_apiserver_arg);
-    let listener = match &api_flags {
-        Ok(()) => {
-            let listener = Listener::bind(PORT, &serving, &clients.certificate);
-            Some(listener.await.map_err(internal)?)
+    let bind = async |port| Listener::bind(port, &serving, &clients.certificate).await;
+    let listeners = match (&api_flags, program().supervisor_port()) {
+        (Err(_), _) => None,
+        (Ok(()), API_PORT) => Some((bind(API_PORT).await.map_err(internal)?, None)),
+        (Ok(()), port) => {
+            let api = bind(API_PORT).await.map_err(internal)?;
+            Some((bind(port).await.map_err(internal)?, Some(api)))
         }
-        Err(_) => None,
     };
     let supervisor = Arc::new(Supervisor {
         password: password.clone(),
-        etcd: Gateway::local(&data.tls).map_err(internal)?,
+        etcd: Gateway::local(&data.tls, &etcd::K3S).map_err(internal)?,
         data: data.clone(),
         api: OnceLock::new(),
         servers,
@@ -96,7 +96,7 @@ async fn serve(
 
     let key = bootstrap_key(&password);
     let work = async {
-        let started = containers::start(node.address).await;
+        let started = containers::start(program().name(), node.address).await;
         started.map_err(K3sError::Containers)?;
         let member = data.member_name(&node.name)?;
         let etcd = data.start_etcd(&start, &supervisor.etcd, &member, &node);
@@ -106,7 +106,8 @@ async fn serve(
             let others = other_servers(&members, &member);
             let controllers = match &api_flags {
                 Ok(()) => {
-                    let (api, kubeconfig) = api_server::start(&data).await?;
+                    let file = data.root.join("cred/api.kubeconfig");
+                    let (api, kubeconfig) = api_server::start(&file, &data.tls, &etcd::K3S).await?;
                     parts.api = Some(api);
                     open_api(&supervisor, &kubeconfig, &node).await?;
                     Balancer::new(&kubeconfig, api_server::ADDRESS, &[]).await
@@ -119,7 +120,7 @@ async fn serve(
             let controllers = controllers.map_err(internal)?;
             super::check_kubelet_flags(options)?;
             supervisor.write_tokens(&password)?;
-            log::info("k3s is up and running");
+            log::info(format!("{} is up and running", program()));
             notify_ready();
             tokio::select! {
                 ended = after_api(parts.api.as_mut()) => ended,
@@ -133,11 +134,11 @@ async fn serve(
             ended = components => ended,
         }
     };
-    let Some(listener) = listener else {
+    let Some((own, api)) = listeners else {
         return work.await;
     };
     tokio::select! {
-        ended = supervisor.clone().serve(listener) => ended.map_err(io("serve")),
+        ended = supervisor.clone().serve(own, api) => ended.map_err(io("serve")),
         ended = work => ended,
     }
 }
@@ -152,7 +153,8 @@ fn write_kubeconfig(supervisor: &Supervisor) -> Result<String, K3sError> {
     certificates::write(&tls.join("client-admin.key"), &client.key)?;
     let url = format!("https://{LOCAL}");
     let text = kubeconfig(&url, &supervisor.servers.certificate, &client);
-    certificates::write(Path::new(KUBECONFIG), &text)?;
+    let file = program().etc(&format!("{}.yaml", program()));
+    certificates::write(&file, &text)?;
     Ok(text)
 }
 
@@ -175,7 +177,7 @@ async fn after_etcd(etcd: &mut Etcd, data: &Data) -> Result<(), K3sError> {
 }
 
 /// Waits until the API server exits, if one was started.
-async fn after_api(api: Option<&mut Child>) -> Result<(), K3sError> {
+pub(crate) async fn after_api(api: Option<&mut Child>) -> Result<(), K3sError> {
     let Some(api) = api else {
         return std::future::pending().await;
     };
@@ -187,7 +189,7 @@ async fn after_api(api: Option<&mut Child>) -> Result<(), K3sError> {
 }
 
 /// Waits until the local member votes and knows a leader, and returns all members.
-async fn wait_for_vote(etcd: &Gateway) -> Vec<Member> {
+pub(crate) async fn wait_for_vote(etcd: &Gateway) -> Vec<Member> {
     let mut logged = String::new();
     loop {
         let reason = match etcd.status().await {
@@ -218,7 +220,7 @@ fn other_servers(members: &[Member], own: &str) -> Vec<String> {
     let peers = others.flat_map(|member| &member.peer_urls);
     peers
         .filter_map(|url| url.strip_prefix("https://")?.parse::<SocketAddr>().ok())
-        .map(|peer| SocketAddr::new(peer.ip(), PORT).to_string())
+        .map(|peer| SocketAddr::new(peer.ip(), API_PORT).to_string())
         .collect()
 }
 
@@ -255,15 +257,15 @@ async fn run_kubelet(
     let client = client.map_err(internal)?;
     let url = format!("https://{LOCAL}");
     let kubeconfig = kubeconfig(&url, &supervisor.servers.certificate, &client);
-    certificates::write(Path::new(agent::KUBECONFIG), &kubeconfig)?;
+    certificates::write(&program().data(agent::KUBECONFIG), &kubeconfig)?;
     let servers = Balancer::new(&kubeconfig, LOCAL, others).await;
     let kubelet = Kubelet {
+        registration: nodes::registration(&node, Some(member)),
         name: node.name,
         address: node.address,
         version: node.version,
-        member: Some(member),
     };
-    kubelet.run(servers.map_err(internal)?, None).await;
+    kubelet.run(servers.map_err(internal)?, async |_| {}).await;
     Ok(())
 }
 

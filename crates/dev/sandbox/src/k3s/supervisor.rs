@@ -1,4 +1,5 @@
-//! The one port of a server: certificates for joining nodes, and behind them the Kubernetes API.
+//! The ports of a server: certificates for joining nodes, and the Kubernetes API. k3s serves both at
+//! one port, and RKE2 at two.
 //!
 //! After `pkg/server/handlers/router.go` and `pkg/etcd/etcd.go` of k3s-io/k3s.
 
@@ -21,6 +22,7 @@ use super::etcd::Gateway;
 use super::listener::{Caller, Listener};
 use super::membership::Info;
 use super::nodes;
+use super::program::{Program, program};
 use super::proxy::Api;
 use super::rotation::{self, Rotation};
 use super::token::long_form;
@@ -50,11 +52,25 @@ enum User {
 }
 
 impl Supervisor {
-    /// Serves until the process ends.
-    pub(super) async fn serve(self: Arc<Self>, listener: Listener) -> std::io::Result<()> {
-        let router = Router::new().fallback(answer).with_state(self);
-        let service = router.into_make_service_with_connect_info::<Caller>();
-        axum::serve(listener, service).await
+    /// Serves until the process ends. `api` is the separate port of RKE2's API server.
+    pub(super) async fn serve(
+        self: Arc<Self>,
+        own: Listener,
+        api: Option<Listener>,
+    ) -> std::io::Result<()> {
+        let serve = async |listener: Listener, router: Router<Arc<Self>>| {
+            let router: Router = router.with_state(self.clone());
+            let service = router.into_make_service_with_connect_info::<Caller>();
+            axum::serve(listener, service).await
+        };
+        let own = serve(own, Router::new().fallback(answer));
+        match api {
+            None => own.await,
+            Some(api) => tokio::select! {
+                ended = own => ended,
+                ended = serve(api, Router::new().fallback(pass_on)) => ended,
+            },
+        }
     }
 
     /// Writes the long forms of the token to their files.
@@ -152,6 +168,18 @@ impl Supervisor {
     }
 }
 
+/// RKE2's API server, which answers a node that tries to join there with 401.
+async fn pass_on(
+    State(supervisor): State<Arc<Supervisor>>,
+    ConnectInfo(caller): ConnectInfo<Caller>,
+    request: Request,
+) -> Response {
+    match supervisor.api.get() {
+        Some(api) => api.pass_on(&caller, request).await,
+        None => StatusCode::SERVICE_UNAVAILABLE.into_response(),
+    }
+}
+
 async fn answer(
     State(supervisor): State<Arc<Supervisor>>,
     ConnectInfo(caller): ConnectInfo<Caller>,
@@ -167,21 +195,24 @@ async fn answer(
     let Some(api) = supervisor.api.get() else {
         return (StatusCode::SERVICE_UNAVAILABLE, "starting").into_response();
     };
-    let wanted = match request.uri().path() {
-        "/ping" => return "pong".into_response(),
-        "/cacerts" => return supervisor.servers.certificate.clone().into_response(),
-        "/v1-k3s/server-bootstrap" | rotation::PATH => User::Server,
-        "/v1-k3s/apiservers" | "/v1-k3s/client-kubelet.crt" => User::Node,
+    let path = request.uri().path().to_owned();
+    let endpoint = path.strip_prefix(&program().endpoint(""));
+    let wanted = match (path.as_str(), endpoint) {
+        ("/ping", _) => return "pong".into_response(),
+        ("/cacerts", _) => return supervisor.servers.certificate.clone().into_response(),
+        (_, Some("server-bootstrap" | rotation::ENDPOINT)) => User::Server,
+        (_, Some("apiservers" | "client-kubelet.crt")) => User::Node,
+        _ if program() == Program::Rke2 => return StatusCode::NOT_FOUND.into_response(),
         _ => return api.pass_on(&caller, request).await,
     };
     if let Err(status) = supervisor.check(request.headers(), wanted) {
         return status.into_response();
     }
     let unavailable = |_| StatusCode::INTERNAL_SERVER_ERROR;
-    let text = match request.uri().path() {
-        "/v1-k3s/server-bootstrap" => supervisor.bootstrap().map_err(unavailable),
-        rotation::PATH => supervisor.rotate(request.into_body()).await,
-        "/v1-k3s/apiservers" => match nodes::servers(&api.administrator).await {
+    let text = match endpoint {
+        Some("server-bootstrap") => supervisor.bootstrap().map_err(unavailable),
+        Some(rotation::ENDPOINT) => supervisor.rotate(request.into_body()).await,
+        Some("apiservers") => match nodes::servers(&api.administrator).await {
             Ok(servers) => Ok(json!(servers).to_string()),
             Err(_) => Err(StatusCode::INTERNAL_SERVER_ERROR),
         },

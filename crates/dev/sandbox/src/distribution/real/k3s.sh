@@ -2,7 +2,7 @@
 # Runs the real k3s on a host of the sandbox, which has no Internet access and no D-Bus.
 set -eu
 
-k3s=/opt/k3s/bin/k3s
+k3s=@release@/k3s
 case ${1-} in
 server | agent) role=$1 ;;
 *) exec $k3s "$@" ;;
@@ -14,11 +14,7 @@ mkdir -p $agent/images $agent/etc/containerd
 cp /opt/images/*.tar $agent/images/
 cp -f "${0%/*}/../share/config.toml.tmpl" $agent/etc/containerd/
 
-# Services need a default route, even one that leads nowhere: https://docs.k3s.io/installation/airgap
-if [ -z "$(ip route show default)" ]; then
-  network=$(ip route show dev eth0 | sed -n '1s|\.0/24 .*||p')
-  ip route add default via "$network.254"
-fi
+sh "${0%/*}/../share/default-route.sh"
 
 # The disks of all hosts share one tmpfs, so its usage says nothing about this node.
 set -- --pause-image=localhost/sandbox/pause:3.10 --flannel-iface=eth0 \
