@@ -40,6 +40,8 @@ pub(crate) struct Cluster {
     /// Whether the operator cannot reach the endpoint, whatever the state of the cluster.
     pub(crate) is_partitioned: bool,
     pub(crate) etcd: Etcd,
+    /// The member ID in each `EtcdMember` object of k0s.
+    pub(crate) etcd_objects: BTreeMap<MachineName, u64>,
     /// The plan that last requested a disruption of each machine.
     pub(crate) decisions: BTreeMap<MachineName, Rc<Decision>>,
     /// The time since which the API has been reachable; `None` during an outage.
@@ -120,6 +122,7 @@ impl Cluster {
             is_gone: false,
             is_partitioned: false,
             etcd: Etcd::of_cluster(number),
+            etcd_objects: BTreeMap::new(),
             decisions: BTreeMap::new(),
             reachable_since: None,
             unnoticed: BTreeSet::new(),
@@ -154,11 +157,12 @@ impl Cluster {
         self.worked.values().cloned()
     }
 
-    /// Whether every machine with a configuration has joined and has a Node.
+    /// Whether every machine with a configuration has joined, and has a Node or an `EtcdMember`.
     pub(crate) fn has_formed(&self) -> bool {
         let mut joined = self.joined();
         self.configurations.len() == self.worked.len()
-            && joined.all(|(machine, _)| self.nodes.contains_key(&machine))
+            && joined
+                .all(|(it, _)| self.nodes.contains_key(&it) || self.etcd_objects.contains_key(&it))
     }
 
     /// Restores the cluster's objects from a backup: all statuses are lost, and the cluster gets a new uid.

@@ -23,10 +23,16 @@ pub(crate) enum Situation {
     Renamed,
     FixedDuringOutage,
     RollbackFinished,
+    ControlPlaneJoinedWithCredentials,
+    WorkerJoinedWithCredentials,
+    JoinResumed,
+    JoinLeftMemberBehind,
+    NodelessUpdated,
+    EtcdObjectDeleted,
 }
 
 impl Situation {
-    const ALL: [Self; 18] = [
+    const ALL: [Self; 24] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -45,6 +51,12 @@ impl Situation {
         Self::Renamed,
         Self::FixedDuringOutage,
         Self::RollbackFinished,
+        Self::ControlPlaneJoinedWithCredentials,
+        Self::WorkerJoinedWithCredentials,
+        Self::JoinResumed,
+        Self::JoinLeftMemberBehind,
+        Self::NodelessUpdated,
+        Self::EtcdObjectDeleted,
     ];
 }
 

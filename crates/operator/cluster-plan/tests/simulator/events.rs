@@ -28,6 +28,8 @@ pub(crate) struct Shape {
     /// The number of workers that may be down at once.
     pub(crate) budget: usize,
     pub(crate) distribution: Distribution,
+    /// Whether machines join with a MachineOperation after their activation.
+    pub(crate) needs_credentials: bool,
     pub(crate) taints_control_planes: bool,
     pub(crate) drains: bool,
     pub(crate) rolls_back: bool,
@@ -40,8 +42,17 @@ pub(crate) enum Distribution {
     K3s,
     /// etcd and the API server outlive the kubelet. A member stays when its Node is deleted.
     Kubeadm,
+    /// Runs as a single process. Controllers register no Node, and all machines need credentials.
+    K0s,
     /// Behaves like k3s, but its etcd cannot be observed.
     Unknown,
+}
+
+impl Distribution {
+    /// Whether a member is removed with its Node, and added again when its machine restarts.
+    pub(crate) fn manages_members(self) -> bool {
+        matches!(self, Self::K3s | Self::Unknown)
+    }
 }
 
 impl Setup {
@@ -56,6 +67,7 @@ impl Setup {
             workers,
             budget: 1.max(workers / 10),
             distribution,
+            needs_credentials: distribution == Distribution::K0s,
             taints_control_planes: distribution == Distribution::Kubeadm,
             drains: true,
             rolls_back: true,
@@ -70,9 +82,11 @@ impl Setup {
 
 pub(crate) fn any_setup() -> impl Strategy<Value = Setup> {
     let distribution = prop_oneof![
-        2 => Just(Distribution::K3s),
-        2 => Just(Distribution::Kubeadm),
-        1 => Just(Distribution::Unknown),
+        4 => Just((Distribution::K3s, false)),
+        2 => Just((Distribution::Kubeadm, false)),
+        3 => Just((Distribution::Kubeadm, true)),
+        3 => Just((Distribution::K0s, true)),
+        2 => Just((Distribution::Unknown, false)),
     ];
     let shape = (
         prop_oneof![Just(1_usize), Just(2), Just(3), Just(3), Just(5)],
@@ -82,11 +96,12 @@ pub(crate) fn any_setup() -> impl Strategy<Value = Setup> {
         any::<[bool; 3]>(),
     )
         .prop_map(
-            |(control_planes, workers, budget, distribution, [taints, drains, rolls_back])| Shape {
+            |(control_planes, workers, budget, flake, [taints, drains, rolls_back])| Shape {
                 control_planes,
                 workers,
                 budget,
-                distribution,
+                distribution: flake.0,
+                needs_credentials: flake.1,
                 taints_control_planes: taints,
                 drains,
                 rolls_back,
@@ -320,7 +335,7 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         5 => which.clone().prop_map(Event::RunOperation),
         2 => which.clone().prop_map(|machine| Event::Request(machine, OperationType::Reboot)),
         1 => which.clone().prop_map(|machine| Event::Request(machine, OperationType::RestartKubernetes)),
-        1 => Just(Event::FailOperation),
+        3 => Just(Event::FailOperation),
         3 => which.clone().prop_map(Event::Crash),
         3 => which.clone().prop_map(Event::Conflict),
         2 => which.clone().prop_map(Event::PowerOff),

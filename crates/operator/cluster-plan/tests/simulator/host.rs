@@ -60,6 +60,17 @@ pub(crate) enum Drift {
     Probed,
 }
 
+/// The progress of a host that needs credentials to join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Join {
+    /// The host has joined, or needs no credentials.
+    Done,
+    /// Kubernetes does not run.
+    Waiting,
+    /// An attempt has started the host's etcd member as a learner, and has then failed.
+    Halfway,
+}
+
 /// The true state of a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
@@ -71,6 +82,7 @@ pub(crate) struct Host {
     pub(crate) has_api_server_fault: bool,
     pub(crate) system: Option<System>,
     pub(crate) data: Option<Data>,
+    pub(crate) join: Join,
     /// Whether the host's Node or etcd member was removed. Neither is recreated until Kubernetes restarts.
     pub(crate) was_removed: bool,
     /// Whether NICO broke the working host by activating a bad revision.
@@ -104,6 +116,7 @@ impl Host {
             has_api_server_fault: false,
             system: None,
             data: None,
+            join: Join::Done,
             was_removed: false,
             was_broken_by_update: false,
             cause: Cause::Environment,
@@ -133,9 +146,16 @@ impl Host {
         system.is_some_and(|system| system.role == Role::ControlPlane)
     }
 
+    /// Whether the host's system is a control plane that registers no Node.
+    pub(crate) fn is_nodeless(&self) -> bool {
+        let is_k0s = |system: &System| system.distribution == Distribution::K0s;
+        self.is_control_plane() && self.system.as_ref().is_some_and(is_k0s)
+    }
+
     /// Whether the units have started, which does not imply that they work.
     pub(crate) fn has_started(&self, now: i64) -> bool {
-        self.has_power && self.system.is_some() && !self.is_stranded && now >= self.up_at
+        let is_set_up = self.system.is_some() && self.join != Join::Waiting;
+        self.has_power && is_set_up && !self.is_stranded && now >= self.up_at
     }
 
     pub(crate) fn kubelet_works(&self, now: i64) -> bool {
@@ -229,6 +249,7 @@ impl Host {
     pub(crate) fn reset(&mut self) {
         self.system = None;
         self.data = None;
+        self.join = Join::Done;
         self.drift = Drift::None;
         self.is_stranded = false;
         self.was_broken_by_update = false;

@@ -5,6 +5,7 @@ use nico_distribution::{ApiServer, Inspection, LocalEtcd, Service};
 use nico_etcd::{Alarm, Member, MemberId, Report};
 
 use crate::events::Distribution;
+use crate::host::Join;
 use crate::world::World;
 
 impl World {
@@ -23,6 +24,7 @@ impl World {
         let distribution = match system.distribution {
             Distribution::K3s => nico_distribution::Distribution::K3s,
             Distribution::Kubeadm => nico_distribution::Distribution::Kubeadm,
+            Distribution::K0s => nico_distribution::Distribution::K0s,
             Distribution::Unknown => return Ok(Inspection::default()),
         };
         let number = system.cluster;
@@ -42,6 +44,11 @@ impl World {
                 (true, false) => LocalEtcd::Down("connection refused".to_owned()),
                 (true, true) => LocalEtcd::Running(self.report(number, machine)),
             },
+            needs_join: host.join != Join::Done,
+            has_no_node: host.is_nodeless(),
+            has_hooks: self.clusters[number].shape.needs_credentials,
+            version: (host.is_nodeless() && self.api_server_works(number, machine))
+                .then(|| format!("v1.{}.0+k0s", system.commit.minor)),
             ..Inspection::default()
         })
     }

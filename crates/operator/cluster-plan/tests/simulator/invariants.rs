@@ -5,6 +5,7 @@
 //! - [`history`]: the deployed commits and rollbacks
 //! - [`control_planes`]: drains, the etcd leader, learners and alarms
 //! - [`hosts`]: drift, pauses, machine IDs, reinstalled hosts and duplicate Machines
+//! - [`joins`]: joins with credentials
 //! - [`departures`]: leaving machines
 //! - [`final_state`]: the final state, once the faults have stopped
 
@@ -13,6 +14,7 @@ mod departures;
 mod final_state;
 mod history;
 mod hosts;
+mod joins;
 mod progress;
 mod safety;
 
@@ -20,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use kube::ResourceExt;
-use nico_api::kubernetes_cluster::{KubernetesClusterStatus, Phase, conditions as kind};
+use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus, Phase, conditions as kind};
 use nico_api::names::MachineName;
 use nico_api::{Machine, NixosConfiguration, condition, labels};
 use nico_cluster_plan::action::Action;
@@ -32,6 +34,7 @@ use nico_cluster_plan::plan::readiness::has_run;
 use nico_cluster_plan::role::Role;
 
 use crate::configuration::{machine_of, role_of as role};
+use crate::host::Join;
 use crate::world::World;
 
 pub(crate) use final_state::of_final_state;
@@ -74,7 +77,7 @@ pub(crate) fn of_world(world: &World) -> Result<(), String> {
             }
         }
     }
-    Ok(())
+    joins::of_world(world)
 }
 
 /// The status is truthful, and does not change without a reason.
@@ -204,7 +207,8 @@ pub(crate) fn of_plan(
     departures::of_plan(world, number, observed, plan)?;
     progress::of_plan(world, number, observed, plan)?;
     control_planes::of_plan(world, number, observed, plan)?;
-    joins(world, number, plan)?;
+    joins::of_plan(world, number, observed, plan)?;
+    first_activations(world, number, plan)?;
     drains(observed, plan)?;
     let activated: Vec<&NixosConfiguration> = plan
         .actions
@@ -270,9 +274,8 @@ fn drains(observed: &Observed, plan: &Plan) -> Result<(), String> {
     }
 }
 
-/// No machine joins with a newer minor version than a working control plane node that stays.
-fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
-    let stay = &plan.status.selected_control_plane_machines;
+/// No machine is first activated with a newer version than the control plane.
+fn first_activations(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
     for action in &plan.actions {
         let (Action::CreateConfiguration(created) | Action::UpdateConfiguration(created)) = action
         else {
@@ -291,24 +294,36 @@ fn joins(world: &World, number: usize, plan: &Plan) -> Result<(), String> {
             continue;
         }
         let minor = world.commit_of(created).minor;
-        let cluster = &world.clusters[number];
-        let oldest = cluster
-            .joined()
-            .filter(|(_, role)| *role == Role::ControlPlane)
-            .filter(|(machine, _)| cluster.nodes.contains_key(machine))
-            .filter(|(machine, _)| stay.iter().any(|name| name == machine.as_str()))
-            .map(|(machine, _)| &world.hosts[&machine])
-            .filter(|host| host.kubelet_works(world.now))
-            .filter_map(|host| Some(host.system.as_ref()?.commit.minor))
-            .min();
-        if oldest.is_some_and(|oldest| minor > oldest) && node_status_is_accurate(world, number) {
-            return Err(format!(
-                "{} joins with 1.{minor} while the oldest control plane node has {oldest:?}",
-                created.spec.machine_ref.name
-            ));
-        }
+        is_not_newer(world, number, plan, &machine_of(created), minor)?;
     }
     Ok(())
+}
+
+/// No machine joins with a newer minor version than a working control plane node that stays.
+fn is_not_newer(
+    world: &World,
+    number: usize,
+    plan: &Plan,
+    joining: &MachineName,
+    minor: u32,
+) -> Result<(), String> {
+    let stay = &plan.status.selected_control_plane_machines;
+    let cluster = &world.clusters[number];
+    let oldest = cluster
+        .joined()
+        .filter(|(_, role)| *role == Role::ControlPlane)
+        .filter(|(it, _)| cluster.nodes.contains_key(it) || world.looks_ready(number, it))
+        .filter(|(machine, _)| stay.iter().any(|name| name == machine.as_str()))
+        .map(|(machine, _)| &world.hosts[&machine])
+        .filter(|host| host.kubelet_works(world.now))
+        .filter_map(|host| Some(host.system.as_ref()?.commit.minor))
+        .min();
+    match oldest.is_some_and(|oldest| minor > oldest) && node_status_is_accurate(world, number) {
+        true => Err(format!(
+            "{joining} joins with 1.{minor} while the oldest control plane node has {oldest:?}"
+        )),
+        false => Ok(()),
+    }
 }
 
 /// Whether the status of every Node is accurate. The stale status of a Node that went down during a long
@@ -364,6 +379,10 @@ fn workers(
         let machine = &configuration.spec.machine_ref.name;
         has_joined(world, number, configuration)
             && role(configuration) == Role::Worker
+            // A worker whose join waits for the updates of the others cannot block them.
+            && !plan.status.blockers.iter().any(|it| {
+                it.machine.as_ref() == Some(machine) && it.change == Change::Join
+            })
             // Without a Node or a record of having run, the machine is indistinguishable from a new one.
             && (has_run(configuration) || nodes.iter().any(|node| node.name == *machine))
             && RolloutAnnotations::of(configuration).changing_since.is_none()
@@ -425,6 +444,7 @@ fn changing(world: &World, number: usize, members: &[&NixosConfiguration], desir
                 .is_some()
         })
         .filter(|configuration| RolloutAnnotations::of(configuration).failure.is_none())
+        .filter(|configuration| world.hosts[&machine_of(configuration)].join == Join::Done)
         .count()
 }
 

@@ -15,7 +15,6 @@ use nico_cluster_plan::plan::{self, Intervals};
 
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
-use crate::events::Distribution;
 use crate::invariants::{self, Decision, Disruption};
 use crate::world::{World, at};
 
@@ -216,7 +215,7 @@ impl World {
             Action::DeleteNode { machine, .. } => {
                 let cluster = &mut self.clusters[number];
                 let node = cluster.nodes.remove(machine);
-                if cluster.shape.distribution != Distribution::Kubeadm {
+                if cluster.shape.distribution.manages_members() {
                     self.disrupt(
                         number,
                         machine,
@@ -266,6 +265,12 @@ impl World {
             Action::RemoveEtcdMember { operation, .. } => {
                 self.approvals.insert(operation.name_any(), decision);
                 self.create_operation((**operation).clone());
+            }
+            Action::RequestJoin { operation, .. } => self.create_operation((**operation).clone()),
+            Action::DeleteEtcdObject { name, .. } => {
+                let objects = &mut self.clusters[number].etcd_objects;
+                objects.retain(|machine, _| machine.as_str() != name);
+                self.coverage.record(Situation::EtcdObjectDeleted);
             }
             Action::ApproveOperation { name, .. } => {
                 self.approvals.insert(name.clone(), decision);
@@ -333,6 +338,7 @@ fn is_for_workload_cluster(action: &Action) -> bool {
     matches!(
         action,
         Action::DeleteNode { .. }
+            | Action::DeleteEtcdObject { .. }
             | Action::DrainNode { .. }
             | Action::EvictPod { .. }
             | Action::RestoreNode { .. }
@@ -383,6 +389,9 @@ fn short(action: &Action) -> String {
                 operation.spec.machine_ref.name
             )
         }
+        Action::RequestJoin {
+            machine, through, ..
+        } => format!("join {machine} through {through}"),
         Action::UpdateJoinTarget(it) => format!("update join target of {}", it.name_any()),
         Action::CompleteUpdate(it) => format!("complete update of {}", it.name_any()),
         Action::RollBackConfiguration {

@@ -1,11 +1,13 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
+mod credentials;
+
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
 
 use crate::coverage::Situation;
-use crate::events::Distribution::{K3s, Kubeadm, Unknown};
+use crate::events::Distribution::{K0s, K3s, Kubeadm, Unknown};
 use crate::events::{Choice, Component, Event, Plane, Quality, Setup};
 use crate::run::Script;
 use crate::world::World;
@@ -48,7 +50,7 @@ fn push_that_breaks(component: Component, after: i64) -> Event {
 #[test]
 fn clusters_of_every_size_upgrade_without_faults() {
     let small = [(1, 0), (1, 1), (2, 0), (3, 0)];
-    let small = [K3s, Kubeadm, Unknown].map(|it| small.map(|size| (it, size)));
+    let small = [K3s, Kubeadm, K0s, Unknown].map(|it| small.map(|size| (it, size)));
     let large = [(Kubeadm, (3, 50)), (K3s, (5, 200))];
     for (distribution, (control_planes, workers)) in small.into_iter().flatten().chain(large) {
         let setup = Setup::one_cluster(distribution, control_planes, workers);
@@ -130,7 +132,7 @@ fn a_control_plane_node_that_fails_during_the_drain_of_another_is_repaired() {
 
 #[test]
 fn drift_on_every_node_waits_for_the_end_of_a_pause_and_is_then_rolled_out() {
-    for distribution in [K3s, Kubeadm, Unknown] {
+    for distribution in [K3s, Kubeadm, K0s, Unknown] {
         let mut events = vec![Event::TogglePause(0)];
         events.extend((0..5).map(Event::Drift));
         events.extend([Event::Pass(60), WORK]);
@@ -168,7 +170,7 @@ fn a_new_machine_id_removes_nothing_but_a_new_disk_does() {
 
 #[test]
 fn a_control_plane_node_leaves_under_its_old_name_and_joins_under_the_new_one() {
-    for distribution in [K3s, Kubeadm] {
+    for distribution in [K3s, Kubeadm, K0s] {
         let mut setup = Setup::one_cluster(distribution, 3, 0);
         setup.spare = 2;
         let select = |choice| Event::Select(0, Plane::Control, choice);
@@ -190,7 +192,7 @@ fn a_control_plane_node_leaves_under_its_old_name_and_joins_under_the_new_one() 
 
 #[test]
 fn a_fix_reaches_a_cluster_whose_api_stays_down_although_a_worker_is_off() {
-    for (distribution, control_planes) in [(K3s, 1), (K3s, 3), (Kubeadm, 3)] {
+    for (distribution, control_planes) in [(K3s, 1), (K3s, 3), (Kubeadm, 3), (K0s, 3)] {
         let events = [
             Event::StrandControlPlane(0),
             Event::PowerOff(control_planes),

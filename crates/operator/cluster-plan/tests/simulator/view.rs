@@ -8,11 +8,12 @@ use nico_api::reason::ClusterReason;
 use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::kubeconfig::Contents;
 use nico_cluster_plan::observed::{
-    Etcd, EtcdMember, KubeconfigState, Node, ObjectVersion, Observed, Problem, Published, Source,
-    View, Workload,
+    Etcd, EtcdMember, EtcdObject, KubeconfigState, Node, ObjectVersion, Observed, Problem,
+    Published, Source, View, Workload,
 };
 use nico_cluster_plan::plan::queries;
 use nico_distribution::ApiServer;
+use nico_etcd::MemberId;
 
 use crate::events::Distribution;
 use crate::world::{World, at};
@@ -190,7 +191,15 @@ impl World {
             };
             (machine.to_string(), state)
         });
-        let members = members.collect();
+        let objects = cluster.etcd_objects.iter();
+        let joined = objects.clone().filter(|(it, _)| cluster.etcd.is_voter(it));
+        let joined = joined.map(|(machine, _)| (machine.to_string(), EtcdMember::Healthy));
+        let members = members.chain(joined).collect();
+        let objects = objects.map(|(machine, id)| EtcdObject {
+            name: machine.to_string(),
+            uid: String::new(),
+            member: MemberId(*id),
+        });
         Workload::Reachable(View {
             nodes,
             not_ready: None,
@@ -203,7 +212,7 @@ impl World {
                 .promoted_at
                 .filter(|_| cluster.shape.distribution == Distribution::K3s)
                 .map(at),
-            etcd_objects: vec![],
+            etcd_objects: objects.collect(),
             draining,
             node_passwords: BTreeMap::new(),
             recovered_at,

@@ -3,6 +3,7 @@
 mod activation;
 mod convergence;
 mod effects;
+mod joins;
 mod kubernetes;
 mod machine_controllers;
 mod manual_changes;

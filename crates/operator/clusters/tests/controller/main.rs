@@ -14,6 +14,7 @@ mod disruptions;
 mod events;
 mod git_sync;
 mod invalid_input;
+mod joins;
 mod kubeconfig;
 mod lab;
 mod machine_layer;

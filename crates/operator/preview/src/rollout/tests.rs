@@ -208,3 +208,21 @@ fn a_rollout_that_would_not_finish_names_its_blocker() {
         assert_eq!(prediction.rollout.waiting.len(), waiting, "{blockers:?}");
     }
 }
+
+#[test]
+fn controllers_without_a_node_are_updated_without_a_drain() {
+    let mut fixture = cluster();
+    if let Workload::Reachable(view) = &mut fixture.observed.workload {
+        view.nodes.retain(|node| node.name.starts_with("w-"));
+    }
+    let servers = CONTROL_PLANE.map(|name| json!({"machine": name, "ready": true}));
+    let status = fixture.observed.cluster.status.as_mut().unwrap();
+    status.machines_without_node = CONTROL_PLANE.map(str::to_owned).into();
+    status.api_servers = serde_json::from_value(json!(servers)).unwrap();
+    for workload in [fixture.observed.workload.clone(), Workload::NotQueried] {
+        fixture.observed.workload = workload;
+        let prediction = predicted(&fixture, "-", "1.34.0");
+        assert_eq!(steps(&prediction), "cp-02 cp-03 cp-01 w-01 w-02 w-03");
+        assert_eq!(prediction.drained.len(), WORKERS.len());
+    }
+}

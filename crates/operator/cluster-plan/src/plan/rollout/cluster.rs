@@ -301,7 +301,8 @@ impl<'a> ClusterState<'a> {
     }
 
     /// The machines of a role that are down and only appear to be new: they have a Node, but their
-    /// configuration was lost, for example in a restore of the management cluster.
+    /// configuration was lost, for example in a restore of the management cluster. A machine that waits
+    /// for credentials counts too, because it may have served before it lost its disk.
     pub(super) fn down_and_unconfigured(
         &self,
         role: Role,
@@ -312,7 +313,8 @@ impl<'a> ClusterState<'a> {
         let counted = joining
             .filter(move |it| counts_all || !it.machine.host.is_available || !it.has_yet_to_join());
         (counted.map(|it| it.machine).chain(self.input.excluded))
-            .filter(move |it| it.role == role && matches!(it.node, NodeState::NotReady(_)))
+            .filter(move |it| it.role == role)
+            .filter(|it| matches!(it.node, NodeState::NotReady(_)) || it.awaits_join())
     }
 
     /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew

@@ -1,6 +1,7 @@
 //! Tests for the rules of a rollout, mostly as tables of small clusters. This file has the fixtures.
 
 mod control_plane;
+mod credentials;
 mod disruptions;
 mod drain;
 mod etcd;

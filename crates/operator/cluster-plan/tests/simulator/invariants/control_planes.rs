@@ -31,17 +31,14 @@ pub(super) fn of_plan(
             }
             _ => continue,
         };
-        let Some((node, existing)) = cluster
-            .nodes
-            .get(&machine)
-            .zip(cluster.configuration_of(&machine))
-        else {
+        let Some(existing) = cluster.configuration_of(&machine) else {
             continue;
         };
+        let node = cluster.nodes.get(&machine);
         let is_serving = role_of(existing) == Role::ControlPlane
             && has_joined(world, number, existing)
             && RolloutAnnotations::of(existing).changing_since.is_none()
-            && node.reports_ready
+            && world.looks_ready(number, &machine)
             && world.api_server_works(number, &machine)
             && world.hosts[&machine].works(world.now);
         let is_update = existing.spec.hold && cluster.selects(&machine);
@@ -56,7 +53,7 @@ pub(super) fn of_plan(
             {
                 etcd_is_healthy(world, number, &machine)?;
                 is_drained(world, number, &machine)?;
-                if node.drain.is_none() {
+                if node.is_none_or(|node| node.drain.is_none()) {
                     leader_is_last(world, number, observed, plan, &machine)?;
                 }
             }
@@ -98,7 +95,8 @@ fn is_drained(world: &World, number: usize, machine: &MachineName) -> Result<(),
     let has_room =
         others.any(|(_, node)| node.reports_ready && !node.unschedulable && !node.is_tainted);
     let is_restarted = !world.runs_staged_system(number, machine);
-    match cluster.shape.drains && is_restarted && has_room && cluster.nodes[machine].has_pod {
+    let has_pod = cluster.nodes.get(machine).is_some_and(|node| node.has_pod);
+    match cluster.shape.drains && is_restarted && has_room && has_pod {
         true => Err(format!("{machine} is updated before it is drained")),
         false => Ok(()),
     }

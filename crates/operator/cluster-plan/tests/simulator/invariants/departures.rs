@@ -2,7 +2,7 @@
 
 use nico_api::names::MachineName;
 use nico_cluster_plan::action::Action;
-use nico_cluster_plan::observed::{Observed, View, Workload};
+use nico_cluster_plan::observed::{Observed, Workload};
 use nico_cluster_plan::plan::Plan;
 use nico_cluster_plan::role::Role;
 
@@ -40,29 +40,31 @@ pub(super) fn of_plan(
             continue;
         };
         let node = view.nodes.iter().find(|node| node.name == machine.as_str());
-        let Some((node, configuration)) = node.zip(observed.configuration_of(machine)) else {
+        let Some(configuration) = observed.configuration_of(machine) else {
             continue;
         };
+        let is_ready = world.looks_ready(number, machine);
         let is_worker = role(configuration) == Role::Worker;
         let has_left_etcd = !is_worker && !cluster.etcd.members.contains_key(machine);
         let is_already_leaving =
             configuration.metadata.deletion_timestamp.is_some() || has_left_etcd;
-        if node.ready && !is_already_leaving && observed.machines.contains_key(machine) {
-            others_are_ready(observed, plan, view, machine)?;
+        if is_ready && !is_already_leaving && observed.machines.contains_key(machine) {
+            others_are_ready(world, number, observed, plan, machine)?;
         }
-        let pods = view.draining.get(&node.name);
-        let is_drained = node.drain.is_some() && pods.is_some_and(Vec::is_empty);
+        let pods = view.draining.get(machine.as_str());
+        let is_drained =
+            node.is_some_and(|it| it.drain.is_some()) && pods.is_some_and(Vec::is_empty);
         let drains = cluster.shape.drains;
-        if node.ready && drains && is_worker && !is_drained && !is_already_leaving {
+        if is_ready && drains && is_worker && !is_drained && !is_already_leaving {
             return Err(format!("{machine} leaves before it is drained"));
         }
         if is_worker || has_left_etcd || matches!(action, Action::DeleteConfiguration { .. }) {
             continue;
         }
-        if node.ready && cluster.etcd.is_voter(machine) {
+        if is_ready && cluster.etcd.is_voter(machine) {
             not_yet_replaced(world, number, plan, machine)?;
         }
-        control_planes += usize::from(node.ready);
+        control_planes += usize::from(is_ready);
     }
     if control_planes > 1 {
         return Err(format!("{control_planes} control planes leave at once"));
@@ -72,9 +74,10 @@ pub(super) fn of_plan(
 
 /// A working machine leaves only when the requested number of other machines is Ready.
 fn others_are_ready(
+    world: &World,
+    number: usize,
     observed: &Observed,
     plan: &Plan,
-    view: &View,
     machine: &MachineName,
 ) -> Result<(), String> {
     let spec = &observed.cluster.spec;
@@ -89,10 +92,7 @@ fn others_are_ready(
         ),
     ];
     for (plane, selected) in planes {
-        let is_ready = |name: &&String| {
-            let mut nodes = view.nodes.iter();
-            nodes.any(|node| node.name == **name && node.ready)
-        };
+        let is_ready = |name: &&String| world.looks_ready(number, &name.parse().unwrap());
         let ready = selected.iter().filter(is_ready).count();
         if ready < plane.size() {
             return Err(format!(

@@ -168,6 +168,10 @@ fn members_match_control_planes(
             return Err(format!("the etcd member of {machine} is left behind"));
         }
     }
+    let mut objects = cluster.etcd_objects.keys();
+    if let Some(machine) = objects.find(|it| !cluster.etcd.members.contains_key(*it)) {
+        return Err(format!("the EtcdMember of {machine} is left behind"));
+    }
     let mut control_planes = status.selected_control_plane_machines.iter();
     match control_planes.find(|name| !world.api_server_works(number, &name.parse().unwrap())) {
         Some(name) => Err(format!("control plane {name} has no working API server")),

@@ -72,9 +72,9 @@ fn starts_nothing(
         | Action::StageConfiguration(it)
         | Action::UpdateJoinTarget(it) => Some(machine_of(it)),
         Action::UpdateConfiguration(it) => Some(machine_of(it)).filter(|it| !is_drained(it)),
-        Action::DrainNode { machine, .. } | Action::DeleteNode { machine, .. } => {
-            Some(machine.clone())
-        }
+        Action::DrainNode { machine, .. }
+        | Action::DeleteNode { machine, .. }
+        | Action::RequestJoin { machine, .. } => Some(machine.clone()),
         Action::RemoveEtcdMember { operation, .. } => cluster.etcd.removed_by(operation).cloned(),
         _ => None,
     };

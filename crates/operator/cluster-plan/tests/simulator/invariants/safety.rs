@@ -51,6 +51,12 @@ impl Decision {
         let cluster = &world.clusters[number];
         let reports_ready =
             |name: &MachineName| cluster.nodes.get(name).is_some_and(|it| it.reports_ready);
+        let nodeless = cluster
+            .etcd
+            .voters()
+            .filter(|it| world.hosts[*it].is_nodeless());
+        let ready = cluster.nodes.keys().chain(nodeless);
+        let ready = Vec::from_iter(ready.filter(|it| world.looks_ready(number, it)).cloned());
         // If a host cannot be inspected, its Node is the only evidence of whether its etcd member works.
         let is_hidden = |name: &MachineName| {
             let is_blind = cluster.shape.distribution == Distribution::Unknown
@@ -62,8 +68,8 @@ impl Decision {
             (is_blind && looks_ready) || is_forgotten
         };
         // A cluster is not in use before its kubeconfig exists.
-        let working = cluster.nodes.keys().filter(|_| observed.has_responded());
-        let working = working.filter(|it| reports_ready(it) && world.hosts[*it].works(world.now));
+        let working = ready.iter().filter(|_| observed.has_responded());
+        let working = working.filter(|it| world.hosts[*it].works(world.now));
         let failed = cluster.etcd.members.keys();
         let failed = failed.filter(|it| !world.member_works(number, it) && !is_hidden(it));
         let configurations = cluster.configurations.values();
@@ -73,12 +79,7 @@ impl Decision {
             in_progress: in_progress.map(machine_of).collect(),
             staying: plan.status.selected_control_plane_machines.clone(),
             had_quorum: world.has_quorum(number),
-            ready: cluster
-                .nodes
-                .keys()
-                .filter(|it| reports_ready(it))
-                .cloned()
-                .collect(),
+            ready: ready.iter().cloned().collect(),
             responded: world.responds(number),
             working: working.cloned().collect(),
             not_ready: cluster

@@ -12,7 +12,7 @@ use super::World;
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
 use crate::events::{Distribution, Quality};
-use crate::host::{Cause, Data, Drift, System};
+use crate::host::{Cause, Data, Drift, Join, System};
 use crate::invariants::{self, Decision, Disruption};
 
 impl World {
@@ -48,7 +48,8 @@ impl World {
         }
         let commit = system.spec.reference.trim_start_matches('0').to_owned();
         let same_role = |it: &System| it.role == system.role;
-        let reason = match host.system_of(number).is_some_and(same_role) {
+        let has_joined = host.join != Join::Waiting;
+        let reason = match has_joined && host.system_of(number).is_some_and(same_role) {
             true => self.update(configuration, system)?,
             false => self.join(&machine, system)?,
         };
@@ -99,6 +100,9 @@ impl World {
         {
             self.coverage.record(Situation::RepairedDuringDrain);
         }
+        if host.is_nodeless() {
+            self.coverage.record(Situation::NodelessUpdated);
+        }
         self.coverage
             .record(match (host.was_broken_by_update, host.is_control_plane()) {
                 (true, true) => Situation::BadRevisionOnControlPlane,
@@ -122,13 +126,16 @@ impl World {
         let fails_late = system.commit.quality == Quality::FailsAfterJoining(host.number);
         // The guard keeps a failed system only if it finds etcd data, and it does not know where an unknown
         // distribution stores that data. Workers and unknown distributions are therefore always rolled back.
-        let may_fail_late = is_control_plane && distribution != Distribution::Unknown;
+        // So are hosts that wait for credentials.
+        let waits = self.clusters[number].shape.needs_credentials && !is_init_node;
+        let may_fail_late = is_control_plane && distribution != Distribution::Unknown && !waits;
         let fails_early = system.commit.quality == Quality::DoesNotActivate(host.number)
             || (fails_late && !may_fail_late);
         let node = self.clusters[number].nodes.get(machine);
         let has_old_node = node.is_some_and(|node| node.installation != host.installation);
         let is_refused = is_control_plane
             && !is_init_node
+            && !waits
             && (has_old_node || !self.accepts_member(number, machine));
         if fails_early || is_refused {
             return Ok(Reason::RolledBack);
@@ -138,6 +145,10 @@ impl World {
         host.restart(now);
         host.cause = Cause::Environment;
         host.system = Some(system);
+        if waits {
+            host.join = Join::Waiting;
+            return Ok(Reason::Applied);
+        }
         host.data = Some(Data {
             cluster: number,
             member: None,
@@ -173,6 +184,7 @@ impl World {
             return Err(format!("{machine} initializes a second {name}"));
         }
         cluster.nodes.clear();
+        cluster.etcd_objects.clear();
         let id = cluster.etcd.initialize(machine, self.now);
         self.hosts.get_mut(machine).unwrap().data = Some(Data {
             cluster: number,

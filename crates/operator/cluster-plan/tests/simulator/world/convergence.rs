@@ -173,7 +173,7 @@ impl World {
     }
 
     /// Simulates a user who reinstalls a machine that is selected again after its etcd member was removed.
-    /// kubeadm cannot rejoin the control plane with the data of a removed member.
+    /// kubeadm and k0s cannot rejoin the control plane with the data of a removed member.
     fn reinstall_removed_members(&mut self) {
         let mut repaired = None;
         for (machine, host) in &mut self.hosts {
@@ -181,7 +181,7 @@ impl World {
                 continue;
             };
             let cluster = &self.clusters[data.cluster];
-            if cluster.shape.distribution == Distribution::Kubeadm
+            if !cluster.shape.distribution.manages_members()
                 && cluster.selects(machine)
                 && !cluster.etcd.members.contains_key(machine)
                 && !cluster.is_deleted()

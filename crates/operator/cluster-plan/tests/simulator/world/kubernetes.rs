@@ -8,7 +8,7 @@ use super::World;
 use crate::cluster::NodeObject;
 use crate::configuration::role_of;
 use crate::events::Distribution;
-use crate::host::Data;
+use crate::host::{Data, Join};
 
 /// Seconds between two renewals of a Node's Lease.
 const LEASE_INTERVAL: i64 = 10;
@@ -72,6 +72,20 @@ impl World {
         host.system_of(number).is_some() && host.kubelet_works(self.now)
     }
 
+    /// Whether a machine has a Ready Node or, if it registers none, a voter that NICO can see working.
+    pub(crate) fn looks_ready(&self, number: usize, machine: &MachineName) -> bool {
+        let (cluster, host) = (&self.clusters[number], &self.hosts[machine]);
+        let votes = || {
+            cluster.etcd.is_voter(machine)
+                && self.member_works(number, machine)
+                && self.has_quorum(number)
+                && host.can_be_reached(self.now)
+                && self.machines.contains_key(machine)
+        };
+        let node = cluster.nodes.get(machine);
+        node.is_some_and(|node| node.reports_ready) || host.is_nodeless() && votes()
+    }
+
     /// Whether etcd accepts a member for a machine now.
     pub(crate) fn accepts_member(&self, number: usize, machine: &MachineName) -> bool {
         let cluster = &self.clusters[number];
@@ -119,12 +133,21 @@ impl World {
         }
         if let Some(learner) = self.clusters[number].etcd.learner().cloned()
             && self.member_works(number, &learner)
+            && self.hosts[&learner].join == Join::Done
         {
             self.clusters[number].etcd.promote(&learner, self.now);
+        }
+        for (machine, member) in self.clusters[number].etcd.members.clone() {
+            if self.hosts[&machine].is_nodeless() && self.api_server_works(number, &machine) {
+                self.clusters[number]
+                    .etcd_objects
+                    .insert(machine, member.id);
+            }
         }
         let hosts = self.hosts.iter();
         let new: Vec<MachineName> = hosts
             .filter(|(_, host)| host.system_of(number).is_some() && !host.was_removed)
+            .filter(|(_, host)| !host.is_nodeless())
             .filter(|(machine, host)| {
                 let cluster = &self.clusters[number];
                 !cluster.nodes.contains_key(*machine)
@@ -155,8 +178,8 @@ impl World {
         let host = &self.hosts[machine];
         let (installation, machine_id) = (host.installation, host.machine_id);
         let is_control_plane = host.is_control_plane();
-        // kubeadm joins only once. Other distributions rejoin when they find that their member was removed.
-        let joins = is_control_plane && distribution != Distribution::Kubeadm;
+        // kubeadm and k0s join only once. Other distributions rejoin when they find that their member was removed.
+        let joins = is_control_plane && distribution.manages_members();
         if joins && !cluster.etcd.members.contains_key(machine) {
             if !self.accepts_member(number, machine) {
                 return;

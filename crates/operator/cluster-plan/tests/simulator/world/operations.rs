@@ -131,7 +131,8 @@ impl World {
                 self.restart(operation, machine)?;
                 return Ok(None);
             }
-            OperationType::Reboot | OperationType::Join => false,
+            OperationType::Reboot => false,
+            OperationType::Join => self.join_with_credentials(operation, machine, fails),
             // The restart stops the unit even if starting it then fails.
             OperationType::RestartKubernetes => {
                 self.restart(operation, machine)?;
