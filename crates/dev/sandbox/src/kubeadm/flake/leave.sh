@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs after leave-cluster.sh, and removes what only the hosts of a sandbox have.
+# Runs after leave-cluster.sh, and removes what is particular to the hosts of a sandbox.
 set -eu
 
 # kube-proxy's image has the legacy iptables, and the host may have the other kind.
@@ -8,3 +8,6 @@ for family in iptables ip6tables; do
 done
 ip route flush root 10.244.0.0/16
 ip route flush root 10.96.0.0/12
+
+# containerd 1.6 does not remove this socket when it stops.
+rm -f /run/containerd/containerd.sock.ttrpc
