@@ -1,8 +1,9 @@
 //! A computer on which a person runs `nico server` and other commands.
 
 use std::fs;
+use std::io::{Read, Write};
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use kube::Client;
@@ -160,6 +161,33 @@ impl Laptop {
             ended.status
         );
         Ok(())
+    }
+
+    /// Runs a command line on a terminal, and types the next of `answers` each time the command prints `prompt`.
+    /// Returns the exit code and everything that the terminal showed.
+    pub(crate) fn on_terminal(
+        &self,
+        line: &str,
+        prompt: &str,
+        answers: &[&str],
+    ) -> Result<(Option<i32>, String)> {
+        let mut command = self.shell(r#"exec timeout 120 script -qec "$0" /dev/null"#)?;
+        let command = command.arg(line).stdin(Stdio::piped());
+        let mut child = command.stdout(Stdio::piped()).spawn()?;
+        let mut keyboard = child.stdin.take().context("no input")?;
+        let mut screen = child.stdout.take().context("no output")?;
+        let (mut shown, mut buffer, mut answered) = (Vec::new(), [0; 4096], 0);
+        while let length @ 1.. = screen.read(&mut buffer)? {
+            shown.extend(&buffer[..length]);
+            if String::from_utf8_lossy(&shown).matches(prompt).count() > answered {
+                // Without an answer, Ctrl-D ends the input.
+                let answer = answers.get(answered).map(|it| format!("{it}\n"));
+                keyboard.write_all(answer.as_deref().unwrap_or("\x04").as_bytes())?;
+                answered += 1;
+            }
+        }
+        let shown = String::from_utf8(shown)?.replace("\r\n", "\n");
+        Ok((child.wait()?.code(), shown))
     }
 
     /// Waits until it does.

@@ -17,4 +17,5 @@ mod manual;
 mod process;
 mod sync_crashes;
 mod tutorial;
+mod virtual_ip;
 mod web_ui;

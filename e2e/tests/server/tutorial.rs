@@ -9,12 +9,13 @@ use nico_api::KubernetesCluster;
 use nico_e2e::needles::assert_secrets_are_confined;
 use nico_e2e::{Process, eventually, skipped_without};
 use nico_sandbox::host::Host;
-use nico_sandbox::tutorial::HOSTS;
+use nico_sandbox::tutorial::{HOSTS, PROGRAMS};
 use nico_testbed::manual::{self, Code};
 
 use crate::browser::{self, Browser, ENTER};
 use crate::first_cluster::{poll_every_second, rolled_out, shell};
 use crate::laptop::Laptop;
+use crate::virtual_ip::PROMPT;
 
 const PAGE: &str = "docs/getting-started/first-cluster.md";
 
@@ -81,6 +82,15 @@ impl Step {
         Ok(output)
     }
 
+    /// Runs the command on a terminal, and gives the answer that the page shows after the prompt.
+    fn answer(&self, laptop: &Laptop) -> Result<String> {
+        let answers = Vec::from_iter(self.output.iter().filter_map(|it| it.strip_prefix(PROMPT)));
+        let (code, output) = laptop.on_terminal(&self.command, PROMPT, &answers)?;
+        ensure!(code == Some(0), "{output}");
+        self.check(&output)?;
+        Ok(output)
+    }
+
     fn start(&self, laptop: &Laptop) -> Result<Process> {
         laptop.spawn(self.command.strip_prefix("nico ").context("not nico")?)
     }
@@ -100,7 +110,7 @@ impl Step {
 #[tokio::test(flavor = "multi_thread")]
 async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Result<()> {
     let [server, add, accept, init, push, watch] = steps("2.", "7.")?;
-    if skipped_without(browser::PROGRAMS) {
+    if skipped_without(&[browser::PROGRAMS, PROGRAMS].concat()) {
         return Ok(());
     }
     let laptop = Laptop::for_tutorial(&[HOSTS, &[("w-04", 24)]].concat())?;
@@ -130,7 +140,7 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
         .await?;
     accept.run(&laptop)?;
 
-    let printed = init.run(&laptop)?;
+    let printed = init.answer(&laptop)?;
     for next in [&push, &watch] {
         ensure!(
             printed.contains(&format!("  {}\n", next.command)),
@@ -160,6 +170,9 @@ async fn six_commands_create_a_cluster_and_pushes_change_and_extend_it() -> Resu
     let [kubeconfig, nodes] = steps("7.", "8.")?;
     kubeconfig.run(&laptop)?;
     nodes.run(&laptop)?;
+    let server = "kubectl config view --minify -o jsonpath={..server}";
+    let server = shell(&laptop, server)?;
+    ensure!(server == "https://10.0.0.10:6443", "{server}");
     ensure!(laptop.path(".kube/config").metadata()?.permissions().mode() & 0o777 == 0o600);
     laptop.expect("status", 0, "3/3 ready")?;
     let [preflight] = steps("Check before", "If something")?;

@@ -27,6 +27,9 @@ pub const HOSTS: &[(&str, u8)] = &[
     ("w-03", 23),
 ];
 
+/// The programs that the tutorial's hosts need for its virtual IP, with their Debian packages.
+pub const PROGRAMS: &[(&str, &str)] = &[("keepalived", "keepalived")];
+
 const GIT_SERVER: &str = "git.example";
 
 /// Writes what a manual installation of NixOS leaves on a host, from which `nico init` takes the boot settings.

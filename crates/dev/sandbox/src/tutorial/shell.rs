@@ -8,7 +8,7 @@ use nico_runtime::shutdown::{self, SecondSignal};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::block_in_place;
 
-use super::{HOSTS, REPOSITORY, Tutorial, workstation};
+use super::{HOSTS, PROGRAMS, REPOSITORY, Tutorial, workstation};
 use crate::sandbox::SandboxError;
 use crate::state::{self, StateError};
 use crate::tools::{self, MissingTools};
@@ -41,7 +41,7 @@ pub enum ShellError {
 /// # Errors
 /// If the sandbox cannot be created or removed.
 pub async fn run(nico: &Path) -> Result<(), ShellError> {
-    tools::check(tools::FOR_CLUSTERS)?;
+    tools::check(&[tools::FOR_CLUSTERS, PROGRAMS].concat())?;
     let stop = shutdown::on_signal(SecondSignal::ChangesNothing)?;
     let mut terminal_closed = signal(SignalKind::hangup())?;
     say("Starting the sandbox...");
