@@ -131,7 +131,7 @@ in
     };
   };
 
-  # NixOS turns this off whenever it applies its kernel settings.
+  # The host routes the traffic of its Pods.
   boot.kernel.sysctl."net.ipv4.conf.all.forwarding" = lib.mkIf hasNode true;
 
   networking.firewall = lib.mkMerge [

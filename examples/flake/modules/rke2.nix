@@ -37,7 +37,7 @@ in
     if isInitNode then { } else { server = "https://${host}:${toString supervisorPort}"; }
   );
 
-  # NixOS turns this off whenever it applies its kernel settings.
+  # The host routes the traffic of its Pods.
   boot.kernel.sysctl."net.ipv4.conf.all.forwarding" = true;
 
   networking.firewall = {
