@@ -14,7 +14,7 @@ main_process() {
 
 fail() {
     journalctl --sync || true
-    echo "$1: $(journalctl --quiet --output=cat --lines=1 "--since=@$started" "_SYSTEMD_UNIT=$unit")" >&2
+    echo "$1: $(journalctl --quiet --output=cat "--since=@$started" "_SYSTEMD_UNIT=$unit" | tail -n 1)" >&2
     rm -f $token
     # A machine that already has data continues without the token.
     ! /etc/nico/kubernetes/needs-join || systemctl stop "$unit"
