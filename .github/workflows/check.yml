@@ -21,14 +21,7 @@ jobs:
       - uses: taiki-e/install-action@nextest
       - run: rustup component add clippy rustfmt && git config --global safe.directory "$PWD"
       - name: Download k3s
-        env:
-          RELEASE: https://github.com/k3s-io/k3s/releases/download/v1.36.3%2Bk3s1
-        run: |
-          mkdir /opt/k3s
-          cd /opt/k3s
-          curl --fail --silent --show-error --location --remote-name-all "$RELEASE/k3s" "$RELEASE/sha256sum-amd64.txt"
-          sha256sum --check --ignore-missing sha256sum-amd64.txt
-          chmod +x k3s
+        run: .github/download-release k3s v1.36.3+k3s1 /opt/k3s
       - run: .ci/run
         env:
           NICO_E2E_K3S: /opt/k3s/k3s

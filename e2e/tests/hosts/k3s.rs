@@ -1,6 +1,6 @@
 //! The simulated k3s alone, without an operator: it refuses, keeps and forgets what k3s does.
 
-mod lab;
+pub(crate) mod lab;
 
 use anyhow::{Context, Result, ensure};
 use nico_e2e::{eventually, skipped};

@@ -75,7 +75,7 @@ impl Narrator {
             match kubernetes {
                 Kubernetes::Simulated => {}
                 Kubernetes::Simulation(distribution) => {
-                    distribution.simulate(sandbox.repository())?
+                    distribution.simulate(sandbox.repository())?;
                 }
                 Kubernetes::Kubeadm(kubeadm) => kubeadm.install(&mut sandbox)?,
                 Kubernetes::K3s(k3s) => k3s.install(&mut sandbox)?,
