@@ -106,9 +106,10 @@ impl Plan {
             Action::DrainNode { machine, .. }
             | Action::DeleteNode { machine, .. }
             | Action::DeleteConfiguration { machine, .. }
-            | Action::RequestJoin { machine, .. }
             | Action::ApproveOperation { machine, .. }
             | Action::RecordOperationHealth { machine, .. } => is_inspected(machine.as_str()),
+            // Workers are exempt, or each of their joins would inspect all the others that wait.
+            Action::RequestJoin { machine, .. } => observed.inspections.contains_key(machine),
             Action::RemoveEtcdMember { .. } | Action::DeleteEtcdObject { .. } => true,
             _ => false,
         })

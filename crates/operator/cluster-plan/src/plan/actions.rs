@@ -2,6 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Change;
 use nico_api::labels::RECONCILE_AT;
 use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, OperationType};
 use nico_api::names::MachineName;
@@ -11,7 +12,9 @@ use nico_etcd::MemberId;
 
 use crate::action::{Action, NodeRemoval};
 use crate::naming;
-use crate::observed::{KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload};
+use crate::observed::{
+    Claim, KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload,
+};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
@@ -20,7 +23,7 @@ use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::join::is_join;
 use super::readiness::has_run;
-use super::rollout::Move;
+use super::rollout::{Blocker, Move};
 use super::secret_actions;
 use super::{Assessment, adoption, cluster_init, deletion, has_finalizer, nodeless, renewal};
 
@@ -62,11 +65,36 @@ pub(super) fn of(
         return actions;
     }
     actions.extend(changes(inventory, assessment, now));
+    let reclaims = needed_for_joins(inventory, assessment).map(|name| Action::Claim {
+        machine: name.clone(),
+        role: Role::ControlPlane,
+        version: version(name),
+    });
+    actions.extend(reclaims);
     actions.extend(stale_etcd_objects(inventory));
     actions.extend(retries(inventory, assessment));
     actions.extend(installed(inventory, assessment));
     actions.extend(kubeconfig(observed, assessment, now));
     actions
+}
+
+/// A leaving control plane node that has lost its claim, for example in a restore, and is the only one that
+/// can create join credentials. A join goes only through a Machine that the cluster has claimed.
+fn needed_for_joins<'a>(
+    inventory: &'a Inventory<'_>,
+    assessment: &Assessment,
+) -> Option<&'a MachineName> {
+    let mut blocked = assessment.rollout.blocked.iter();
+    blocked.find(|it| it.change == Change::Join && it.blocker == Blocker::NoOtherControlPlane)?;
+    let runs_control_plane = |it: &NixosConfiguration| {
+        deletion::role_of(it) == Role::ControlPlane && it.metadata.deletion_timestamp.is_none()
+    };
+    let unclaimed = inventory.iter().find(|(name, view)| {
+        (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
+            && view.configuration.is_some_and(runs_control_plane)
+            && inventory.is_up(name)
+    });
+    unclaimed.map(|(name, _)| name)
 }
 
 /// Deletes the `EtcdMember` objects of k0s whose members are gone. A controller that joins again takes over

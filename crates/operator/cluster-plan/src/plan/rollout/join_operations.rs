@@ -52,7 +52,18 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
     if let Some(blocker) = own_blocker(cluster, machine).or_else(|| turn(cluster, machine)) {
         return Err(blocker);
     }
-    through(cluster, machine).ok_or(Blocker::NoOtherControlPlane)
+    through(cluster, machine).ok_or_else(|| {
+        let mut others = cluster.others(Role::ControlPlane, machine);
+        let busy = others.find_map(|node| {
+            let change = node.active.filter(|it| *it != Change::Join)?;
+            Some(first(change, node.machine))
+        });
+        busy.unwrap_or(Blocker::NoOtherControlPlane)
+    })
+}
+
+fn first(change: Change, machine: &MachineState) -> Blocker {
+    Blocker::AnotherChangeFirst(change, vec![machine.machine.clone()])
 }
 
 /// Blocks a machine that is not ready for an attempt, whatever the other joins are doing.
@@ -70,8 +81,7 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
     let is_checked =
         |change: &Change| *change == Change::Update && matches!(own.stage, Stage::Changing { .. });
     if let Some(change) = own.active.filter(|it| !is_checked(it)) {
-        let names = vec![machine.machine.clone()];
-        return Some(Blocker::AnotherChangeFirst(change, names));
+        return Some(first(change, machine));
     }
     // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
     let skew = joining::version_skew(cluster).filter(|_| !input.has_member_with_data(machine));
@@ -87,9 +97,6 @@ fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
             return Some(Blocker::StateUnknown(message.clone()));
         }
         Workload::NotQueried => return Some(Blocker::ApiNotStarted(None)),
-    };
-    let first = |change, other: &MachineState| {
-        Blocker::AnotherChangeFirst(change, vec![other.machine.clone()])
     };
     let mut others = cluster.others(machine.role, machine);
     if machine.role == Role::Worker {

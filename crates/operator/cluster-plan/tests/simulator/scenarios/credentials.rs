@@ -105,3 +105,19 @@ fn controllers_without_a_node_are_not_downgraded() {
     let rolling_out = nico_api::condition::find(&status.conditions, "RollingOut").unwrap();
     assert_eq!(rolling_out.reason, "VersionChangeRefused");
 }
+
+#[test]
+fn the_only_control_plane_is_replaced_although_a_restore_has_voided_its_claim() {
+    for distribution in [Kubeadm, K0s] {
+        let mut setup = with_credentials(distribution, 1, 0);
+        setup.spare = 1;
+        let events = [
+            Event::Select(0, Plane::Control, Choice::Odd),
+            Event::Restore { with_owners: false },
+            WORK,
+        ];
+        let world = world_after(&setup, &events);
+        let voters = world.clusters[0].etcd.voters().map(MachineName::as_str);
+        assert_eq!(Vec::from_iter(voters), ["m-001"], "{}", world.recent_log());
+    }
+}
