@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use nico_api::labels;
 use nico_e2e::{Lab, eventually, nico_binary, reason, skipped};
 use nico_sandbox::flake::SUBDIRECTORY;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 /// `cp-02` is an etcd member that NICO does not get.
@@ -157,6 +157,19 @@ async fn form_by_hand(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
+/// Also deletes the Lease, so that the next operator does not wait for it to expire.
+async fn kill_operator(lab: &mut Lab) -> Result<String> {
+    lab.stack.kill_operator();
+    lab.kubectl(&["delete", "lease", nico_api::operator::LEASE])
+        .await
+}
+
+async fn patch(lab: &Lab, spec: Value) -> Result<String> {
+    let patch = json!({"spec": spec}).to_string();
+    lab.kubectl(&["patch", "kcluster", "home", "--type=merge", "-p", &patch])
+        .await
+}
+
 async fn runs(lab: &Lab, commit: &str) -> Result<()> {
     eventually("the cluster runs the commit", async || {
         let status = lab.clusters().get("home").await?.status.unwrap_or_default();
@@ -197,7 +210,7 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
         ] {
             ensure!(plan.contains(words), "{plan}");
         }
-        lab.stack.kill_operator();
+        kill_operator(lab).await?;
         lab.restart_operator()?;
         let cluster = lab.clusters().get("home").await?.metadata.annotations;
         runs(
@@ -208,17 +221,17 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
         ensure!(activations(lab)? == untouched, "{:?}", activations(lab));
         ensure!((nodes(lab).await?, processes(lab)?) == before);
 
-        let patch = |spec: &str| format!(r#"{{"spec": {spec}}}"#);
-        let edit = ["patch", "kcluster", "home", "--type=merge", "-p"];
-        let refused = lab
-            .kubectl(&[&edit[..], &[&patch(r#"{"adopted": null}"#)]].concat())
-            .await;
+        let refused = patch(lab, json!({"adopted": null})).await;
         ensure!(refused.is_err_and(|it| format!("{it:#}").contains("adopted cannot be changed")));
-        let faster = patch(r#"{"rollout": {"minHealthyTime": "1s"}}"#);
-        lab.kubectl(&[&edit[..], &[&faster]].concat()).await?;
+        let faster = json!({"rollout": {"minHealthyTime": "1s"}});
+        patch(lab, faster.clone()).await?;
 
         // Only the worker's system changes, so only the worker is activated and gets the token.
         lab.stack.sandbox().repository().write("motd", "second")?;
+        let directory = lab.stack.sandbox().directory().join("repository");
+        let preview = format!("plan home --working-tree={}", directory.display());
+        let preview = nico(lab, &preview, false)?;
+        ensure!(preview.contains("1 to update, 1 unchanged"), "{preview}");
         runs(lab, &lab.push("home", "Change the worker").await?).await?;
         ensure!(on_host(lab, "w-01", "cat /etc/motd")? == "second");
         ensure!(on_host(lab, "w-01", "cat /var/lib/nio/files/join-token")?.ends_with(TOKEN));
@@ -241,9 +254,25 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
             .await?;
         ensure!(!left.contains("home"), "{left}");
 
-        // Without the command, the garbage collector deletes the configurations while the operator is down.
-        nico(lab, &format!("{adopt},cp-02 --workers w-01 --yes"), true)?;
-        reason(&lab.clusters(), "home", "Ready", "AllReady").await?;
+        ensure!(activations(lab)? == updated, "{:?}", activations(lab));
+
+        // The second adoption includes cp-02, and has a commit that the worker does not run yet.
+        lab.stack.sandbox().repository().write("motd", "third")?;
+        let commit = lab
+            .stack
+            .sandbox()
+            .repository()
+            .commit("Change the worker again")?;
+        let plan = nico(lab, &format!("{adopt},cp-02 --workers w-01 --yes"), true)?;
+        ensure!(
+            plan.contains("worker         UPDATE") && plan.matches("unchanged").count() == 2,
+            "{plan}"
+        );
+        patch(lab, faster).await?;
+        runs(lab, &commit).await?;
+        ensure!(on_host(lab, "w-01", "cat /etc/motd")? == "third");
+        let updated = activations(lab)?;
+        ensure!(updated[..2] == untouched[..2], "{updated:?}");
         let etcd = lab
             .clusters()
             .get("home")
@@ -251,7 +280,9 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
             .status
             .and_then(|it| it.etcd);
         ensure!(etcd.context("etcd")?.members.len() == 2);
-        lab.stack.kill_operator();
+
+        // The garbage collector deletes all configurations at once, while the operator is down.
+        kill_operator(lab).await?;
         let delete = [
             "delete",
             "kcluster",

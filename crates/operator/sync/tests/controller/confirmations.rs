@@ -165,3 +165,36 @@ async fn a_commit_that_erases_an_installed_system_waits_for_its_own_approval() {
         "an approval is used once"
     );
 }
+
+#[tokio::test]
+async fn git_neither_gives_nor_withdraws_the_confirmation_of_an_adoption() {
+    let lab = Lab::start().await;
+    let (object, key) = ("KubernetesCluster/home", labels::ADOPTION_CONFIRMED);
+    let confirmation = async || lab.get(object).await["metadata"]["annotations"][key].take();
+    let spec =
+        "  adopted: true\n  installMode: Never\n  secretDelivery: Host\n  deliverSshKey: false\n";
+    let annotated = format!("  name: home\n  annotations: {{{key}: from-git}}\n");
+    let manifest = lab.cluster(spec).replace("  name: home\n", &annotated);
+    lab.push(&[("cluster.yaml", &manifest)]);
+    lab.sync("Synced").await;
+    assert_eq!(confirmation().await, json!(null));
+
+    let confirm = json!({"metadata": {"annotations": {key: "by-user"}}});
+    lab.patch(object, confirm).await;
+    lab.push(&[("cluster.yaml", &lab.cluster(spec))]);
+    lab.sync("Synced").await;
+    assert_eq!(confirmation().await, "by-user");
+
+    // Without the field, the next deletion would reset the machines.
+    lab.push(&[("cluster.yaml", &lab.cluster(""))]);
+    let errors = lab.sync("InvalidManifests").await.errors.join("\n");
+    assert!(errors.contains("adopted cannot be changed"), "{errors}");
+
+    // A cluster that is deleted while it is still in Git comes back unconfirmed.
+    lab.push(&[("cluster.yaml", &lab.cluster(spec))]);
+    let (api, name) = lab.api(object);
+    api.delete(name, &DeleteParams::default()).await.unwrap();
+    lab.sync("Synced").await;
+    assert_eq!(lab.get(object).await["spec"]["adopted"], true);
+    assert_eq!(confirmation().await, json!(null));
+}
