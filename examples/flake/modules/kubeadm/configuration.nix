@@ -52,7 +52,7 @@ let
       };
     };
     # KubeletConfiguration.
-    kubelet = { };
+    kubelet.authentication.x509.clientCAFile = "/etc/kubernetes/pki/ca.crt";
     # KubeProxyConfiguration, which is used only when the cluster is created.
     proxy = { };
     # The fields of UpgradeConfiguration that `apply` and `node` share.
@@ -84,6 +84,19 @@ let
   };
   localAPIEndpoint = only hasAddress { advertiseAddress = node.ip; };
 
+  # A worker needs it only to configure its kubelet, and is not updated when the control plane changes.
+  clusterOnWorker =
+    removeAttrs final.cluster [
+      "apiServer"
+      "controllerManager"
+      "etcd"
+      "scheduler"
+    ]
+    # kubeadm takes a CA without its key for an external one, and then demands all other certificates.
+    // {
+      certificatesDir = "/var/empty";
+    };
+
   documents = {
     "init.json" = kubeadm "InitConfiguration" common // {
       inherit localAPIEndpoint;
@@ -105,17 +118,8 @@ let
           caCertHashes = [ "@ca-cert-hash@" ];
         };
       };
-    # A change to the control plane does not update the workers.
-    "cluster.json" = removeAttrs (kubeadm "ClusterConfiguration" final.cluster) (
-      if isControlPlane then
-        [ ]
-      else
-        [
-          "apiServer"
-          "controllerManager"
-          "etcd"
-          "scheduler"
-        ]
+    "cluster.json" = kubeadm "ClusterConfiguration" (
+      if isControlPlane then final.cluster else clusterOnWorker
     );
     "proxy.json" = only isControlPlane final.proxy // {
       apiVersion = "kubeproxy.config.k8s.io/v1alpha1";

@@ -15,6 +15,8 @@ etc=/etc/kubeadm
 state=/var/lib/kubelet/kubeadm
 run=/run/kubeadm
 configuration=$run/configuration.yaml
+# For kubectl's cache.
+export HOME=$run
 
 is_control_plane() { [ "$ROLE" = control-plane ]; }
 is_older() { [ "$1" != "$2" ] && printf '%s\n' "$1" "$2" | sort --version-sort --check=quiet; }
