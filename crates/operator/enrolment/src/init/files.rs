@@ -85,6 +85,15 @@ pub(super) fn run_pods_on_controllers(directory: &Path, files: &mut Files) -> Op
     ))
 }
 
+/// Returns advice for the user if `directory` has a flake that does not import the module for a virtual IP.
+pub(crate) fn lacks_virtual_ip(directory: &Path) -> Option<&'static str> {
+    let flake = fs::read_to_string(directory.join("flake.nix")).ok()?;
+    (!flake.contains("virtual-ip.nix")).then_some(
+        "flake.nix does not import modules/virtual-ip.nix; unless your own modules provide the virtual IP, no node can \
+         join through it",
+    )
+}
+
 /// Writes the files that do not exist yet, and returns their paths. `notes_edits` adds a note for each existing file
 /// that differs.
 pub(super) fn write_missing<'a>(
@@ -136,6 +145,17 @@ pub(super) fn write(file: &Path, content: impl AsRef<[u8]>) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_earlier_flake_lacks_the_virtual_ip() {
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(lacks_virtual_ip(directory.path()), None);
+        for (version, is_lacking) in [(9, true), (template::VERSIONS.len(), false)] {
+            let flake = &template::VERSIONS[version - 1]["flake.nix"];
+            write(&directory.path().join("flake.nix"), flake).unwrap();
+            assert_eq!(lacks_virtual_ip(directory.path()).is_some(), is_lacking);
+        }
+    }
 
     #[test]
     fn only_a_new_k0s_module_is_changed_for_a_cluster_without_workers() {

@@ -27,6 +27,7 @@ use crate::fleet::Fleet;
 pub use credentials::{DeployKey, Login};
 pub use distribution::Distribution;
 pub use endpoint::{Ask, EndpointChoice};
+pub(crate) use files::lacks_virtual_ip;
 pub use files::{DISKO, NIXPKGS};
 pub use machines::NewMachine;
 pub use manifests::DIRECTORY as MANIFESTS;
@@ -144,6 +145,9 @@ pub async fn create(fleet: &Fleet, directory: &Path, options: &Options) -> Resul
         &mut notes,
     )
     .await?;
+    if endpoint.as_ref().is_some_and(|it| it.virtual_ip) {
+        notes.extend(lacks_virtual_ip(directory).map(|advice| format!("TO DO: {advice}")));
+    }
     notes.extend(endpoint.and_then(|it| manifests.add_endpoint(&planned, &it)));
     let (_, cluster) = edited_cluster(&manifests)?;
     let mut flake = files::generate(

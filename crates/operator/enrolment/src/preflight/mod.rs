@@ -89,7 +89,8 @@ pub async fn check(
     let mut all = fleet.machines().list(&ListParams::default()).await?.items;
     apply_machines(&mut all, manifests, fleet.namespace());
     let endpoint = cluster.spec.control_plane_endpoint.as_ref();
-    if let Some(endpoint) = endpoint.filter(|it| it.virtual_ip) {
+    let virtual_ip = endpoint.filter(|it| it.virtual_ip);
+    if let Some(endpoint) = virtual_ip {
         let control_plane = ControlPlane::survey(fleet, cluster, &all, manifests).await;
         let findings = control_plane.check(&endpoint.host).await;
         findings.into_iter().for_each(&mut report);
@@ -121,6 +122,9 @@ pub async fn check(
     report(check_lock_file(&flake).await);
     if let Some(advice) = init::outdated(&flake) {
         report(Finding::Warning(advice));
+        if let Some(advice) = virtual_ip.and_then(|_| init::lacks_virtual_ip(&flake)) {
+            report(Finding::Warning(advice.to_owned()));
+        }
     }
     systems::check(fleet, &flake, mode, &members, &mut report).await
 }
