@@ -5,13 +5,12 @@ set -eu
 
 token=/run/k0s-join-token
 
-if [ "${1-}" = --check ]; then
-    [ ! -s $token ] || exit 0
+if [ -s $token ]; then
+    set -- "$@" --token-file $token
+else
     status=0
     /etc/nico/kubernetes/needs-join || status=$?
-    [ $status = 1 ]
-    exit
+    [ $status = 1 ] || exit 1
 fi
 
-[ ! -s $token ] || set -- --token-file $token "$@"
-exec k0s "$(cat /etc/k0s/role)" "$@"
+[ "${1-}" = --check ] || exec k0s "$(cat /etc/k0s/role)" "$@"
