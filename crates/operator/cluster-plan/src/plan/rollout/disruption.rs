@@ -418,12 +418,14 @@ fn control_plane_removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<B
     let (joining, others): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .others(Role::ControlPlane, machine)
         .partition(|node| node.stage == Stage::Joining);
-    if !others.iter().any(|node| node.machine.is_alive()) {
+    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    // The learner of a machine that has failed to join keeps etcd from accepting any other machine.
+    let never_joined = machine.join.is_needed && voter.is_none() && !leaving.is_up();
+    if !never_joined && !others.iter().any(|node| node.machine.is_alive()) {
         return vec![Blocker::NoOtherControlPlane];
     }
     let mut blockers = Vec::from_iter(others.iter().copied().find_map(active_change));
     blockers.extend(input.api_not_ready());
-    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
     if leaving.is_up() {
         let unhealthy = names(others.into_iter().filter(|node| !node.machine.is_alive()));
         blockers.extend(unless_empty(unhealthy, Blocker::ControlPlaneUnhealthy));

@@ -17,7 +17,7 @@ use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::cluster::{ClusterState, RolloutInput, RolloutNode};
+use super::cluster::{ClusterState, RolloutInput};
 use super::{Move, Planner};
 
 /// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.
@@ -28,17 +28,19 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
     let input = planner.cluster.input;
     let id = peer.id.filter(|_| planner.removes.is_none())?;
     planner.removes = Some(id);
-    let can_remove = |node: &&RolloutNode<'_>| {
-        let own = input.peer_of(node.machine);
-        node.active.is_none()
-            && node.machine.host.is_available
+    let can_remove = |machine: &&MachineState| {
+        let own = input.peer_of(machine);
+        machine.host.is_available
             && own.is_some_and(|own| own.is_up && !own.is_learner && own.id != peer.id)
     };
-    let hosts: Vec<&MachineState> = planner
-        .cluster
-        .of_role(Role::ControlPlane)
+    let staying = planner.cluster.of_role(Role::ControlPlane);
+    let staying = staying.filter(|node| node.active.is_none());
+    // If the replacement of the only voter fails to join, only the leaving voter can remove the learner.
+    let leaving = input.leaving.iter();
+    let leaving = leaving.filter(|it| peer.is_learner && !it.is_being_removed());
+    let hosts: Vec<&MachineState> = (staying.map(|node| node.machine))
+        .chain(leaving.map(|it| &it.machine))
         .filter(can_remove)
-        .map(|node| node.machine)
         .collect();
     let Some(operation) = input.removal_of(peer) else {
         if let Some(host) = hosts.first() {

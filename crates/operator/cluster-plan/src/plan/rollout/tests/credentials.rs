@@ -201,6 +201,22 @@ fn a_leaving_control_plane_serves_the_join_of_its_replacement() {
 }
 
 #[test]
+fn a_leaving_control_plane_removes_the_learner_of_a_failed_replacement() {
+    let case = || {
+        let case = Case::waiting(&[], &["cp-02"]).leaving(&ONE);
+        case.observed(Distribution::Kubeadm, &[("cp-01", Healthy)])
+    };
+    let retried = case().with_learner("cp-02");
+    assert_eq!(retried.moves(), ["remove a member from cp-01"]);
+
+    let mut abandoned = case()
+        .leaving(&["cp-03 current down"])
+        .with_learner("cp-03");
+    abandoned.leaving[1].machine.join.is_needed = true;
+    assert_eq!(abandoned.moves(), ["remove a member from cp-01"]);
+}
+
+#[test]
 fn the_update_of_a_machine_outside_the_cluster_needs_no_health_check() {
     let mut case = Case::waiting(&ONE, &["w-01"]);
     case.machine("w-01").annotations.changing_since = Some(at(0));
