@@ -16,10 +16,10 @@ let
   endpoint =
     if cluster ? vip then
       hostAndPort cluster.vip (cluster.vipPort or 6443)
-    else if builtins.length cluster.controlPlane == 1 then
+    else if map (member: member.name) cluster.controlPlane == [ first.name ] then
       hostAndPort first.ip 6443
     else
-      throw "kubeadm needs spec.controlPlaneEndpoint for more than one control plane";
+      throw "kubeadm needs spec.controlPlaneEndpoint for more than one control plane, or to replace the only one";
 
   # `node.ip` may be a host name or a link-local address. Then kubeadm follows the default route.
   hasAddress =

@@ -20,6 +20,10 @@ export HOME=$run
 
 is_control_plane() { [ "$ROLE" = control-plane ]; }
 is_older() { [ "$1" != "$2" ] && printf '%s\n' "$1" "$2" | sort --version-sort --check=quiet; }
+fail() {
+    echo "$*" >&2
+    exit 1
+}
 admin() { kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
 
 # The version of this node's static Pods, or VERSION if it has none.
@@ -68,6 +72,9 @@ run_or_resume() {
 }
 
 init() {
+    [ "$(cat $etc/first-command)" = init ] ||
+        fail "this node began to initialize a cluster and is now told to join one;" \
+            "if it has no data that you need, run 'kubeadm reset' on it"
     write_configuration "$VERSION"
     # kubeadm rejects these files of an earlier attempt if the settings have changed since.
     [ ! -e $state/unfinished ] || rm -f /etc/kubernetes/*.conf /etc/kubernetes/pki/apiserver.*
@@ -80,8 +87,7 @@ join() {
     sed -n 's/^\([a-z-]*\)=\([a-z0-9.:]*\)$/s,@\1@,\2,/p' $run/credentials |
         sed -f - $etc/join.json >$configuration
     if missing=$(grep -oE '@(token|ca-cert-hash|certificate-key)@' $configuration); then
-        echo "the join credentials have no valid $(echo "$missing" | tr -d @ | paste -s -d ,)" >&2
-        exit 1
+        fail "the join credentials have no valid $(echo "$missing" | tr -d @ | paste -s -d ,)"
     fi
     run_or_resume join
 }
@@ -143,6 +149,12 @@ if [ -e $state/unfinished ] || [ ! -e /etc/kubernetes/kubelet.conf ]; then
         exit
     fi
 fi
+
+# The endpoint is in kubeconfigs all over the cluster, which nothing rewrites.
+endpoint=$(sed 's/.*"controlPlaneEndpoint":"\([^"]*\)".*/\1/' $etc/cluster.json)
+[ -s $state/endpoint ] || echo "$endpoint" >$state/endpoint
+[ "$(cat $state/endpoint)" = "$endpoint" ] ||
+    fail "kubeadm cannot change the endpoint of a cluster to $endpoint; set it back to $(cat $state/endpoint)"
 
 # A control plane joins with the cluster's version, which may be older than its own.
 [ -s $state/version ] || running_version >$state/version
