@@ -11,12 +11,15 @@
 pub mod edits;
 pub mod erasure;
 mod error;
+mod finding;
 mod fleet;
 pub mod init;
 pub mod kubeconfig;
 pub mod manifests;
+mod members;
 pub mod preflight;
 mod programs;
+mod virtual_ip;
 
 pub use error::Error;
 pub use fleet::{Destination, Fleet, KEY_SECRET, Removal, acceptance, rotation};

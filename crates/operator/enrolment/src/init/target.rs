@@ -54,6 +54,12 @@ impl Target {
         let given = options.repository.as_ref().map(GitUrl::to_string);
         let mut url = given.clone();
         if let Some((path, cluster)) = &existing {
+            if cluster.spec.adopted {
+                return Err(Error::Refused(format!(
+                    "cannot extend cluster {name}: it is adopted, so its flake is yours and NICO generates no files \
+                     for it; edit the flake and {path} yourself"
+                )));
+            }
             if let Some(own) = cluster.namespace().filter(|it| it != namespace) {
                 return Err(Error::Refused(format!(
                     "cannot extend cluster {name}: {path} puts it in another namespace; use --namespace {own}"
@@ -126,5 +132,47 @@ impl Target {
         }
         manifests.add_machines(machines);
         Ok(tasks)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn an_adopted_cluster_is_not_extended() {
+        let directory = tempfile::tempdir().unwrap();
+        let directory = directory.path();
+        fs::create_dir(directory.join("manifests")).unwrap();
+        let options = Options {
+            cluster: None,
+            repository: None,
+            login: None,
+            add: Vec::new(),
+            control_plane: Vec::new(),
+            distribution: None,
+            endpoint: None,
+            ask: None,
+            authorized_keys: Vec::new(),
+            nixpkgs: String::new(),
+            disko: String::new(),
+        };
+        for adopted in [false, true] {
+            let mut cluster = json!(KubernetesCluster::default());
+            cluster["metadata"] = json!({"name": "lab"});
+            cluster["spec"]["adopted"] = json!(adopted);
+            fs::write(
+                directory.join("manifests/cluster.yaml"),
+                cluster.to_string(),
+            )
+            .unwrap();
+            let manifests = Manifests::read(directory).unwrap();
+            let target =
+                Target::choose(&manifests, directory, &options, "default", &mut Vec::new());
+            let refusal = target.err().map(|it| it.to_string().contains("is adopted"));
+            assert_eq!(refusal, adopted.then_some(true));
+        }
     }
 }

@@ -7,15 +7,12 @@ mod findings;
 mod names;
 mod remote;
 mod systems;
-pub(crate) mod virtual_ip;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use kube::ResourceExt;
 use kube::api::{DynamicObject, ListParams};
-use kube::core::{Selector, SelectorExt};
-use nico_api::kubernetes_cluster::Plane;
 use nico_api::nixos_configuration::Delivery;
 use nico_api::{KubernetesCluster, Machine};
 use nico_cluster_plan::plan::installation::Installation;
@@ -26,24 +23,14 @@ use nico_terminal::text::printable;
 use serde_json::json;
 
 use crate::error::Error;
+pub use crate::finding::Finding;
 use crate::fleet::Fleet;
 use crate::init;
+use crate::members::take_members;
 use crate::programs::{AUTHOR, git, nix};
+use crate::virtual_ip::ControlPlane;
 pub use names::{check_manifests, invalid_fields};
 pub use remote::{Source, check_remote};
-use virtual_ip::ControlPlane;
-
-/// The result of one check.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-#[serde(tag = "result", content = "message", rename_all = "lowercase")]
-pub enum Finding {
-    /// The check passed.
-    Passed(String),
-    /// The check was inconclusive, or found something that may be unintended.
-    Warning(String),
-    /// The check found a problem that must be fixed.
-    Failed(String),
-}
 
 /// Checks the Git repository in `directory` for a cluster, and passes each result to `report` as soon as it is known.
 /// `manifests` are the objects that will be applied with the cluster.
@@ -190,38 +177,6 @@ fn installer(has_installer: Option<bool>, machines: &[String]) -> Finding {
             "cannot check whether the operator has nixos-anywhere in its PATH, which it needs for {machines}"
         )),
     }
-}
-
-/// Removes the machines that `plane` selects from `all` and returns them. For a selector, every accepted machine that
-/// matches is returned, regardless of `count`.
-fn take_members(
-    plane: &Plane,
-    all: &mut Vec<Machine>,
-    report: &mut impl FnMut(Finding),
-) -> Vec<Machine> {
-    let mut members = Vec::new();
-    if let Some(names) = plane.named_machines() {
-        for name in names {
-            match all
-                .iter()
-                .position(|it| it.name_any() == *name && !it.is_pending())
-            {
-                Some(index) => members.push(all.remove(index)),
-                None => report(Finding::Failed(format!(
-                    "{name}: there is no accepted Machine with this name"
-                ))),
-            }
-        }
-    } else if let Some(Ok(selector)) = plane.machine_selector.clone().map(Selector::try_from) {
-        members.extend(all.extract_if(.., |it| selector.matches(it.labels()) && !it.is_pending()));
-        if members.len() < plane.size() {
-            let (found, desired) = (members.len(), plane.size());
-            report(Finding::Warning(format!(
-                "the selector {selector} matches only {found} of the {desired} desired machines"
-            )));
-        }
-    }
-    members
 }
 
 /// Clones the repository and commits the files that the operator adds. Returns the directory of the flake.

@@ -144,6 +144,10 @@ impl Situation<'_> {
         if let Some(current) = self.current {
             return match choice.is_none() || desired == Some(current) {
                 true => Ok(Step::Keep),
+                false if distribution.needs_endpoint() && self.is_deployed => Err(format!(
+                    "the cluster already has the endpoint {}, which {distribution} cannot change; omit the option",
+                    current.host
+                )),
                 false => Err(format!(
                     "the cluster already has the endpoint {}, which nodes and clients may depend on; omit the option, \
                      or edit spec.controlPlaneEndpoint in its manifest",
@@ -250,6 +254,13 @@ mod tests {
                 "can get neither",
             ),
             ("kubeadm", (1, 3), "deployed endpoint", "", "Keep"),
+            (
+                "kubeadm",
+                (3, 3),
+                "deployed endpoint",
+                "none",
+                "cannot change",
+            ),
         ] {
             let endpoint = EndpointChoice::virtual_ip(ADDRESS).unwrap().0;
             let situation = Situation {

@@ -12,9 +12,9 @@ use nico_api::kubernetes_cluster::Endpoint;
 use super::manifests::Manifests;
 use super::{Distribution, Options};
 use crate::error::Error;
+use crate::finding::Finding;
 use crate::fleet::Fleet;
-use crate::preflight::Finding;
-use crate::preflight::virtual_ip::ControlPlane;
+use crate::virtual_ip::ControlPlane;
 pub use choice::EndpointChoice;
 use choice::{Situation, Step};
 

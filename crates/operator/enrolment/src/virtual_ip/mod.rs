@@ -15,8 +15,9 @@ use nico_cluster_plan::naming::label_value;
 use nico_cluster_plan::role::Role;
 use nico_terminal::text::printable;
 
-use super::{Finding, take_members};
+use crate::finding::Finding;
 use crate::fleet::Fleet;
+use crate::members::take_members;
 use network::Network;
 use verdict::{Host, Hosts};
 

@@ -8,7 +8,7 @@ use nico_api::Machine;
 use nico_terminal::text::printable;
 
 use super::network::Network;
-use crate::preflight::Finding;
+use crate::finding::Finding;
 
 /// A desired or current control plane node.
 pub(super) struct Host {
