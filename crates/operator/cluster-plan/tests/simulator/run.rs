@@ -15,6 +15,26 @@ const EVENTS: usize = 400;
 /// The time limit for shrinking one failure.
 const SHRINKING: Duration = Duration::from_secs(10);
 
+/// The end of some random runs. Random events rarely leave a rollback alone until it has finished.
+const ROLLBACK: [Event; 7] = [
+    Event::Recover,
+    Event::Push(0, Quality::Good),
+    Event::Run {
+        rounds: 30,
+        seconds: 30,
+    },
+    Event::Push(0, Quality::Good),
+    Event::Run {
+        rounds: 2,
+        seconds: 10,
+    },
+    Event::RollBack(0, false),
+    Event::Run {
+        rounds: 10,
+        seconds: 30,
+    },
+];
+
 /// The complete input of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Script {
@@ -35,7 +55,8 @@ impl Script {
         let events = prop::collection::vec(events::any_event(), 0..EVENTS);
         let tree = (events::any_setup(), first, events).new_tree(&mut runner);
         let (setup, first, events) = tree.unwrap().current();
-        let events = first.into_iter().chain(events).collect();
+        let last = ROLLBACK.into_iter().filter(|_| seed.is_multiple_of(25));
+        let events = first.into_iter().chain(events).chain(last).collect();
         Self { setup, events }
     }
 

@@ -120,6 +120,10 @@ fn was_forgotten(
         && host.drift == Drift::Probed
         && cluster.shape.distribution != Distribution::Unknown
         && matches!(observed.workload, Workload::Reachable(_));
+    // Without a Node, a voter that cannot be inspected looks down, so NICO may see no quorum to remove with.
+    let is_hidden =
+        |it: &MachineName| world.hosts[it].is_nodeless() && !world.looks_ready(number, it);
+    let is_known = is_known && !cluster.etcd.voters().any(is_hidden);
     match is_known && cluster.etcd.members.contains_key(machine) {
         true => Err(format!(
             "{machine} is activated before its old member has left"
