@@ -94,7 +94,9 @@ join() {
 
 # NICO updates one control plane at a time, and the first one upgrades the cluster.
 upgrade() {
-    # After a reboot into the new system, the API may need a moment.
+    # After a reboot into the new system, the new kubelet starts with the old flags. Kubernetes 1.35
+    # rejects this one, which has long had no effect. The API may then need a moment.
+    sed -i 's/ *--pod-infra-container-image=[^ "]*//' /var/lib/kubelet/kubeadm-flags.env
     attempts=60
     until cluster=$(kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 5s \
         --namespace kube-system get configmap kubeadm-config --output 'jsonpath={.data.*}'); do
