@@ -47,6 +47,8 @@ pub struct MachineState {
     pub runs_desired: bool,
     /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
+    /// Whether the status names no applied commit, as after a restore.
+    pub runs_unknown_commit: bool,
     /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
     /// Whether `node` is current: false if the workload cluster is unreachable or its kubeconfig is lost.
@@ -362,6 +364,7 @@ pub fn machine_state(
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing)),
         runs_desired,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
+        runs_unknown_commit: applied.is_none(),
         node,
         is_fresh: !matches!(observed.workload, Workload::Unreachable { .. })
             && !inventory.has_lost_kubeconfig(),

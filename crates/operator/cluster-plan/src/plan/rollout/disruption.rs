@@ -57,8 +57,12 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
         // Otherwise nothing restarts.
         Disruption::RollBack(machine) => match machine.configuration {
             ConfigurationState::Applied => Vec::from_iter(quorum_at_risk(cluster, machine)),
-            // The revision was activated, and only a new join target is pending.
-            ConfigurationState::Behind(ref it) if machine.runs_commit && !it.error.is_failure() => {
+            // The revision was activated and only a new join target is pending, or a restore has lost the
+            // status that would tell.
+            ConfigurationState::Behind(ref it)
+                if (machine.runs_commit || machine.runs_unknown_commit)
+                    && !it.error.is_failure() =>
+            {
                 Vec::from_iter(quorum_at_risk(cluster, machine))
             }
             _ => vec![],

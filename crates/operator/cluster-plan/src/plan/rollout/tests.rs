@@ -94,6 +94,7 @@ pub(super) fn member(line: &str) -> MachineState {
         has_old_token: false,
         runs_desired: false,
         runs_commit: matches!(state, "drifted" | "current" | "activated" | "verified"),
+        runs_unknown_commit: false,
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
             _ => NodeState::Ready,
