@@ -43,6 +43,8 @@ pub enum Doubt {
     Environment,
     /// Git ignores a file or stores it encrypted, so a working tree may have other content.
     WorkingTree,
+    /// The manifest may only add fields to an object that exists already.
+    Partial,
     /// A DNS record may be managed by hand, or be a wildcard.
     OtherDns,
     /// Neither the key nor the form of a value in a Secret shows that it is confidential.
@@ -56,7 +58,7 @@ pub enum Doubt {
 }
 
 impl Certainty {
-    /// The highest severity of a finding with this certainty.
+    /// The highest severity of a finding with this certainty. An unproven one is a warning only while it is new.
     pub fn ceiling(self) -> Severity {
         match self {
             Self::Proven => Severity::Error,
@@ -84,6 +86,7 @@ impl Doubt {
             Self::UnknownDefinition => "the CustomResourceDefinition of the kind allows it",
             Self::Environment => "the environment defines the variable",
             Self::WorkingTree => "the file is created or decrypted before it is used",
+            Self::Partial => "it only adds fields to an object that exists",
             Self::OtherDns => "its record is managed elsewhere",
             Self::NotConfidential => "the values are only settings or placeholders",
             Self::TestData => "the values are only for tests",

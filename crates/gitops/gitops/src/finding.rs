@@ -69,8 +69,8 @@ impl Finding {
     #[must_use]
     pub fn unproven(mut self, doubt: Doubt) -> Self {
         self.certainty = Certainty::Unproven(doubt);
-        self.severity = self.severity.min(self.certainty.ceiling());
-        self.is_warning_if_new = false;
+        self.is_warning_if_new = self.severity.min(self.certainty.ceiling()) == Severity::Warning;
+        self.severity = Severity::Info;
         self.consequence = format!("{}, unless {}", self.consequence, doubt.exception());
         self
     }
@@ -83,8 +83,8 @@ impl Finding {
         self
     }
 
-    /// Marks a finding that stops no deployment, but is rarely intended. It is information in a repository that has
-    /// worked with it, and a warning in the change that introduces it.
+    /// Marks a finding that stops no running cluster, but is rarely intended. It is information in a repository that
+    /// has worked with it, and a warning in the change that introduces it.
     #[must_use]
     pub fn warning_if_new(mut self) -> Self {
         self.severity = Severity::Info;

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
+use std::sync::Arc;
 
 use crate::finding::{Finding, ObjectName};
 use crate::kustomize::Object;
@@ -15,7 +16,7 @@ use crate::source::FileId;
 
 use super::Graph;
 use super::discover::{Part, Survey};
-use super::dormant::CommentedOut;
+use super::dormant::{CommentedOut, is_archived};
 use super::paths::{folders_above, folders_from};
 
 /// The clusters of a repository, and what they share. There is at least one, which may be empty.
@@ -93,10 +94,18 @@ impl Clusters {
             let guessed = self.graphs.iter().flat_map(|graph| &graph.guessed);
             self.guessed = guessed.filter(|file| !is_known(file)).copied().collect();
         }
+        let is_known = |file: &FileId| self.graphs.iter().any(|it| it.known.contains(file));
+        let files = survey.repository.sources.iter();
+        let archived = files.filter(|(_, file)| survey.has_live && is_archived(&file.path));
+        let archived = archived.map(|(id, _)| id).filter(|id| !is_known(id));
+        let dormant = Arc::new(BTreeSet::from_iter(
+            archived.chain(self.guessed.iter().copied()),
+        ));
         self.taken_in = survey.taken_in.union(&self.applied).copied().collect();
         let rest = |part| survey.rest(part, &self.applied, &self.taken_in);
         let shared = rest(shared);
         for (graph, part) in self.graphs.iter_mut().zip(parts) {
+            graph.dormant = Arc::clone(&dormant);
             graph.rest = rest(part);
             graph.rest.extend_from_slice(&shared);
             // Files that one cluster applies are not unapplied in another.

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::slice;
 
 use crate::catalogue::FLX028;
-use crate::certainty::Certainty;
+use crate::certainty::{Certainty, Doubt};
 use crate::finding::{Finding, Severity};
 use crate::kustomize::{self, Builds, Object};
 use crate::load::{Document, Repository};
@@ -19,7 +19,7 @@ use super::dormant::{CommentedOut, is_archived};
 use super::layout::Layout;
 use super::origins::Origins;
 use super::paths::{folder_of, folders_above, has_files};
-use super::roots::{Candidates, Root, is_kustomization};
+use super::roots::{Candidates, Root, is_kustomization, is_of_clusters};
 use super::{Graph, KUSTOMIZE_GROUP, Key, SourceName, Unregistered, source_name, sync};
 
 /// A folder with a kustomization, built on its own.
@@ -259,7 +259,13 @@ impl<'a> Survey<'a> {
         let found = self.candidates(shared);
         let written = [found.installed, found.own, found.loose, found.below].concat();
         for candidates in [written, found.alone] {
-            let roots = self.weigh(self.left_over(clusters, candidates), true);
+            let mut roots = self.weigh(self.left_over(clusters, candidates), true);
+            // Another directory of `clusters` is no part of these clusters.
+            for (root, certainty) in &mut roots {
+                if is_of_clusters(&root.home) && !self.is_named(root) {
+                    *certainty = Certainty::Unproven(Doubt::GuessedRoot);
+                }
+            }
             for (cluster, part) in clusters.iter_mut().zip(parts) {
                 self.follow(cluster, roots.clone(), [part, shared]);
             }

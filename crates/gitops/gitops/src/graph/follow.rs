@@ -250,6 +250,9 @@ impl Graph {
             self.guessed.insert(kustomization.object.node.at.file);
             self.guessed.extend(&built.files);
         }
+        if !kustomization.is_suspended() {
+            self.reconciled.extend(&built.files);
+        }
         self.findings.extend(built.findings);
         self.applied.extend(built.files);
         self.kustomizations.insert(key, kustomization);

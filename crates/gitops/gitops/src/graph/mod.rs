@@ -29,7 +29,7 @@ pub(crate) use paths::folders_above;
 pub use crate::api_groups::{HELM_GROUP, KUSTOMIZE_GROUP, SOURCE_GROUP};
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use crate::certainty::Certainty;
 use crate::finding::{Finding, ObjectName};
@@ -61,6 +61,10 @@ pub struct Graph {
     known: BTreeSet<FileId>,
     /// Files that are reached from guessed roots.
     guessed: BTreeSet<FileId>,
+    /// Files that Kustomizations include which are not suspended.
+    pub(crate) reconciled: BTreeSet<FileId>,
+    /// Files that tell nothing about the cluster: archived ones, and those of guessed roots beside known ones.
+    dormant: Arc<BTreeSet<FileId>>,
     /// True if a known root leads to files of this repository.
     has_known_root: bool,
     /// The unknown parts of its builds.
@@ -164,6 +168,19 @@ impl Graph {
         self.kustomizations.get(key)?.objects.get(*position)
     }
 
+    /// The objects of a kind that other objects can be judged by: not those of archives and guessed roots.
+    pub(crate) fn facts<'a>(
+        &'a self,
+        group: &str,
+        kind: &str,
+    ) -> impl Iterator<Item = &'a Object> + use<'a> {
+        self.of_kind(group, kind).filter(|it| self.is_fact(it))
+    }
+
+    pub(crate) fn is_fact(&self, object: &Object) -> bool {
+        !self.dormant.contains(&object.node.at.file)
+    }
+
     /// All applied HelmReleases.
     pub fn helm_releases(&self) -> impl Iterator<Item = &Object> {
         let objects = self.objects().map(|(_, object)| object);
@@ -255,6 +272,14 @@ impl Kustomization {
     pub fn waits(&self) -> bool {
         let wait = self.spec("wait");
         wait.and_then(Node::scalar_text) == Some("true")
+    }
+
+    /// True if Flux does not reconcile it.
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.object
+            .node
+            .get("spec")
+            .is_some_and(|spec| spec.is_set("suspend"))
     }
 
     /// True if it becomes ready only after its objects.

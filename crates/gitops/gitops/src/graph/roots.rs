@@ -232,16 +232,13 @@ impl Survey<'_> {
         let has_start =
             self.has_declared || has_known || roots.iter().any(|root| root.is_bootstrapped);
         let certainty = |root: &Root| {
-            let (parent, name) = split_path(&root.home);
-            let is_usual =
-                split_path(parent).1 == "clusters" || !has_start && ENTRIES.contains(&name);
+            let name = split_path(&root.home).1;
+            let is_usual = is_of_clusters(&root.home) || !has_start && ENTRIES.contains(&name);
             let required = ["interval", "prune", "sourceRef"];
             let is_whole = required
                 .iter()
                 .all(|key| root.object.spec(&[key]).is_some());
-            let mut around = folders_from(&root.home).chain(["."]);
-            let is_named = around.any(|home| self.entries.iter().any(|entry| fits(home, entry)));
-            if root.is_bootstrapped || is_named || is_sole || is_usual && is_whole {
+            if root.is_bootstrapped || self.is_named(root) || is_sole || is_usual && is_whole {
                 Certainty::Proven
             } else {
                 Certainty::Unproven(Doubt::GuessedRoot)
@@ -252,6 +249,12 @@ impl Survey<'_> {
             (root, certainty)
         });
         weighed.collect()
+    }
+
+    /// True if a FluxInstance or the layout names a folder around a root.
+    pub(super) fn is_named(&self, root: &Root) -> bool {
+        let mut around = folders_from(&root.home).chain(["."]);
+        around.any(|home| self.entries.iter().any(|entry| fits(home, entry)))
     }
 
     /// The build of a folder on its own.
@@ -271,6 +274,11 @@ impl Candidates {
         };
         list.push(root);
     }
+}
+
+/// True for a direct subdirectory of `clusters`.
+pub(super) fn is_of_clusters(folder: &str) -> bool {
+    split_path(split_path(folder).0).1 == "clusters"
 }
 
 /// True if a document is a Flux Kustomization.

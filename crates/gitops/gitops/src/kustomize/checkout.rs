@@ -26,6 +26,18 @@ pub(super) fn ignored(
     })
 }
 
+/// Limits a finding about a missing file that a tool reads from the working tree, if Git ignores the file.
+pub(crate) fn unless_ignored(
+    repository: &Repository,
+    target: Option<&str>,
+    finding: Finding,
+) -> Finding {
+    match target.is_some_and(|target| is_ignored_by_git(repository, target)) {
+        true => finding.unproven(Doubt::WorkingTree),
+        false => finding,
+    }
+}
+
 /// The finding for a file that kustomize must parse, if it is encrypted as a whole.
 pub(super) fn encrypted(path: &str, content: &[u8], at: Location) -> Option<Finding> {
     let tool = load::encrypted_with(content)?;

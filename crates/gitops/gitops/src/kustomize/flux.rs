@@ -51,6 +51,10 @@ impl Unsubstituted {
                 };
             }
         };
+        // Flux skips a kustomization that has another file name and was taken for an object.
+        build
+            .objects
+            .retain(|it| !it.is("kustomize.config.k8s.io", "Kustomization"));
         let Some(spec) = object.node.get("spec") else {
             return build;
         };

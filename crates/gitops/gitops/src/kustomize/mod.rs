@@ -55,7 +55,7 @@ use crate::source::FileId;
 use crate::yaml::Node;
 
 pub use accumulate::{Builds, build, join};
-pub(crate) use checkout::depends_on_working_tree;
+pub(crate) use checkout::{depends_on_working_tree, unless_ignored};
 pub use flux::build_flux;
 pub(crate) use flux::{Unsubstituted, inside_source};
 pub(crate) use generate::sources as generator_sources;

@@ -8,7 +8,7 @@ use crate::catalogue::{BLD001, BLD002};
 use crate::finding::{Finding, Severity};
 use crate::load::plain_scalar;
 use crate::source::Location;
-use crate::yaml::{Field, Node, Value};
+use crate::yaml::{Field, Node, Shared, Value};
 
 use super::namespace::is_namespaced;
 use super::object::{Object, text_at};
@@ -44,17 +44,21 @@ fn objects_of(set: &Object) -> Result<Vec<Object>, Finding> {
             return Err(not_followed(set.spec_field_at(field), what));
         }
     }
+    if set.spec(&["inputStrategy", "name"]).and_then(Node::text) == Some("Permute") {
+        let at = set.spec_field_at("inputStrategy");
+        return Err(not_followed(at, "`Permute` is not supported here"));
+    }
     let list = |field: &str| set.spec(&[field]).map_or(&[][..], Node::items);
-    let inputs: Vec<Option<&Node>> = match list("inputs") {
-        [] => vec![None],
-        inputs => inputs.iter().map(Some).collect(),
+    let inputs = match list("inputs") {
+        [] => vec![with_provider(set, None)],
+        inputs => Vec::from_iter(inputs.iter().map(|it| with_provider(set, Some(it)))),
     };
     let mut known = HashSet::new();
     let mut objects = Vec::new();
     for template in list("resources") {
         for input in &inputs {
             let mut node = template.clone();
-            fill(&mut node, *input)?;
+            fill(&mut node, input)?;
             let Some(mut object) = Object::new(node) else {
                 continue;
             };
@@ -72,13 +76,31 @@ fn objects_of(set: &Object) -> Result<Vec<Object>, Finding> {
     Ok(objects)
 }
 
+/// An input with the fields that the operator adds: the set is the provider of its inline inputs.
+fn with_provider(set: &Object, input: Option<&Node>) -> Node {
+    let at = set.node.at;
+    let mut input = input.cloned().unwrap_or(Node {
+        at,
+        value: Value::Mapping(Shared::default()),
+    });
+    for (key, text) in [
+        ("apiVersion", set.api_version()),
+        ("kind", set.kind()),
+        ("name", set.name()),
+        ("namespace", set.namespace()),
+    ] {
+        input.set(&["provider", key], text_at(text, at));
+    }
+    input
+}
+
 fn not_followed(at: Location, what: &str) -> Finding {
     let message = format!("what the ResourceSet makes is not known: {what}");
     Finding::new(&BLD002, at, message).severity(Severity::Info)
 }
 
 /// Fills an input into a template.
-fn fill(node: &mut Node, input: Option<&Node>) -> Result<(), Finding> {
+fn fill(node: &mut Node, input: &Node) -> Result<(), Finding> {
     let at = node.at;
     match &mut node.value {
         Value::Sequence(items) => items.iter_mut().try_for_each(|item| fill(item, input))?,
@@ -102,7 +124,7 @@ fn fill(node: &mut Node, input: Option<&Node>) -> Result<(), Finding> {
     Ok(())
 }
 
-fn filled(text: &str, input: Option<&Node>, at: Location) -> Result<String, Finding> {
+fn filled(text: &str, input: &Node, at: Location) -> Result<String, Finding> {
     let mut filled = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once("<<") {
@@ -117,7 +139,7 @@ fn filled(text: &str, input: Option<&Node>, at: Location) -> Result<String, Find
 }
 
 /// Evaluates an expression such as `inputs.tenant | upper`.
-fn value(expression: &str, input: Option<&Node>, at: Location) -> Result<String, Finding> {
+fn value(expression: &str, input: &Node, at: Location) -> Result<String, Finding> {
     let mut parts = expression.split('|').map(str::trim);
     let name = parts.next().and_then(|first| first.strip_prefix("inputs."));
     let is_name =
@@ -126,13 +148,15 @@ fn value(expression: &str, input: Option<&Node>, at: Location) -> Result<String,
     let name = name.filter(is_name).ok_or_else(unknown)?;
     let path: Vec<&str> = name.split('.').collect();
     let missing = || {
+        // The operator computes a checksum for it.
+        if name == "id" {
+            return unknown();
+        }
         Finding::new(&BLD001, at, format!("there is no input `{name}`"))
             .consequence("the ResourceSet is never ready, and creates nothing")
             .fix("add it to each of the `inputs`, or correct the name")
     };
-    let node = input
-        .and_then(|input| input.path(&path))
-        .ok_or_else(missing)?;
+    let node = input.path(&path).ok_or_else(missing)?;
     let text = node.scalar_text().ok_or_else(unknown)?;
     parts.try_fold(text.to_owned(), |text, function| match function {
         "lower" => Ok(text.to_lowercase()),
@@ -175,6 +199,16 @@ mod tests {
                 &["ServiceAccount flux/x-one", "ServiceAccount flux/x-two"][..],
             ),
             ("same-<< inputs.a.b >>", &["ServiceAccount flux/same-1"]),
+            (
+                "<< inputs.provider.namespace >>-<< inputs.provider.name >>",
+                &["ServiceAccount flux/flux-a"],
+            ),
+            (
+                "<< inputs.id >>",
+                &[
+                    "BLD002 what the ResourceSet makes is not known: `inputs.id` is not supported here",
+                ],
+            ),
             ("<< inputs.team >>", &["BLD001 there is no input `team`"]),
             (
                 "<< inputs.tenant | sha256sum >>",

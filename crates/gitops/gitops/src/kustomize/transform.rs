@@ -259,6 +259,8 @@ impl Builder<'_> {
         let (at, documents) = match (text("patch"), text("path")) {
             (Some(patch), None) => (patch.at, self.patches_in(patch, remembers)),
             (None, Some(path)) => (path.at, self.patches_of(path, folder)),
+            // The form of the kustomization is reported already.
+            _ if entry.scalar_text().is_some() && !entry.is_null() => return,
             _ => {
                 let message = "a patch has either `patch` or `path`";
                 return self.report(Finding::new(&BLD001, entry.at, message));

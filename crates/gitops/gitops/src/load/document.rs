@@ -7,6 +7,7 @@ mod apostrophes;
 mod extent;
 mod fields;
 mod quoted_lines;
+mod spacing;
 
 use std::collections::HashMap;
 
@@ -77,15 +78,15 @@ pub struct Ignore {
 pub fn parse(file: FileId, text: &str) -> Parsed {
     let masked = alias_keys::masked(apostrophes::masked(text, options), options);
     let parsed = read(file, text, &masked);
-    let is_refused = |finding: &Finding| finding.message.ends_with(quoted_lines::REFUSAL);
-    let joined = parsed
-        .findings
-        .iter()
-        .any(is_refused)
-        .then(|| quoted_lines::masked(&masked, options));
-    joined
-        .flatten()
-        .map_or(parsed, |joined| read(file, text, &joined))
+    let has = |part: &str| parsed.findings.iter().any(|it| it.message.contains(part));
+    let mended = if has(quoted_lines::REFUSAL) {
+        quoted_lines::masked(&masked, options)
+    } else if has("this is not YAML") {
+        spacing::masked(&masked, options)
+    } else {
+        None
+    };
+    mended.map_or(parsed, |mended| read(file, text, &mended))
 }
 
 /// Parses `masked`, a text of the same length that YAML 1.2 reads as go-yaml reads `text`.

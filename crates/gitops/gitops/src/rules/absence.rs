@@ -37,6 +37,32 @@ const PLATFORM: [&str; 12] = [
     "vmware-system-",
 ];
 
+/// Kinds that may copy an object into other namespaces without an annotation on it.
+const COPIERS: [(&str, &str); 3] = [
+    ("clustersecret.io", "ClusterSecret"),
+    ("kyverno.io", "ClusterPolicy"),
+    ("policies.kyverno.io", "GeneratingPolicy"),
+];
+
+/// The name of which `wanted` is a misspelling. Names that differ only in numbers or in a short word, such as `team-a`
+/// and `team-b`, are different on purpose.
+pub(super) fn misspelling_of<'a>(
+    wanted: &str,
+    names: impl Iterator<Item = &'a str>,
+) -> Option<&'a str> {
+    const SHORT: usize = 3;
+    let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
+    let is_variant = |name: &str| {
+        let mut words = name
+            .split(['-', '_', '.'])
+            .zip(wanted.split(['-', '_', '.']));
+        letters(name) == letters(wanted)
+            || words.any(|(a, b)| a != b && a.len().max(b.len()) <= SHORT)
+    };
+    let mut near = names.filter(|name| nearest(wanted, [*name].into_iter()).is_some());
+    near.find(|name| wanted.len() > SHORT && !is_variant(name))
+}
+
 /// The evidence in a whole repository, collected on first use.
 #[derive(Debug)]
 pub struct Evidence<'a> {
@@ -144,17 +170,7 @@ impl Context<'_> {
             "{}; if it is created elsewhere, list `{kind} {namespace}{slash}{name}` under `outside` in .nico.yaml",
             finding.fix
         );
-        let finding = finding.fix(fix).unproven(doubt);
-        // Terraform in another repository often creates the settings of a cluster together with Flux.
-        let is_of_installation = doubt == Doubt::NotInRepository
-            && finding.rule.id == "SUB004"
-            && namespace == "flux-system"
-            && !self.has_hashed(&wanted);
-        if is_of_installation {
-            finding.warning_if_new()
-        } else {
-            finding
-        }
+        finding.fix(fix).unproven(doubt)
     }
 
     fn absence(&self, wanted: &Wanted<'_>) -> Certainty {
@@ -170,7 +186,11 @@ impl Context<'_> {
         // A failed build may be the reason why a file is not applied.
         let is_forgotten = files.contains(&Unapplied::Forgotten)
             && !matches!(gap, Some(Doubt::FailedBuild | Doubt::Unfollowed));
-        if is_forgotten || self.is_misspelled(wanted) {
+        // A namespace outlives the command that created it, so a running cluster may have it all the same.
+        if is_forgotten && wanted.kind == "Namespace" {
+            return Certainty::Unproven(Doubt::NotInRepository);
+        }
+        if is_forgotten || self.is_misspelled(wanted) || gap.is_none() && self.has_hashed(wanted) {
             return Certainty::Proven;
         }
         if self.is_in_other_namespace(wanted) && (wanted.is_of_flux() || gap.is_none()) {
@@ -223,22 +243,22 @@ impl Context<'_> {
     /// True if a generator creates the object, but adds a hash to its name.
     fn has_hashed(&self, wanted: &Wanted<'_>) -> bool {
         let mut objects = self.graph.of_kind(wanted.group, wanted.kind);
-        objects.any(|it| it.is_generated() && it.name().starts_with(wanted.name))
+        objects.any(|it| {
+            it.is_generated()
+                && it.namespace() == wanted.namespace
+                && it.name().rsplit_once('-').map(|(name, _)| name) == Some(wanted.name)
+                && it.written_name() != it.name()
+                && self.graph.applied.contains(&it.node.at.file)
+        })
     }
 
-    /// True if an object has nearly this name. Names that differ in their numbers are different on purpose.
+    /// True if an object has nearly this name.
     fn is_misspelled(&self, wanted: &Wanted<'_>) -> bool {
-        let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
         let graph = self.graph;
         let beside = graph.names(wanted.group, wanted.kind, wanted.namespace);
         let installed =
             (wanted.kind == "Namespace" || wanted.is_of_flux()).then_some("flux-system");
-        let mut names = beside.chain(installed);
-        wanted.name.len() > 3
-            && names.any(|name| {
-                nearest(wanted.name, [name].into_iter()).is_some()
-                    && letters(name) != letters(wanted.name)
-            })
+        misspelling_of(wanted.name, beside.chain(installed)).is_some()
     }
 
     /// True if the cluster has the object in another namespace, and nothing there copies it.
@@ -253,10 +273,8 @@ impl Context<'_> {
             })
         };
         let graph = self.graph;
-        let has_policies = graph
-            .of_kind("kyverno.io", "ClusterPolicy")
-            .next()
-            .is_some();
+        let mut copiers = COPIERS.iter();
+        let has_policies = copiers.any(|(group, kind)| graph.of_kind(group, kind).next().is_some());
         let mut objects = graph.with_name(wanted.group, wanted.kind, wanted.name);
         let is_root = |key: &Key| key.1 == wanted.name;
         wanted.kind == "Kustomization" && graph.kustomizations.keys().any(is_root)
@@ -281,5 +299,27 @@ impl Context<'_> {
                     [target.unwrap_or(release.namespace()), ""].contains(&wanted.namespace);
                 is_there && !self.graph.rendered.contains(&release.display_name())
             })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variant_of_a_name_is_no_misspelling() {
+        for (wanted, known, expected) in [
+            ("platfrom", "platform", true),
+            ("flux_system", "flux-system", true),
+            ("shop-secret", "shop-secrets", true),
+            ("shop-ap", "shop-api", false),
+            ("team-a", "team-b", false),
+            ("SITE_UK", "SITE_US", false),
+            ("cache2", "cache", false),
+            ("dex", "dev", false),
+        ] {
+            let found = misspelling_of(wanted, [known].into_iter());
+            assert_eq!(found.is_some(), expected, "{wanted}");
+        }
     }
 }

@@ -169,8 +169,12 @@ fn in_a_circle(at: Location, from: &str, to: &str) -> Finding {
 
 fn values(repository: &Repository, folder: &str, release: &Node) -> Vec<Finding> {
     let entries = release.get("values").map_or(&[][..], Node::items);
+    let handler = release.text_of("missingFileHandler");
+    let is_needed = handler.is_none_or(|it| it == "Error");
     let missing = entries.iter().filter_map(|entry| {
-        let path = entry.text()?;
+        let path = entry
+            .text()
+            .filter(|it| is_needed && !it.contains("://") && !it.contains('*'))?;
         let (folder, rest) = match path.rsplit_once("}}") {
             // A template for the root of the repository.
             Some((template, rest)) if template.contains("ROOT") => {
@@ -179,9 +183,11 @@ fn values(repository: &Repository, folder: &str, release: &Node) -> Vec<Finding>
             Some(_) => return None,
             None => (folder, path),
         };
-        let exists = kustomize::join(folder, rest).is_some_and(|path| repository.exists(&path));
+        let target = kustomize::join(folder, rest);
+        let exists = target.as_ref().is_some_and(|it| repository.exists(it));
         let message = format!("the file {rest} with values does not exist");
-        (!exists).then(|| Finding::new(&BOO002, entry.at, message))
+        let finding = Finding::new(&BOO002, entry.at, message);
+        (!exists).then(|| kustomize::unless_ignored(repository, target.as_deref(), finding))
     });
     missing.collect()
 }

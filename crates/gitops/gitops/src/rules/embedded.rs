@@ -34,7 +34,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 fn broken(map: &Object, file: &Field) -> Option<Finding> {
     let is_yaml = file.key.ends_with(".yaml") || file.key.ends_with(".yml");
     let text = file.node.text().filter(|_| is_yaml)?;
-    if TEMPLATES.iter().any(|sign| text.contains(sign)) {
+    // Some programs read JSON with comments from any file.
+    let has_comment = || text.lines().any(|line| line.trim_start().starts_with("//"));
+    if TEMPLATES.iter().any(|sign| text.contains(sign)) || text.starts_with('{') && has_comment() {
         return None;
     }
     // Programs differ in what they make of duplicate keys, so only syntax errors count.

@@ -18,23 +18,28 @@ const NEWEST: u32 = 9;
 /// install` in the repository.
 pub(super) fn minor_version(graph: &Graph, settings: &Settings) -> Option<u32> {
     let installed = || {
-        let instances = graph.of_kind("fluxcd.controlplane.io", "FluxInstance");
+        let instances = graph.facts("fluxcd.controlplane.io", "FluxInstance");
         let mut written = instances.map(|instance| instance.spec(&["distribution"]));
         if let Some(distribution) = written.next().flatten() {
-            return minor_of(distribution);
+            return minor_of(distribution, None);
         }
         let by_chart = chart_values(graph, &["instance", "distribution"]);
-        let by_chart = by_chart.as_ref().and_then(minor_of);
-        by_chart.or_else(|| {
-            let mut definitions = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
-            definitions.find_map(|definition| {
-                let is_flux = definition.name().ends_with(".toolkit.fluxcd.io");
-                let version = definition.metadata("labels", "app.kubernetes.io/version");
-                minor(version.filter(|_| is_flux)?)
-            })
-        })
+        let by_chart = by_chart.and_then(|it| minor_of(&it, Some(ARTIFACT_OF_CHART)));
+        by_chart.or_else(|| minor(of_components(graph)?))
     };
     settings.flux.or_else(installed)
+}
+
+/// True if the repository installs a Flux 0.x.
+pub(super) fn predates_2(graph: &Graph) -> bool {
+    of_components(graph).is_some_and(|version| version.starts_with("v0."))
+}
+
+/// The version in the labels of Flux's own definitions.
+fn of_components(graph: &Graph) -> Option<&str> {
+    let definitions = graph.facts("apiextensions.k8s.io", "CustomResourceDefinition");
+    let mut own = definitions.filter(|it| it.name().ends_with(".toolkit.fluxcd.io"));
+    own.find_map(|it| it.metadata("labels", "app.kubernetes.io/version"))
 }
 
 /// True if undefined variables fail the build of a Kustomization; none if that is unknown. The settings come first,
@@ -49,10 +54,10 @@ pub(super) fn refuses_missing_variables(graph: &Graph, settings: &Settings) -> O
 
 /// The value of a feature gate of kustomize-controller, in its arguments or in a patch for them.
 pub(super) fn feature_gate(graph: &Graph, name: &str) -> Option<bool> {
-    let controllers = graph.of_kind("apps", "Deployment");
+    let controllers = graph.facts("apps", "Deployment");
     let mut controllers =
         controllers.filter(|controller| controller.name() == "kustomize-controller");
-    let mut instances = graph.of_kind("fluxcd.controlplane.io", "FluxInstance");
+    let mut instances = graph.facts("fluxcd.controlplane.io", "FluxInstance");
     controllers
         .find_map(|controller| gate(name, controller.spec(&["template", "spec"])?))
         .or_else(|| instances.find_map(|instance| gate(name, instance.spec(&["kustomize"])?)))
@@ -78,12 +83,15 @@ fn gate(name: &str, node: &Node) -> Option<bool> {
     by_text.or_else(|| node.children().find_map(|child| gate(name, child)))
 }
 
-/// The minor number that a `distribution` installs. With a pinned `artifact`, `2.x` is the latest release in that,
-/// which is unknown.
-fn minor_of(distribution: &Node) -> Option<u32> {
+/// The tag of the `artifact` that the chart of a FluxInstance sets by default.
+const ARTIFACT_OF_CHART: &str = ":latest";
+
+/// The minor number that a `distribution` installs. `2.x` is the latest release in its `artifact`, or without one in
+/// the image of the operator. That is only known for an artifact that is not pinned.
+fn minor_of(distribution: &Node, default: Option<&str>) -> Option<u32> {
     let version = distribution.get("version")?.scalar_text()?;
-    let artifact = distribution.text_of("artifact");
-    let is_pinned = artifact.is_some_and(|url| url.contains(":v") || url.contains('@'));
+    let artifact = distribution.text_of("artifact").or(default);
+    let is_pinned = artifact.is_none_or(|url| url.contains(":v") || url.contains('@'));
     minor(version).filter(|_| !(is_pinned && ["2.x", "2.*"].contains(&version)))
 }
 
@@ -137,7 +145,11 @@ mod tests {
         let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata:\n  name: buckets.source.toolkit.fluxcd.io\n  labels: {app.kubernetes.io/version: v2.9.1}\n";
         for (file, expected) in [
             (&*instance("2.9.x", "--x"), (Some(9), Some(true))),
-            (&instance("2.x", "--x"), (Some(9), Some(true))),
+            (&instance("2.x", "--x"), (None, None)),
+            (
+                &instance("2.x', artifact: 'oci://a.example/b:latest", "--x"),
+                (Some(9), Some(true)),
+            ),
             (&instance("v2.8.3", "--x"), (Some(8), Some(false))),
             (&instance("2.9.x", off), (Some(9), Some(false))),
             (&instance("2.8.x", on), (Some(8), Some(true))),

@@ -12,6 +12,19 @@ use super::bootstrap::helmfiles;
 /// The ends of the names of scripts, task files and templates.
 const TEXTS: [&str; 6] = [".sh", ".just", "justfile", ".gotmpl", ".yaml", ".yml"];
 
+/// The charts with definitions that TrueCharts' ClusterTool installs before Flux.
+const OF_CLUSTERTOOL: [&str; 9] = [
+    "cert-manager",
+    "cilium",
+    "cloudnative-pg",
+    "longhorn",
+    "metallb",
+    "node-feature-discovery",
+    "prometheus-operator",
+    "snapshot-controller",
+    "volsync",
+];
+
 pub(super) fn is_of_bootstrap(path: &str) -> bool {
     let path = path.to_ascii_lowercase();
     ["bootstrap", "helmfile", "talos"]
@@ -42,6 +55,10 @@ pub(super) fn names(repository: &Repository) -> BTreeSet<String> {
         chart.or(release.text_of("name"))?.rsplit('/').next()
     });
     let mut names: BTreeSet<String> = charts.map(str::to_owned).collect();
+    let mut sources = repository.sources.iter();
+    if sources.any(|(_, file)| file.path.ends_with("/clusterenv.yaml")) {
+        names.extend(OF_CLUSTERTOOL.map(str::to_owned));
+    }
     for path in files(repository) {
         let bytes = repository.bytes(&path).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);

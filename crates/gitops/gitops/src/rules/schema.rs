@@ -1,14 +1,15 @@
 //! `FLX024`: schema validation.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
 use crate::certainty::Doubt;
-use crate::finding::{Finding, Severity};
+use crate::finding::{Finding, ObjectName, Severity};
 use crate::kustomize::{self, Object};
 use crate::parallel;
+use crate::rules::substitution::gets_variables_otherwise;
 use crate::rules::versions::Versions;
 use crate::rules::{Context, Rule};
 use crate::schema::validate::{self, Problem, Unknown};
@@ -67,6 +68,11 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     };
     let schemas = Schemas::new(graph, settings);
     let versions = Versions::new(graph, settings);
+    let undefined = graph.kustomizations.values().flat_map(|it| &it.undefined);
+    let unfilled: HashSet<&ObjectName> = match gets_variables_otherwise(graph) {
+        true => undefined.map(|it| &it.object).collect(),
+        false => HashSet::new(),
+    };
     let of_object = |object: &Object| -> Vec<Finding> {
         let mut findings = Vec::from_iter(versions.check(object));
         // An object of a version that is only deprecated is still applied.
@@ -79,14 +85,17 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             findings.extend(finding);
             return findings;
         };
-        for problem in context.valid.problems(object, Arc::clone(&schema)) {
+        for mut problem in context.valid.problems(object, Arc::clone(&schema)) {
+            if problem.unknown.is_none() && problem.doubt.is_none() {
+                problem.doubt = completed_by(&problem, object, &unfilled);
+            }
             let is_of_labels = problem.message.starts_with("`metadata.labels")
                 && problem.message.ends_with(" is wanted");
             let finding = Finding::new(&FLX024, problem.at, problem.message).about(object);
             // Flux cannot read such labels, and replaces them with its own.
             let finding = match is_of_labels && is_applied_by_flux(context, object) {
                 true => finding
-                    .severity(Severity::Warning)
+                    .warning_if_new()
                     .consequence("Flux drops all labels of the object without a message"),
                 false => finding,
             };
@@ -111,6 +120,32 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let files = repository.sources.len();
     let findings = parallel::map_for(files, graph.checked_objects(), of_object);
     findings.into_iter().flatten().collect()
+}
+
+/// What may complete an object in the cluster. Flux applies on the server, so that a manifest for an existing object
+/// needs only the fields that it adds. `unfilled` are the objects whose variables may come from outside of Git.
+fn completed_by(
+    problem: &Problem,
+    object: &Object,
+    unfilled: &HashSet<&ObjectName>,
+) -> Option<Doubt> {
+    if unfilled.contains(&object.display_name()) {
+        return Some(Doubt::Admission);
+    }
+    let is_missing = problem.message.ends_with("` is missing")
+        || problem.message.contains(": Required value")
+        || problem.message.contains("selector");
+    let policy = object.metadata("annotations", "kustomize.toolkit.fluxcd.io/ssa");
+    // The platform has created most of what is in `kube-system`.
+    let is_merged = policy.is_some_and(|it| it.eq_ignore_ascii_case("merge"))
+        || object.namespace() == "kube-system" && kustomize::is_built_in(object);
+    let mut fields = object.node.fields().iter();
+    let is_only_metadata = fields
+        .all(|it| ["apiVersion", "kind", "metadata", "sops"].contains(&&*it.key))
+        && ["labels", "annotations"]
+            .iter()
+            .any(|key| object.node.path(&["metadata", key]).is_some());
+    (is_missing && (is_merged || is_only_metadata)).then_some(Doubt::Partial)
 }
 
 fn is_applied_by_flux(context: &Context<'_>, object: &Object) -> bool {

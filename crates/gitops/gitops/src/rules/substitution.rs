@@ -8,6 +8,7 @@ use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, KUSTOMIZE_GROUP, Kustomization};
 use crate::kustomize::{Object, Undefined, is_switched_off};
 use crate::load::Repository;
+use crate::rules::absence::misspelling_of;
 use crate::rules::helm::values::is_made;
 use crate::rules::installed_flux::refuses_missing_variables;
 use crate::rules::{Context, Rule};
@@ -60,6 +61,7 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let names = variables_of(graph);
     let is_refused = LazyCell::new(|| refuses_missing_variables(graph, context.settings));
+    let is_given = gets_variables_otherwise(graph);
     let (mut findings, mut left) = (Vec::new(), Vec::new());
     let (mut with, mut without) = (0, 0);
     for kustomization in graph.kustomizations.values() {
@@ -74,14 +76,21 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         });
         findings.extend(undefined.map(|undefined| {
             let finding = without_value(context.repository, kustomization, undefined, *is_refused);
+            let name = &undefined.variable;
+            let is_mistake = || {
+                names.contains(name)
+                    || misspelling_of(name, names.iter().map(String::as_str)).is_some()
+            };
             // Clusters on one base often differ in the controllers that read annotations.
-            let is_for_others = finding.severity == Severity::Warning
-                && is_in_annotation(undefined)
-                && !names.contains(&undefined.variable)
-                && context.evidence.has_variable(&undefined.variable);
-            match is_for_others {
-                true => finding.warning_if_new(),
-                false => finding,
+            let is_for_others =
+                || is_in_annotation(undefined) && context.evidence.has_variable(name);
+            let is_optional = finding.severity == Severity::Warning
+                && (is_whole_value(context.repository, undefined) || is_for_others())
+                && !is_mistake();
+            match (is_given, is_optional) {
+                (true, _) => finding.unproven(Doubt::Admission).warning_if_new(),
+                (_, true) => finding.warning_if_new(),
+                _ => finding,
             }
         }));
         findings.extend(absent(context, kustomization));
@@ -96,9 +105,9 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
     // No cluster works with most of its variables left in place.
-    let is_added = without >= MANY && without > with;
+    let is_added = is_given || without >= MANY && without > with;
     findings.extend(left.into_iter().map(|finding| match is_added {
-        true => finding.unproven(Doubt::Admission),
+        true => finding.unproven(Doubt::Admission).warning_if_new(),
         false => finding,
     }));
     findings
@@ -106,6 +115,15 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 
 /// So many Kustomizations do not lack `postBuild` by mistake.
 const MANY: usize = 10;
+
+/// True if so many Kustomizations lack variables that the cluster can only work if something adds `substituteFrom`.
+pub(super) fn gets_variables_otherwise(graph: &Graph) -> bool {
+    let all = graph.kustomizations.values();
+    let (with, without): (Vec<_>, Vec<_>) =
+        all.partition(|it| it.object.spec(&["postBuild", "substituteFrom"]).is_some());
+    let lacking = without.iter().filter(|it| !it.undefined.is_empty()).count();
+    lacking >= MANY && lacking > with.len()
+}
 
 /// The names of all variables that the Kustomizations of a cluster define.
 pub(super) fn variables_of(graph: &Graph) -> BTreeSet<String> {
@@ -183,6 +201,14 @@ fn may_be_empty(undefined: &Undefined) -> bool {
         || variable.starts_with("DS_")
         || variable == "datasource"
         || object.kind == "Kustomization" && path.iter().any(|key| &**key == "substitute")
+}
+
+/// True if the variable is the whole value, which is then unset, as an optional setting may be.
+fn is_whole_value(repository: &Repository, undefined: &Undefined) -> bool {
+    let at = undefined.at;
+    let text = &repository.sources.get(at.file).text;
+    let written = text.get(at.start as usize..at.end as usize);
+    written.is_some_and(|it| it.trim_matches(['"', '\'']) == format!("${{{}}}", undefined.variable))
 }
 
 /// True for an annotation of an object, of a Pod template or in the values of a chart.

@@ -36,7 +36,7 @@ pub static TAL002: Rule = Rule {
 pub static TAL003: Rule = Rule {
     id: "TAL003",
     title: "the number of control plane nodes is odd, and Talos supports the Kubernetes version",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "the loss of one machine more stops etcd, or the upgrade is refused",
     fix: "add or remove a control plane node, or use another version",
     page: include_str!("pages/TAL003.md"),
@@ -174,7 +174,12 @@ fn nodes(root: &Node) -> Vec<Finding> {
             let text = value.scalar_text().unwrap_or_default().to_ascii_lowercase();
             if let Some(other) = known.insert((what, text), name) {
                 let message = format!("the {what} is that of {other} too");
-                findings.push(Finding::new(&TAL001, value.at, message));
+                let finding = Finding::new(&TAL001, value.at, message);
+                // The disks of virtual machines may have the same serial.
+                findings.push(match what {
+                    "disk serial" => finding.warning_if_new(),
+                    _ => finding,
+                });
             }
         }
         findings.extend(collisions(root, node));
@@ -299,9 +304,15 @@ fn patches(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
     let all = lists.into_iter().flatten();
     let missing = all.filter_map(|patch| {
         let path = patch.text()?.strip_prefix('@')?;
-        let exists = kustomize::join(folder, path).is_some_and(|path| repository.exists(&path));
-        let message = format!("the patch {path} does not exist");
-        (!exists && !patch.is_unknown()).then(|| Finding::new(&TAL002, patch.at, message))
+        let target = kustomize::join(folder, path);
+        let exists = target.as_ref().is_some_and(|it| repository.exists(it));
+        let finding = Finding::new(
+            &TAL002,
+            patch.at,
+            format!("the patch {path} does not exist"),
+        );
+        (!exists && !patch.is_unknown())
+            .then(|| kustomize::unless_ignored(repository, target.as_deref(), finding))
     });
     missing.collect()
 }
@@ -332,7 +343,7 @@ fn numbers(repository: &Repository, folder: &str, root: &Node) -> Vec<Finding> {
         let (first, last) = (version + 18, version + 23);
         if version >= 6 && !(first..=last).contains(&wanted) {
             let message = format!("Talos 1.{version} supports Kubernetes 1.{first} to 1.{last}");
-            findings.push(Finding::new(&TAL003, kubernetes.at, message));
+            findings.push(Finding::new(&TAL003, kubernetes.at, message).warning_if_new());
         }
     }
     findings

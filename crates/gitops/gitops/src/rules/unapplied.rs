@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use crate::certainty::{Certainty, Doubt};
-use crate::finding::{Finding, Severity};
+use crate::finding::{Finding, ObjectName, Severity};
 use crate::graph::{Clusters, Graph, KUSTOMIZE_GROUP, folders_above, is_archived};
 use crate::kustomize::{self, split_path};
 use crate::load::{self, Repository};
@@ -27,6 +27,11 @@ const CONTEXTUAL: [&str; 24] = [
 /// Rules that a file breaks by itself, in whatever cluster.
 const BY_ITSELF: [&str; 7] = [
     "BLD001", "FLX021", "FLX023", "FLX024", "FLX025", "LOD001", "LOD002",
+];
+
+/// Rules whose violation fails the parent that applies an object.
+const REFUSED: [&str; 9] = [
+    "BLD001", "FLX016", "FLX018", "FLX024", "FLX025", "HR003", "HR006", "SUB001", "SUB003",
 ];
 
 /// The configuration files of NICO, SOPS and talhelper.
@@ -53,6 +58,8 @@ pub(crate) struct InUse<'a> {
     has_flux: bool,
     /// Files and folders besides those that Flux applies.
     paths: HashSet<String>,
+    /// The Flux objects that are suspended in every cluster that has them.
+    suspended: HashSet<ObjectName>,
 }
 
 impl<'a> InUse<'a> {
@@ -105,7 +112,18 @@ impl<'a> InUse<'a> {
             clusters,
             has_flux,
             paths,
+            suspended: suspended(clusters),
         }
+    }
+
+    /// True if Flux would only run into a finding after something is resumed. The API server also validates a
+    /// suspended object.
+    fn is_suspended(&self, finding: &Finding) -> bool {
+        let (rule, file) = (finding.rule.id, finding.location.file);
+        let is_named = |it: &ObjectName| self.suspended.contains(it);
+        !REFUSED.contains(&rule) && finding.object.as_ref().is_some_and(is_named)
+            || self.clusters.applied.contains(&file)
+                && !self.clusters.iter().any(|it| it.reconciled.contains(&file))
     }
 
     /// True if a file is in use. Without Flux, all are but those that a `#` switches off.
@@ -191,6 +209,13 @@ impl<'a> InUse<'a> {
             let consequence = "the example cannot be built until its user adds the file";
             return Some(finding.consequence(consequence).warning_if_new());
         }
+        if !ALWAYS.contains(&rule)
+            && finding.severity > Severity::Info
+            && self.is_suspended(&finding)
+        {
+            let consequence = format!("when it is resumed, {}", finding.consequence);
+            return Some(finding.consequence(consequence).warning_if_new());
+        }
         if ALWAYS.contains(&rule) || is_forgotten || self.has(file) {
             return Some(finding);
         }
@@ -198,6 +223,26 @@ impl<'a> InUse<'a> {
             .contains(&rule)
             .then(|| finding.severity(Severity::Info).consequence(CONSEQUENCE))
     }
+}
+
+fn suspended(clusters: &Clusters) -> HashSet<ObjectName> {
+    let all = || {
+        let objects = clusters.iter().flat_map(|graph| {
+            let kustomizations = graph.kustomizations.values().map(|it| &it.object);
+            kustomizations.chain(graph.helm_releases())
+        });
+        objects.map(|it| (it, it.spec(&[]).is_some_and(|spec| spec.is_set("suspend"))))
+    };
+    let names = |wanted| {
+        all()
+            .filter(move |it| it.1 == wanted)
+            .map(|it| it.0.display_name())
+    };
+    let mut suspended: HashSet<_> = names(true).collect();
+    if !suspended.is_empty() {
+        names(false).for_each(|name| _ = suspended.remove(&name));
+    }
+    suspended
 }
 
 /// Collects the folders that an object of Argo CD names, each up to its first pattern or parameter.

@@ -117,10 +117,14 @@ const GONE_FROM_FLUX: [(&str, &str, u32); 10] = [
     ("notification.toolkit.fluxcd.io", "v1beta2", 9),
 ];
 
+/// The oldest Kubernetes that a cluster of unknown version is assumed to run, and the same with a Flux before 2.0.
+const OLDEST: u32 = 27;
+const OLDEST_WITH_EARLY_FLUX: u32 = 16;
+
 /// The served API versions, as far as they are known.
 pub(super) struct Versions {
-    /// The minor number of Kubernetes 1.
-    kubernetes: Option<u32>,
+    /// The minor number of the oldest Kubernetes 1 that the cluster may run.
+    kubernetes: u32,
     /// The minor number of Flux 2.
     flux: Option<u32>,
     /// The versions in the CustomResourceDefinitions of the repository, by `GROUP/KIND`.
@@ -132,13 +136,18 @@ impl Versions {
         let mut defined: HashMap<String, BTreeSet<String>> = HashMap::new();
         for (_, object) in graph.objects() {
             if object.is("apiextensions.k8s.io", "CustomResourceDefinition")
+                && graph.is_fact(object)
                 && let Some((kind, versions)) = served(object)
             {
                 defined.entry(kind).or_default().extend(versions);
             }
         }
+        let oldest = || match installed_flux::predates_2(graph) {
+            true => OLDEST_WITH_EARLY_FLUX,
+            false => OLDEST,
+        };
         Self {
-            kubernetes: settings.kubernetes,
+            kubernetes: settings.kubernetes.unwrap_or_else(oldest),
             flux: installed_flux::minor_version(graph, settings),
             defined,
         }
@@ -155,8 +164,7 @@ impl Versions {
         if let Some((.., since)) = gone {
             let version = object.api_version();
             let finding = report(format!("Kubernetes dropped {version} {kind} in 1.{since}"));
-            // Without a known Kubernetes version, each of these counts as removed: no supported release has them.
-            let is_gone = self.kubernetes.is_none_or(|minor| minor >= *since);
+            let is_gone = self.kubernetes >= *since;
             return Some(if is_gone {
                 finding
             } else {

@@ -52,7 +52,7 @@ pub struct Schemas<'a> {
 impl<'a> Schemas<'a> {
     /// The schemas for a cluster, with those of its CustomResourceDefinitions.
     pub fn new(graph: &Graph, settings: &'a Settings) -> Self {
-        let definitions = graph.of_kind("apiextensions.k8s.io", "CustomResourceDefinition");
+        let definitions = graph.facts("apiextensions.k8s.io", "CustomResourceDefinition");
         let mut own = HashMap::new();
         // Applied definitions come first.
         for (key, schema) in definitions.flat_map(|definition| versions(&definition.node)) {

@@ -205,3 +205,46 @@ fn a_folder_of_schemas_may_have_definitions() {
     assert_eq!(found.len(), 1, "{found:?}");
     assert!(found[0].1.contains("there is `players`"), "{found:?}");
 }
+
+#[test]
+fn what_only_a_new_cluster_lacks_fails_only_the_change_that_adds_it() {
+    let before = "-- flux/ks.yaml\n@ks app app\n-- app/a.yaml\n@ConfigMap a";
+    let chart = "@source.toolkit.fluxcd.io/v1/HelmRepository a spec: {url: 'https://charts.example'}\n\
+        @hr a chart: {spec: {chart: metallb, version: 1.0.0, sourceRef: {kind: HelmRepository, name: a}}}";
+    let pool = format!("{chart}\n@metallb.io/v1beta1/IPAddressPool a");
+    for (rule, more) in [("FLX018", "@ConfigMap media/b"), ("FLX006", &pool)] {
+        let roots = [before, &format!("{before}\n{more}")].map(tree::write);
+        let [old, new] = [0, 1].map(|index| disk::load(roots[index].path()).unwrap());
+        let check = Check {
+            rules: Some(Vec::from_iter(rules::find(rule))),
+            ..Check::default()
+        };
+        let (mut report, _) = check.run(roots[1].path(), &new).unwrap();
+        assert_eq!(report.worst(), Some(Severity::Info), "{rule}");
+        report.since(&check.run(roots[0].path(), &old).unwrap().0);
+        assert_eq!(report.worst(), Some(Severity::Warning), "{rule}");
+    }
+}
+
+#[test]
+fn a_cluster_that_cannot_work_without_its_variables_gets_them_elsewhere() {
+    for (apps, expected) in [
+        (9, ["error FLX024", "warning SUB001"]),
+        (10, ["info FLX024", "info SUB001"]),
+    ] {
+        let app = |number| {
+            format!(
+                "-- flux/{number}.yaml\n@ks app{number} apps/{number}, postBuild: {{substitute: {{APP: a}}}}\n\
+                -- apps/{number}/a.yaml\n@Service a{number} spec: {{ports: [{{port: '${{PORT}}'}}], externalName: 'a.${{HOST}}.example'}}\n"
+            )
+        };
+        let root = tree::write(&(0..apps).map(app).collect::<String>());
+        let found = findings(root.path(), &Check::default());
+        let has = |wanted: &str| found.iter().any(|(rule, _)| rule == wanted);
+        assert!(expected.into_iter().all(has), "{found:?}");
+        assert_eq!(
+            found.iter().all(|(rule, _)| rule.starts_with("info")),
+            apps == 10
+        );
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::certainty::{Certainty, Doubt};
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
@@ -136,21 +136,8 @@ fn missing(context: &Context<'_>) -> Vec<Finding> {
             }
             context.missing(finding, "", "Namespace", "", namespace)
         });
-    let findings = Vec::from_iter(findings);
-    let is_unexplained = |it: &Finding| it.certainty == Certainty::Unproven(Doubt::NotInRepository);
-    let is_habit = findings.iter().filter(|it| is_unexplained(it)).count() >= MANY;
-    let weighed = |it: Finding| {
-        if is_habit && is_unexplained(&it) {
-            it.warning_if_new()
-        } else {
-            it
-        }
-    };
-    findings.into_iter().map(weighed).collect()
+    findings.collect()
 }
-
-/// So many namespaces are not forgotten, but created elsewhere.
-const MANY: usize = 3;
 
 /// Namespaced objects without a namespace.
 fn without(graph: &Graph) -> Vec<Finding> {

@@ -3,11 +3,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use crate::certainty::Certainty;
+use crate::duration;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, KUSTOMIZE_GROUP, Key, Kustomization, key_of};
 use crate::kustomize::{Id, Object};
 use crate::rules::{Context, Rule};
-use crate::yaml::Node;
+use crate::yaml::{Node, Value};
 
 /// An object with two owners.
 pub static FLX016: Rule = Rule {
@@ -30,6 +31,15 @@ const CHANGES: [&str; 5] = [
     "namePrefix",
     "nameSuffix",
 ];
+
+/// Fields whose keys have no defaults.
+const DATA: [&str; 4] = ["binaryData", "data", "stringData", "values"];
+
+/// Fields that say how often or how long a controller tries.
+const TIMINGS: [&str; 4] = ["interval", "refreshInterval", "retryInterval", "timeout"];
+
+/// How far an item of a list is looked for in another version of the list.
+const MAX_MOVE: usize = 16;
 
 /// Checks the rules of this module.
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -79,8 +89,48 @@ fn two_owners(versions: [Version<'_>; 2]) -> Finding {
     match (is_same(&one, &other), one_metadata == other_metadata) {
         (true, true) => finding.severity(Severity::Info).consequence(PRUNED),
         _ if is_left_alone => finding.severity(Severity::Info).consequence(PRUNED),
-        (false, _) if !is_encrypted => finding,
+        (false, _) if !is_encrypted && contradict(&one, &other, false) => finding,
         _ => finding.warning_if_new(),
+    }
+}
+
+/// True if two versions of an object cannot mean the same. A field that only one of them has may have its default
+/// value, unless it `is_data`. A list may have any order, and timings do not change what runs.
+fn contradict(one: &Node, other: &Node, is_data: bool) -> bool {
+    if one.is_unknown() || other.is_unknown() {
+        return false;
+    }
+    match (&one.value, &other.value) {
+        (Value::Mapping(_), Value::Mapping(_)) => {
+            let has_more =
+                |a: &Node, b: &Node| a.fields().iter().any(|it| b.get(&it.key).is_none());
+            let fields = one.fields().iter();
+            let mut fields = fields.filter(|it| is_data || !TIMINGS.contains(&&*it.key));
+            is_data && (has_more(one, other) || has_more(other, one))
+                || fields.any(|field| {
+                    let is_data = is_data || DATA.contains(&&*field.key);
+                    let same = other.get(&field.key);
+                    same.is_some_and(|same| contradict(&field.node, same, is_data))
+                })
+        }
+        (Value::Sequence(_), Value::Sequence(_)) => {
+            let (items, others) = (one.items(), other.items());
+            // Comparing all pairs is only affordable for short lists.
+            let is_new = |(index, item): (usize, &Node)| {
+                let near = index.saturating_sub(MAX_MOVE)..others.len().min(index + MAX_MOVE);
+                others[near].iter().all(|it| contradict(item, it, is_data))
+            };
+            items.len() != others.len() || items.iter().enumerate().any(is_new)
+        }
+        _ if one.is_null() || other.is_null() => false,
+        _ => match one.scalar_text().zip(other.scalar_text()) {
+            Some((a, b)) => {
+                let is_same_time =
+                    duration::parse(a).is_some_and(|it| duration::parse(b) == Some(it));
+                a.trim_end_matches(['/', '\n']) != b.trim_end_matches(['/', '\n']) && !is_same_time
+            }
+            None => true,
+        },
     }
 }
 
@@ -173,13 +223,7 @@ fn same_path(graph: &Graph) -> (Vec<Finding>, BTreeSet<(Key, Key)>) {
             format!("Kustomization {namespace}/{name} applies this path into the same namespace");
         let object = &kustomization.object;
         let finding = Finding::new(&FLX016, object.spec_field_at("path"), message).about(object);
-        // Both work. But if the path is named after only one of them, the other one does not apply its own files.
-        let is_namesake =
-            |it: &Kustomization| text("path").split('/').any(|part| part == it.object.name());
-        let finding = match is_namesake(kustomization) == is_namesake(other) {
-            true => finding.warning_if_new(),
-            false => finding.severity(Severity::Warning),
-        };
+        let finding = finding.warning_if_new();
         findings.push(finding.fix("correct the path, or remove one of the two"));
     }
     (findings, pairs)

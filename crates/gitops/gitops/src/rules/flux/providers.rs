@@ -15,7 +15,7 @@ use crate::yaml::Node;
 pub static FLX006: Rule = Rule {
     id: "FLX006",
     title: "a Kustomization with custom resources waits for the one that installs their CRDs",
-    severity: Severity::Warning,
+    severity: Severity::Info,
     consequence: "on a new cluster the apply fails with `no matches for kind` until the other one is done",
     fix: "add the other Kustomization to `dependsOn`",
     page: include_str!("../pages/FLX006.md"),
@@ -108,12 +108,10 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
                 let gap = graph.gap_for("apiextensions.k8s.io");
                 gap.or_else(|| may_be_given(context, group).then_some(Doubt::MadeElsewhere))
             };
-            findings.push(
-                match (finding.severity > Severity::Info).then(doubt).flatten() {
-                    Some(doubt) => finding.unproven(doubt),
-                    None => finding,
-                },
-            );
+            findings.push(match finding.is_warning_if_new.then(doubt).flatten() {
+                Some(doubt) => finding.unproven(doubt),
+                None => finding,
+            });
         }
     }
     findings
@@ -139,6 +137,7 @@ fn beside_chart(kustomization: &Kustomization, object: &Object) -> Finding {
         .about(user)
         .consequence("on a new cluster nothing of it is ever applied, not even the HelmRelease of the chart")
         .fix("put the objects of such kinds into a Kustomization of their own, which depends on this one")
+        .warning_if_new()
 }
 
 fn unordered(
@@ -167,9 +166,9 @@ fn unordered(
     } else {
         // Flux tries again, and succeeds once the other one is done.
         let fix = format!("add `name: {name}` with `namespace: {namespace}` to `dependsOn`");
-        return finding.severity(Severity::Info).fix(fix);
+        return finding.fix(fix);
     };
-    finding.fix(fix)
+    finding.fix(fix).warning_if_new()
 }
 
 /// The Kustomizations that install the CustomResourceDefinitions of each API group. The settings come first. Flux's

@@ -31,7 +31,12 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             disabled.is_none_or(|disabled| disabled.value != Value::Bool(true))
         });
         if waits {
-            findings.extend(written(release));
+            // Only of Airflow is it known that the Pods wait for the jobs.
+            let is_known = is_airflow(context.graph, release);
+            findings.extend(written(release).into_iter().map(|finding| match is_known {
+                true => finding,
+                false => finding.warning_if_new(),
+            }));
             findings.extend(by_default(context.graph, release));
         }
     }
@@ -70,9 +75,12 @@ fn collect<'a>(node: &'a Node, found: &mut Vec<&'a Node>) {
     }
 }
 
+fn is_airflow(graph: &Graph, release: &Object) -> bool {
+    chart::name(graph, release).as_deref() == Some("airflow")
+}
+
 /// Reports the Airflow chart, which uses hooks by default.
 fn by_default(graph: &Graph, release: &Object) -> Option<Finding> {
-    let is_airflow = chart::name(graph, release).as_deref() == Some("airflow");
     let has_more = release.spec(&["valuesFrom"]).is_some();
     let job = AIRFLOW_JOBS.into_iter().find(|&job| {
         let values = release.spec(&["values", job]);
@@ -84,5 +92,6 @@ fn by_default(graph: &Graph, release: &Object) -> Option<Finding> {
     let message =
         format!("the chart runs `{job}` as a hook, and the release waits for its workloads");
     let at = release.spec_field_at("values");
-    (is_airflow && !has_more).then(|| Finding::new(&HR009, at, message).about(release))
+    (is_airflow(graph, release) && !has_more)
+        .then(|| Finding::new(&HR009, at, message).about(release))
 }

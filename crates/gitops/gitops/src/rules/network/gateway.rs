@@ -56,7 +56,7 @@ fn attachment(context: &Context<'_>, route: &Object) -> Vec<Finding> {
             let hostnames = listeners.into_iter();
             let hostnames = hostnames.map(|listener| listener.text_of("hostname"));
             hostnames
-                .map(|name| name.filter(|name| !name.contains("${")))
+                .map(|name| name.filter(|name| !is_hidden(name)))
                 .collect::<Option<Vec<_>>>()
         });
         wanted = wanted
@@ -94,13 +94,13 @@ fn listeners<'a>(
     let section = parent.text_of("sectionName").unwrap_or_default();
     let is_unknown = [called, namespace, section]
         .iter()
-        .any(|text| text.contains("${"));
+        .any(|text| is_hidden(text));
     if is_unknown || context.settings.is_outside("Gateway", namespace, called) {
         return Ok(None);
     }
     let report = |at, message: String| Finding::new(&NET003, at, message).about(route);
     let mut gateways = graph.with_name(GROUP, "Gateway", called);
-    let gateway = gateways.find(|gateway| gateway.namespace() == namespace);
+    let gateway = gateways.find(|it| it.namespace() == namespace && graph.is_fact(it));
     let gateway = gateway.ok_or_else(|| {
         let message = format!("there is no Gateway {namespace}/{called}");
         context.missing(
@@ -114,20 +114,30 @@ fn listeners<'a>(
     let listeners = gateway.spec(&["listeners"]).map_or(&[][..], Node::items);
     let mut listeners: Vec<&Node> = listeners.iter().collect();
     if let Some(section) = parent.get("sectionName") {
-        listeners.retain(|listener| listener.text_of("name") == section.text());
+        listeners.retain(|listener| {
+            let name = listener.text_of("name");
+            name == section.text() || name.is_some_and(is_hidden)
+        });
         if listeners.is_empty() {
             let name = section.text().unwrap_or_default();
             let message = format!("the Gateway has no listener {name:?}");
             return Err(report(section.at, message));
         }
     }
+    let from = ["allowedRoutes", "namespaces", "selector"];
+    let has_selector = listeners.iter().any(|it| it.path(&from).is_some());
     listeners.retain(|listener| is_open_to(graph, gateway, listener, route));
     if listeners.is_empty() {
         let from = route.namespace();
         let message =
             format!("the Gateway {namespace}/{called} takes no route from the namespace {from:?}");
         let fix = "allow the namespace in `allowedRoutes` of the listener";
-        return Err(report(name.at, message).fix(fix));
+        let finding = report(name.at, message).fix(fix);
+        // A Namespace keeps the labels that are set outside of Git.
+        return Err(match has_selector {
+            true => finding.warning_if_new(),
+            false => finding,
+        });
     }
     Ok(Some(listeners))
 }
@@ -158,21 +168,32 @@ fn is_open_to(graph: &Graph, gateway: &Object, listener: &Node, route: &Object) 
     }
 }
 
+/// True for a text that is encrypted, or has a variable.
+fn is_hidden(text: &str) -> bool {
+    text.contains("${") || text.starts_with("ENC[")
+}
+
 /// Hostnames of a route that no listener matches. A hostname that only some listeners match is ignored by the
 /// others.
 fn hostnames(route: &Object, wanted: &[&str]) -> Vec<Finding> {
     let hosts = route.spec(&["hostnames"]).map_or(&[][..], Node::items);
     let is_taken = |host: &str| wanted.iter().any(|wanted| intersects(host, wanted));
+    let mut names = hosts.iter().filter_map(Node::text);
+    let is_attached = names.any(|host| is_hidden(host) || is_taken(host));
     let wrong = hosts.iter().filter_map(|host| {
         let name = host
             .text()
-            .filter(|host| !host.contains("${") && !is_taken(host))?;
+            .filter(|host| !is_hidden(host) && !is_taken(host))?;
         let message = match wanted {
             [wanted] => format!("the listener takes {wanted:?}, and not {name:?}"),
             _ => format!("the listeners take {}, and not {name:?}", wanted.join(", ")),
         };
         let finding = Finding::new(&NET003, host.at, message).about(route);
-        Some(finding.consequence("this hostname is not served"))
+        let finding = finding.consequence("this hostname is not served");
+        Some(match is_attached {
+            true => finding.warning_if_new(),
+            false => finding,
+        })
     });
     wrong.collect()
 }

@@ -6,9 +6,9 @@ use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::Graph;
 use crate::kustomize::Object;
+use crate::rules::absence::misspelling_of;
 use crate::rules::helm::{chart, values};
 use crate::rules::{Context, Rule};
-use crate::schema::validate::nearest;
 use crate::yaml::Node;
 
 /// An Ingress without an existing class.
@@ -124,7 +124,7 @@ fn class(ingress: &Object, classes: &BTreeSet<String>, are_known: bool) -> Optio
     is_unknown.then(|| {
         let finding = Finding::new(&NET001, node.at, message).about(ingress);
         // Distributions and charts bring classes of their own.
-        match nearest(name, classes.iter().map(String::as_str)) {
+        match misspelling_of(name, classes.iter().map(String::as_str)) {
             Some(_) => finding,
             None => finding.unproven(Doubt::MadeElsewhere),
         }

@@ -6,10 +6,10 @@ use regex::Regex;
 
 use crate::kustomize;
 use crate::pattern::regex;
-use crate::secrecy::secret_values;
+use crate::secrecy::{is_stand_in, secret_values};
 use crate::yaml::Field;
 
-use super::exposure::is_confidential_key;
+use super::exposure::{is_public_key, is_setting, is_switch, names_credential};
 
 /// A sign of a credential, in ascending order of strength.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,28 @@ static NAMED: LazyLock<Regex> = LazyLock::new(|| {
 /// A value that says of itself that it is not the real one.
 static SAMPLE: LazyLock<Regex> = LazyLock::new(|| {
     regex(
-        r"^(dummy|fake|example|sample|your|replace)([-_ ]|$)|^value$|placeholder|(change|replace)[-_ ]?(me|this|it)([-_ ]|$)",
+        r"^(dummy|fake|example|sample|your|replace)([-_ ]|$)|^value$|placeholder|(change|replace)[-_ ]?(me|this|it)([^a-z]|$)",
+    )
+});
+
+/// The place of a secret in a store, as in `azure://vault/name`: a URL without a login, and not for the web.
+static STORED: LazyLock<Regex> = LazyLock::new(|| {
+    regex(
+        r"^(aws[a-z]*|azure[a-z]*|bw|doppler|file|gcp[a-z]*|gopass|infisical|pass|sops|vault)://[^@: ]+$",
+    )
+});
+
+/// Parts of a text that look random and are public: certificates, public keys and digests.
+static PUBLIC: LazyLock<Regex> = LazyLock::new(|| {
+    regex(
+        r"-----BEGIN [A-Z ]*(CERTIFICATE|PUBLIC KEY)[^-]*-----[^-]*|AAAA(B3Nza|C3Nza|E2VjZ)[A-Za-z0-9+/]*|sha(256|512)[:-][A-Za-z0-9+/]+|age1[a-z0-9]{58}",
+    )
+});
+
+/// A line with one key and its value, in YAML, JSON, TOML, INI or a shell.
+static SETTING: LazyLock<Regex> = LazyLock::new(|| {
+    regex(
+        r#"^(?:- |export )?["']?([A-Za-z][A-Za-z0-9_.-]*)["']?(?:: +| *= *)["']?([^"' =][^"' ]*)["']?,?$"#,
     )
 });
 
@@ -53,18 +74,45 @@ pub(super) fn strongest(exposed: &[(&Field, Vec<&str>)]) -> Option<Sign> {
 }
 
 fn sign(key: &str, text: &str) -> Option<Sign> {
-    let mut words =
-        text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"+/".contains(letter));
-    if text.contains("PRIVATE KEY") || words.any(is_random) {
+    if text.contains("PRIVATE KEY") {
         return Some(Sign::Generated);
     }
-    let mut lines = text
-        .lines()
-        .map(str::trim)
-        .filter(|line| !line.starts_with("# ") && !SAMPLE.is_match(&line.to_lowercase()));
+    let text = PUBLIC.replace_all(text, " ");
+    let lines = text.lines().map(str::trim);
+    let is_named = names_credential(key);
+    let is_file = !is_named || text.contains('\n');
+    let lines = Vec::from_iter(lines.filter(|line| !(is_file && is_public_setting(line))));
+    let is_break = |letter: char| !letter.is_ascii_alphanumeric() && !"+/".contains(letter);
+    let mut words = lines.iter().flat_map(|line| line.split(is_break));
+    if !is_public_key(key) && words.any(is_random) {
+        return Some(Sign::Generated);
+    }
+    let mut lines = lines
+        .into_iter()
+        .filter(|line| !line.starts_with("# ") && !is_sample(line));
     lines
-        .any(|line| is_confidential_key(key) || NAMED.is_match(line))
+        .any(|line| is_named && !is_switch(line) || NAMED.is_match(line))
         .then_some(Sign::Named)
+}
+
+/// True for a value that stands for another one, or is too short to be a credential.
+fn is_sample(value: &str) -> bool {
+    value.chars().filter(|it| it.is_alphanumeric()).count() < 3
+        || SAMPLE.is_match(&value.to_lowercase())
+        || STORED.is_match(value)
+}
+
+/// True for a line of a configuration file that sets something which gives no access.
+fn is_public_setting(line: &str) -> bool {
+    SETTING.captures(line).is_some_and(|found| {
+        let (key, value) = (&found[1], &found[2]);
+        !NAMED.is_match(value)
+            && (is_switch(value)
+                || is_public_key(key)
+                || is_stand_in(value)
+                || is_setting(key, value)
+                || !is_random(value) && is_sample(value))
+    })
 }
 
 /// True for a long word in which digits, small and capital letters alternate more often than in a name.
@@ -116,6 +164,26 @@ mod tests {
             ("folder", "/var/lib/postgresql/16/data", None),
             ("password", "dummy-value", None),
             ("token", "please-change-me", None),
+            ("password", "CHANGEME!", None),
+            ("API_KEY", "-", None),
+            ("anything", "Zq8Lk2Vw9XbT4mRc7Hs==", generated),
+            ("password", "user=hunter2", named),
+            ("password", "azure://home/git-login", None),
+            ("disable-password-authentication", "yes", None),
+            ("PASSWORD_POLICY", "strict", None),
+            ("TOKEN_URL", "https://id.example/oauth/grant", None),
+            ("TOKEN_URL", "https://app:hunter2@id.example", named),
+            ("PEER_PUBLIC_KEY", "Zq8Lk2Vw9XbT4mRc7Hs=", None),
+            ("userdata", "ssh_pwauth: false\npassword: no\n", None),
+            (
+                "userdata",
+                "login key 'AAAAC3NzaC1lZDI1NTE5Zq8Lk2Vw9'",
+                None,
+            ),
+            ("userdata", "lock_passwd: false\npasswd: hunter2", named),
+            ("app.ini", "client_id = Zq8Lk2Vw9XbT4mRc7Hs", None),
+            ("app.ini", "client_secret = Zq8Lk2Vw9XbT4mRc7Hs", generated),
+            ("app.yaml", "run: web@sha256:4f9a1c07be52d8e3a6b0", None),
         ] {
             assert_eq!(sign(key, text), expected, "{key}: {text}");
         }

@@ -18,6 +18,12 @@ const NAMING: &str = "account address bucket cidr class cluster database db dbna
 /// The last words of keys whose values are confidential in any form.
 const CONFIDENTIAL: &str = "auth credential credentials pin psk pw pwd salt";
 
+/// The last words of keys whose values describe a credential.
+const ABOUT: &str = "algorithm authentication enabled endpoint expiration expiry file header length lifetime method \
+    mode name namespace path policy ttl type uri url";
+
+const SWITCHES: &str = "disabled enabled false no none null off on true yes";
+
 /// A name or a path: one short line.
 static NAME: LazyLock<Regex> = LazyLock::new(|| regex(r"^[A-Za-z0-9 ._@/:,+-]{1,160}$"));
 
@@ -90,8 +96,8 @@ pub(super) fn listed(keys: &[&str]) -> String {
 }
 
 /// True if the key or the form of a value shows that it gives no access to anything.
-fn is_setting(key: &str, text: &str) -> bool {
-    if ["true", "false"].contains(&text) {
+pub(super) fn is_setting(key: &str, text: &str) -> bool {
+    if is_switch(text) {
         return true;
     }
     let word = last_word(key);
@@ -111,8 +117,26 @@ fn is_setting(key: &str, text: &str) -> bool {
         || !has_login && is_among(&word, NAMING) && NAME.is_match(text)
 }
 
-/// True if a key says that its value is confidential.
-pub(super) fn is_confidential_key(key: &str) -> bool {
+/// True for a value that turns something on or off.
+pub(super) fn is_switch(text: &str) -> bool {
+    is_among(&text.to_lowercase(), SWITCHES)
+}
+
+/// True if a key says that its value is the public half of a key pair.
+pub(super) fn is_public_key(key: &str) -> bool {
+    let key = key.to_lowercase().replace(['_', '-', '.'], "");
+    ["publickey", "pubkey", "sitekey"]
+        .iter()
+        .any(|end| key.ends_with(end))
+}
+
+/// True if a key says that its value is a credential, and not a setting for one, as `PASSWORD_FILE` is.
+pub(super) fn names_credential(key: &str) -> bool {
+    is_confidential_key(key) && !is_public_key(key) && !is_among(&last_word(key), ABOUT)
+}
+
+/// True if a key suggests that its value is confidential.
+fn is_confidential_key(key: &str) -> bool {
     sounds_secret(key) || is_among(&last_word(key), CONFIDENTIAL)
 }
 

@@ -119,6 +119,8 @@ fn bad_keys(object: &Object) -> Vec<Finding> {
         Finding::new(&SEC005, key.at, "the key in the store is not complete")
             .about(object)
             .fix("write the key as the store has it")
+            // Some providers take a prefix, or no key.
+            .warning_if_new()
     })
     .collect()
 }

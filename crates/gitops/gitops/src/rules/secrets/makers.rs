@@ -19,6 +19,9 @@ pub(crate) fn makes(object: &Object, kind: &str, namespace: &str, name: &str) ->
             };
             is_named(None) && has(&["target", target])
         }
+        ("objectbucket.io", "ObjectBucketClaim") => {
+            object.namespace() == namespace && is_named(None)
+        }
         _ if kind != "Secret" => false,
         ("external-secrets.io", "ClusterExternalSecret") => {
             let is_selected = has(&["namespaceSelector"])

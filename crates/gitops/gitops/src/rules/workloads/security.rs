@@ -54,8 +54,8 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             let finding = Finding::new(&WKL006, at, message).about(workload.object);
             let own = graph.find("", "Namespace", "", namespace);
             findings.push(match own.and_then(|own| own.metadata("labels", LABEL)) {
-                Some(_) => finding,
-                None => finding.unproven(Doubt::ClusterDefault),
+                Some("baseline" | "restricted") => finding,
+                _ => finding.unproven(Doubt::ClusterDefault),
             });
         }
     }
@@ -63,8 +63,8 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
 }
 
 fn is_allowed(graph: &Graph, namespace: &str) -> bool {
-    let found = graph.with_name("", "Namespace", namespace).next();
-    found.is_some_and(|object| object.metadata("labels", LABEL) == Some("privileged"))
+    let mut found = graph.with_name("", "Namespace", namespace);
+    found.any(|object| object.metadata("labels", LABEL) == Some("privileged"))
 }
 
 /// The first violation of the level `baseline` in the Pods, with its location.

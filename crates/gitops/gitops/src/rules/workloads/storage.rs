@@ -4,8 +4,8 @@ use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP};
 use crate::kustomize::Object;
+use crate::rules::absence::misspelling_of;
 use crate::rules::{Context, Rule};
-use crate::schema::validate::nearest;
 use crate::yaml::{Node, Value};
 
 use super::pods::{Workload, workloads};
@@ -200,7 +200,7 @@ fn classes(context: &Context<'_>) -> Vec<Finding> {
             class.at,
             format!("nothing makes the StorageClass {name:?}"),
         );
-        Some(match nearest(name, names.iter().copied()) {
+        Some(match misspelling_of(name, names.iter().copied()) {
             Some(similar) => finding.fix(format!("write `{similar}`")),
             None => unless_given(finding),
         })
