@@ -45,6 +45,8 @@ pub enum Doubt {
     WorkingTree,
     /// The manifest may only add fields to an object that exists already.
     Partial,
+    /// Flux does not apply the file of a root, so the cluster may have another version of it.
+    UnmanagedRoot,
     /// A DNS record may be managed by hand, or be a wildcard.
     OtherDns,
     /// Neither the key nor the form of a value in a Secret shows that it is confidential.
@@ -87,6 +89,7 @@ impl Doubt {
             Self::Environment => "the environment defines the variable",
             Self::WorkingTree => "the file is created or decrypted before it is used",
             Self::Partial => "it only adds fields to an object that exists",
+            Self::UnmanagedRoot => "the Kustomization was changed in the cluster",
             Self::OtherDns => "its record is managed elsewhere",
             Self::NotConfidential => "the values are only settings or placeholders",
             Self::TestData => "the values are only for tests",

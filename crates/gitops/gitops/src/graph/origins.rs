@@ -145,6 +145,10 @@ impl Origins {
         let mut likely = HashSet::new();
         for object in kustomizations {
             let name = name_of(&source(object));
+            // A private twin of this repository has the same directories.
+            if self.foreign.contains(&name) {
+                continue;
+            }
             let moved = self.in_base(object);
             // Another repository may have a folder of the same name, such as `kubernetes`. The root of a cluster is
             // near the top of its path.

@@ -117,8 +117,14 @@ impl Survey<'_> {
                 "." => (object.name() == USUAL || !is_below_a_path(path)).then_some("."),
                 _ => folders_above(path).find(|above| fits(above, folder)),
             });
-            let home = home.filter(|home| {
-                object.name() == USUAL || self.includes(home, file) && self.has_more(home, object)
+            // The files of an earlier bootstrap are left over if another Kustomization has taken its folder.
+            let is_taken = |home: &str| {
+                let mut all = written.iter();
+                all.any(|(folder, it)| folder.as_deref() == Some(home) && it.name() != USUAL)
+            };
+            let home = home.filter(|home| match object.name() {
+                USUAL => self.includes(home, file) || !is_taken(home),
+                _ => self.includes(home, file) && self.has_more(home, object),
             });
             match home {
                 Some(home) => found.add_own(self.applying_itself(object, home, file)),

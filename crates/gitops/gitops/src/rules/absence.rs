@@ -182,6 +182,12 @@ impl Context<'_> {
         if files.contains(&Unapplied::ByHand) || is_scripted() {
             return Certainty::Unproven(Doubt::MadeElsewhere);
         }
+        // Flux's installers create this one without a file.
+        if (wanted.kind, wanted.namespace, wanted.name)
+            == ("Kustomization", "flux-system", "flux-system")
+        {
+            return Certainty::Unproven(Doubt::NotInRepository);
+        }
         let gap = self.graph.gap_for(wanted.group);
         // A failed build may be the reason why a file is not applied.
         let is_forgotten = files.contains(&Unapplied::Forgotten)

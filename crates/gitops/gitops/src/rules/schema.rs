@@ -175,7 +175,7 @@ const ESSENTIAL: &str = "args command containers data egress env envFrom from im
     initContainers nodeSelector podSelector ports replicas rules securityContext selector serviceAccountName \
     storageClassName stringData subPath tls to tolerations type volumeMounts volumes";
 
-/// Weighs a field that Flux drops. A misspelt or misplaced one is a setting that the workload lacks.
+/// Weighs a field that Flux drops. Only the misspelling of an essential one is unlikely to go unnoticed in a cluster.
 fn dropped(finding: Finding, unknown: Unknown) -> Finding {
     let name = finding
         .message
@@ -186,8 +186,7 @@ fn dropped(finding: Finding, unknown: Unknown) -> Finding {
     let finding =
         finding.consequence("Flux drops the field without a message, so it has no effect");
     match unknown {
-        Unknown::MisspeltField => finding.severity(Severity::Warning),
-        Unknown::MisplacedField if is_essential => finding.severity(Severity::Warning),
+        Unknown::MisspeltField if is_essential => finding.severity(Severity::Warning),
         _ => finding.warning_if_new(),
     }
 }

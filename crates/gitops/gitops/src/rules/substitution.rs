@@ -310,9 +310,13 @@ fn not_put_in(
     if let Some(name) = used {
         let message =
             format!("the variable {name} is not put in: the Kustomization has no `postBuild`");
-        findings.push(
-            Finding::new(&SUB002, exact(context.repository, node.at, name), message).about(object),
-        );
+        let at = exact(context.repository, node.at, name);
+        let finding = Finding::new(&SUB002, at, message).about(object);
+        // A script or a configuration file may have its own variable of this name.
+        findings.push(match text.contains('\n') {
+            true => finding.warning_if_new(),
+            false => finding,
+        });
     }
 }
 

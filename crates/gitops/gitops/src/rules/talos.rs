@@ -223,7 +223,7 @@ fn is_label(text: &str) -> bool {
 fn is_domain(text: &str) -> bool {
     let last = text.rsplit('.').next().unwrap_or_default();
     let is_number = last.chars().all(|letter| letter.is_ascii_digit());
-    text.contains('.') && !is_number && text.split('.').all(is_label)
+    !is_number && text.split('.').all(is_label)
 }
 
 /// Nodes that use the virtual IP address.

@@ -58,13 +58,15 @@ pub(crate) struct InUse<'a> {
     has_flux: bool,
     /// Files and folders besides those that Flux applies.
     paths: HashSet<String>,
+    /// The paths of known Kustomizations, whose builds tell what is applied there.
+    built: HashSet<String>,
     /// The Flux objects that are suspended in every cluster that has them.
     suspended: HashSet<ObjectName>,
 }
 
 impl<'a> InUse<'a> {
     pub(crate) fn of(repository: &'a Repository, clusters: &'a Clusters) -> Self {
-        let mut paths = HashSet::new();
+        let (mut paths, mut built) = (HashSet::new(), HashSet::new());
         let mut has_flux = false;
         for graph in clusters.iter() {
             for kustomization in graph.kustomizations.values() {
@@ -81,11 +83,13 @@ impl<'a> InUse<'a> {
             // Inside of a cluster's entry folder, Flux' own build tells.
             for kustomization in graph.kustomizations.values() {
                 let path = kustomization.spec("path").and_then(Node::text);
-                paths.remove(
-                    &path
-                        .and_then(|path| kustomize::join(".", kustomize::inside_source(path)))
-                        .unwrap_or_default(),
-                );
+                let path =
+                    path.and_then(|path| kustomize::join(".", kustomize::inside_source(path)));
+                let path = path.unwrap_or_default();
+                paths.remove(&path);
+                if kustomization.is_here && kustomization.certainty == Certainty::Proven {
+                    built.insert(path);
+                }
             }
             for kind in ["Application", "ApplicationSet"] {
                 graph
@@ -112,6 +116,7 @@ impl<'a> InUse<'a> {
             clusters,
             has_flux,
             paths,
+            built,
             suspended: suspended(clusters),
         }
     }
@@ -141,12 +146,13 @@ impl<'a> InUse<'a> {
             return false;
         }
         let is_broken = self.repository.is_broken(file);
+        let may_be_root = || !folders_above(path).any(|folder| self.built.contains(folder));
         CONFIGURATIONS.contains(&split_path(path).1)
             || folders_above(path).any(|folder| self.paths.contains(folder))
             || source.text.contains("homystack.com/v1")
             // A helmfile may be a template, and a broken file may be the root of a cluster.
             || source.text.lines().any(|line| line.starts_with("releases:")) && !is_broken
-            || is_broken && source.text.lines().any(|line| !line.starts_with([' ', '-', '#']) && line.contains(KUSTOMIZE_GROUP))
+            || is_broken && may_be_root() && source.text.lines().any(|line| !line.starts_with([' ', '-', '#']) && line.contains(KUSTOMIZE_GROUP))
     }
 
     /// True if a program that rejects duplicate keys is known to read a file: kustomize, Kubernetes' clients, SOPS or

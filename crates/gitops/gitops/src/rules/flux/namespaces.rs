@@ -6,7 +6,7 @@ use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::graph::{Graph, HELM_GROUP, KUSTOMIZE_GROUP, Kustomization, SOURCE_GROUP};
 use crate::kustomize::{self, Object};
-use crate::rules::{Context, Rule, preinstalled};
+use crate::rules::{Context, Rule, installed_flux, preinstalled};
 use crate::yaml::{Node, Value};
 
 /// A namespace in a file that the build replaces.
@@ -52,7 +52,12 @@ const GIVEN: [&str; 5] = [
 pub fn check(context: &Context<'_>) -> Vec<Finding> {
     let graph = context.graph;
     let mut findings = missing(context);
-    findings.extend(without(graph));
+    // Early releases of Flux ran `kubectl apply`, which has a default.
+    let has_default = installed_flux::predates_2(graph);
+    findings.extend(without(graph).into_iter().map(|finding| match has_default {
+        true => finding.unproven(Doubt::ClusterDefault),
+        false => finding,
+    }));
     for (kustomization, object) in graph.objects() {
         findings.extend(moved(object));
         findings.extend(removed_with(kustomization, object));

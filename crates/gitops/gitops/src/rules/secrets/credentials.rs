@@ -6,8 +6,8 @@ use regex::Regex;
 
 use crate::kustomize;
 use crate::pattern::regex;
-use crate::secrecy::{is_stand_in, secret_values};
-use crate::yaml::Field;
+use crate::secrecy::{is_harmless, is_stand_in, secret_values};
+use crate::yaml::{Field, Node};
 
 use super::exposure::{is_public_key, is_setting, is_switch, names_credential};
 
@@ -29,9 +29,11 @@ static NAMED: LazyLock<Regex> = LazyLock::new(|| {
 
 /// A value that says of itself that it is not the real one.
 static SAMPLE: LazyLock<Regex> = LazyLock::new(|| {
-    regex(
-        r"^(dummy|fake|example|sample|your|replace)([-_ ]|$)|^value$|placeholder|(change|replace)[-_ ]?(me|this|it)([^a-z]|$)",
-    )
+    regex(concat!(
+        r"^(dummy|fake|example|sample|your|replace)([-_ ]|$)|placeholder|(change|replace)[-_ ]?(me|this|it)([^a-z]|$)",
+        r"|^(my|some)?[-_]?(value|pass|password|secret|token)$|[-_](x{3,}|here)$",
+        r"|://[^:@/]*:((my|your)?[-_]?(pass|passwd|password|pwd|secret)|x{3,}|<[^>]+>)@",
+    ))
 });
 
 /// The place of a secret in a store, as in `azure://vault/name`: a URL without a login, and not for the web.
@@ -41,10 +43,10 @@ static STORED: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// Parts of a text that look random and are public: certificates, public keys and digests.
+/// Parts of a text that only look like credentials: certificates, public keys, digests and a rule of sudo.
 static PUBLIC: LazyLock<Regex> = LazyLock::new(|| {
     regex(
-        r"-----BEGIN [A-Z ]*(CERTIFICATE|PUBLIC KEY)[^-]*-----[^-]*|AAAA(B3Nza|C3Nza|E2VjZ)[A-Za-z0-9+/]*|sha(256|512)[:-][A-Za-z0-9+/]+|age1[a-z0-9]{58}",
+        r"-----BEGIN [A-Z ]*(CERTIFICATE|PUBLIC KEY)[^-]*-----[^-]*|AAAA(B3Nza|C3Nza|E2VjZ)[A-Za-z0-9+/]*|sha(256|512)[:-][A-Za-z0-9+/]+|age1[a-z0-9]{58}|NOPASSWD:",
     )
 });
 
@@ -71,6 +73,18 @@ pub(super) fn strongest(exposed: &[(&Field, Vec<&str>)]) -> Option<Sign> {
         .iter()
         .flat_map(|(field, keys)| secret_values(field).filter(move |(key, _)| keys.contains(key)));
     values.filter_map(|(key, text)| sign(key, &text)).max()
+}
+
+/// True if a document of any form has a value with a sign of a credential. `key` is that of the node.
+pub(super) fn has_credential(key: &str, node: &Node) -> bool {
+    let is_credential =
+        |text: &str| !is_harmless(key, text) && !is_setting(key, text) && sign(key, text).is_some();
+    node.scalar_text().is_some_and(is_credential)
+        || node.items().iter().any(|item| has_credential(key, item))
+        || node
+            .fields()
+            .iter()
+            .any(|it| has_credential(&it.key, &it.node))
 }
 
 fn sign(key: &str, text: &str) -> Option<Sign> {
@@ -166,6 +180,10 @@ mod tests {
             ("token", "please-change-me", None),
             ("password", "CHANGEME!", None),
             ("API_KEY", "-", None),
+            ("userdata", "sudo: ALL=(ALL) NOPASSWD:ALL", None),
+            ("API_KEY", "live_xxx", None),
+            ("password", "password", None),
+            ("uri", "postgresql://user:password@db/app", None),
             ("anything", "Zq8Lk2Vw9XbT4mRc7Hs==", generated),
             ("password", "user=hunter2", named),
             ("password", "azure://home/git-login", None),

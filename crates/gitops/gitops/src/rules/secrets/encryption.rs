@@ -5,6 +5,7 @@ use std::str;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
+use crate::certainty::Doubt;
 use crate::finding::{Finding, Severity};
 use crate::kustomize::{self, Object};
 use crate::load::{Document, Repository};
@@ -12,7 +13,7 @@ use crate::rules::{Context, Rule, Whole};
 use crate::source::Location;
 use crate::yaml::{Field, Node, Value};
 
-use super::credentials::strongest;
+use super::credentials::{has_credential, strongest};
 use super::exposure::{exposed, listed};
 use super::scope::Scope;
 
@@ -93,18 +94,19 @@ fn not_encrypted(repository: &Repository, document: &Document) -> Option<Finding
     Some(about(Finding::new(&SEC001, at, message), root))
 }
 
-/// Names the confidential keys of a Secret that was never encrypted. Without any, nothing is given away.
+/// Names the confidential keys of a Secret that was never encrypted. Without such a value in a file, nothing is given away.
 fn weighed(repository: &Repository, root: &Node, finding: Finding) -> Finding {
     let has_lost_its_keys = repository
         .sources
         .get(root.at.file)
         .text
         .contains(ENCRYPTED);
-    if root.text_of("kind") != Some("Secret") || has_lost_its_keys {
+    let is_secret = root.text_of("kind") == Some("Secret");
+    if has_lost_its_keys || !is_secret && has_credential("", root) {
         return finding;
     }
     let exposed = exposed(repository, root);
-    if strongest(&exposed).is_none() {
+    if !is_secret || strongest(&exposed).is_none() {
         return finding
             .severity(Severity::Info)
             .consequence("no value looks confidential, but one that is added later will be in Git")
@@ -175,7 +177,14 @@ pub fn check(context: &Context<'_>) -> Vec<Finding> {
             objects.find(is_unread)?.display_name()
         );
         let object = &kustomization.object;
-        Some(Finding::new(&SEC004, object.spec_at(), message).about(object))
+        let finding = Finding::new(&SEC004, object.spec_at(), message).about(object);
+        let file = object.node.at.file;
+        let is_unmanaged = context.repository.path(file).ends_with("/gotk-sync.yaml")
+            && !context.graph.applied.contains(&file);
+        Some(match is_unmanaged {
+            true => finding.unproven(Doubt::UnmanagedRoot),
+            false => finding,
+        })
     });
     wrong.collect()
 }
