@@ -39,7 +39,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal of an etcd member, or joining a cluster."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -52,6 +52,35 @@ spec:
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
+              join:
+                description: "For `Join`: where the credentials come from, and the role for which they are valid."
+                nullable: true
+                properties:
+                  role:
+                    description: >-
+                      The role of the Machine that joins. It must be the role that the Machine has in
+                      the cluster.
+                    enum:
+                    - ControlPlane
+                    - Worker
+                    type: string
+                  through:
+                    description: |-
+                      The control plane Machine that creates the credentials. It must belong to the same cluster
+                      as the Machine that joins.
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - role
+                - through
+                type: object
               machineRef:
                 description: The Machine on which the operation runs, in the same namespace.
                 properties:
@@ -71,6 +100,7 @@ spec:
                 - Reboot
                 - RestartKubernetes
                 - RemoveEtcdMember
+                - Join
                 type: string
             required:
             - machineRef
@@ -83,6 +113,12 @@ spec:
                 etcdMember is required for the type RemoveEtcdMember, and not allowed for other
                 types
               rule: (self.type == 'RemoveEtcdMember') == has(self.etcdMember)
+            - message: join is required for the type Join, and not allowed for other types
+              rule: (self.type == 'Join') == has(self.join)
+            - message: >-
+                a machine cannot join through itself; join.through must name a control plane
+                that has joined
+              rule: "!has(self.join) || self.join.through.name != self.machineRef.name"
           status:
             description: The progress and the result of an operation.
             nullable: true
