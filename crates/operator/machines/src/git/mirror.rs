@@ -283,7 +283,10 @@ impl Mirror {
             "+refs/heads/*:refs/nio/heads/*",
             "+refs/tags/*:refs/nio/tags/*",
         ];
-        self.fetch_refs(&git, mirror, &[], &all).await?;
+        // A commit that was fetched without its history hides its ancestors from any later fetch.
+        let deepen = mirror.join("shallow").exists().then_some("--unshallow");
+        self.fetch_refs(&git, mirror, deepen.as_slice(), &all)
+            .await?;
         if !self.has(mirror, &format!("{commit}^{{commit}}")).await? {
             return Err(MirrorError::CommitNotFound {
                 url: git.url().to_owned(),
