@@ -81,7 +81,7 @@ impl Browser {
             _driver: driver,
             _profile: profile,
         };
-        browser.emulate(1100, "light")?;
+        browser.emulate(1280, "light")?;
         browser.open(path)?;
         browser
             .holds("document.activeElement.innerText === 'Log in'")
@@ -114,6 +114,23 @@ impl Browser {
             Ok((self.evaluate(&has_focus)? == true).then_some(()))
         })
         .await
+    }
+
+    /// Waits for an element, and clicks it.
+    pub(crate) async fn click(&self, selector: &str) -> Result<()> {
+        let element = format!("document.querySelector({})", json!(selector));
+        self.holds(&format!("!!{element}")).await?;
+        self.evaluate(&format!("{element}.click()")).map(drop)
+    }
+
+    /// Waits for an input, and replaces its text by pressing keys.
+    pub(crate) async fn fill(&self, name: &str, keys: &str) -> Result<()> {
+        let input = format!("document.querySelector('input[name={name}]')");
+        self.holds(&format!(
+            "!!{input} && ({input}.focus(), {input}.select(), true)"
+        ))
+        .await?;
+        self.press(keys)
     }
 
     pub(crate) fn evaluate(&self, expression: &str) -> Result<Value> {

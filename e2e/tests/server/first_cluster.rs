@@ -298,7 +298,9 @@ async fn an_installer_blinks_gets_a_name_and_a_new_host_key_and_its_stick_is_not
         browser.press(&format!("{typed}{ENTER}"))?;
         browser.shows(answer).await?;
     }
-    browser.shows("Available at").await?;
+    browser
+        .holds("document.querySelector('.title .state').innerText === 'Available'")
+        .await?;
 
     laptop
         .until("machines --not-ready", 0, "No machines")

@@ -19,3 +19,4 @@ mod sync_crashes;
 mod tutorial;
 mod virtual_ip;
 mod web_ui;
+mod web_ui_rollout;

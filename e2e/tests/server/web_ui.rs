@@ -5,10 +5,10 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, ResourceExt};
-use nico_api::{Machine, labels};
-use nico_e2e::{output, say, skipped_without};
+use nico_api::{KubernetesCluster, Machine, labels};
+use nico_e2e::{eventually, output, say, skipped_without};
 use serde_json::{Value, json};
 
 use crate::browser::{self, Browser, CURL, ENTER, TAB};
@@ -101,6 +101,80 @@ async fn a_link_is_good_once_and_a_change_needs_an_administrator_and_a_form_of_t
     ask("admin", &page, Some(&form("admin")?), 303)?;
     ensure!(machines.get("m").await?.spec.maintenance);
 
+    // Viewers can neither see nor use what is destructive, or what reads a host.
+    let (access, csrf) = (format!("{origin}/ui/access"), |who| {
+        anyhow::Ok(form(who)?.replace("action=begin-maintenance&", ""))
+    });
+    for path in ["journal", "generations", "reboot", "remove"] {
+        ask("guest", &format!("{page}/{path}"), None, 403)?;
+    }
+    ask("guest", &access, None, 403)?;
+    laptop.nico("server kubeconfig create bob --role view")?;
+    let revoke = |who, typed: &str| {
+        anyhow::Ok(format!(
+            "{}&action=revoke&name=bob&confirm={typed}",
+            csrf(who)?
+        ))
+    };
+    ask("guest", &access, Some(&revoke("guest", "bob")?), 403)?;
+    ask("admin", &access, Some(&revoke("admin", "bo")?), 422)?;
+    laptop.expect("server kubeconfig list", 0, "view   Valid")?;
+    ask("admin", &access, Some(&revoke("admin", "bob")?), 303)?;
+    laptop.expect("server kubeconfig list", 0, "view   Revoked")?;
+
+    // A cluster that no file defines is edited by the removal of its machine.
+    create(&machines, "spare", false).await?;
+    let clusters: Api<KubernetesCluster> = Api::default_namespaced(laptop.client().await?);
+    let planes = json!({"gitRepo": "file:///nonexistent", "controlPlane": {"machines": ["m"]}, "dataPlane": {"machines": ["spare"]}});
+    let cluster = serde_json::from_value(json!({"metadata": {"name": "home"}, "spec": planes}))?;
+    let by_hand = PostParams {
+        field_manager: Some("kubectl-edit".to_owned()),
+        dry_run: false,
+    };
+    clusters.create(&by_hand, &cluster).await?;
+    let spare = format!("{origin}/ui/machines/default/spare");
+    eventually("the web UI warns of the erasure", async || {
+        let page = ask("admin", &format!("{spare}/remove"), None, 200)?;
+        Ok(page.contains("data is erased").then_some(()))
+    })
+    .await?;
+    for (who, fields, code) in [
+        ("guest", "confirm=spare&cluster=home", 403),
+        ("admin", "confirm=m&cluster=home", 422),
+        ("admin", "confirm=spare", 422),
+        ("admin", "confirm=spare&cluster=home", 303),
+    ] {
+        ask(
+            who,
+            &spare,
+            Some(&format!("{}&action=remove&{fields}", csrf(who)?)),
+            code,
+        )?;
+        ensure!(clusters.get("home").await?.spec.data_plane.is_none() == (code == 303));
+    }
+    eventually("the Machine is deleted", async || {
+        Ok(machines.get_opt("spare").await?.is_none().then_some(()))
+    })
+    .await?;
+
+    let sessions = ask("admin", &access, None, 200)?;
+    let guest = sessions
+        .split("<tr")
+        .find(|it| it.contains("<td>view</td>"));
+    let id = &guest
+        .and_then(|it| it.split("end?name=").nth(1))
+        .context("a session")?[..8];
+    ask(
+        "admin",
+        &access,
+        Some(&format!(
+            "{}&action=end&name={id}&confirm={id}",
+            csrf("admin")?
+        )),
+        303,
+    )?;
+    ask("guest", &page, None, 401)?;
+
     laptop.nico("server logout")?;
     ask("admin", &page, None, 401)?;
     let late = laptop.nico("server login")?;
@@ -162,7 +236,7 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
         .holds("document.documentElement.scrollWidth <= 360")
         .await?;
     browser
-        .holds("getComputedStyle(document.body).backgroundColor === 'rgb(17, 21, 27)'")
+        .holds("getComputedStyle(document.body).backgroundColor === 'rgb(13, 15, 21)'")
         .await?;
     browser.photograph("phone")?;
 
@@ -182,7 +256,9 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
     // Accepting another row keeps it too, also through the live update that follows.
     browser.tab_to("[name='name:default/earlier']").await?;
     browser.press(ENTER)?;
-    browser.shows("Home").await?;
+    browser
+        .holds("document.title.startsWith('Overview')")
+        .await?;
     create(&machines, "later", true).await?;
     browser.shows("later").await?;
     ensure!(!machines.get("earlier").await?.is_pending());
@@ -206,7 +282,9 @@ async fn a_page_with_200_machines_is_small_and_live_and_shows_text_as_text() -> 
         browser.tab_to(&format!("[name^={field}]")).await?;
         browser.press(&format!("a={HOSTILE}{ENTER}"))?;
         browser.shows("<script>alert(").await?;
-        browser.shows("Back to the form").await?;
+        let kept =
+            format!("document.querySelector('[name^={field}]').value.startsWith('a=<script>')");
+        browser.holds(&kept).await?;
         browser.holds("!document.querySelector('main script') && !document.body.innerText.includes('\\u202e')").await?;
     }
     Ok(())

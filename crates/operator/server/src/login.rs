@@ -22,7 +22,7 @@ pub(crate) const PREFIX: &str = "nico-login-";
 /// Label with the [`Role`].
 pub(crate) const ROLE: &str = "nico.homystack.com/login";
 /// Annotation with the expiry time, in RFC 3339 format.
-const EXPIRES: &str = "nico.homystack.com/expires";
+pub(crate) const EXPIRES: &str = "nico.homystack.com/expires";
 /// Annotation with the name of the kubeconfig that created the link.
 const CREATED_BY: &str = "nico.homystack.com/created-by";
 /// Annotation with the expiry time of that kubeconfig.

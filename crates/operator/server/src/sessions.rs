@@ -16,6 +16,17 @@ use crate::login::{self, Kind, Login};
 /// The changes that are not stored yet, by Secret name. `None` is a deletion.
 type Unsaved = BTreeMap<String, Option<Secret>>;
 
+/// A valid session, without its token.
+pub(crate) struct Active {
+    /// The start of the token's hash, as in the audit log.
+    pub(crate) id: String,
+    pub(crate) login: Login,
+    /// `None` if the session is not stored yet.
+    pub(crate) created: Option<Timestamp>,
+    pub(crate) expires: Timestamp,
+    pub(crate) secret: String,
+}
+
 /// The login links and sessions.
 pub(crate) struct Sessions {
     secrets: Api<Secret>,
@@ -72,12 +83,8 @@ impl Sessions {
     /// Deletes the selected links and sessions, and all expired ones. Returns the number of selected ones.
     pub(crate) async fn revoke(&self, is_selected: impl Fn(&Login) -> bool) -> kube::Result<usize> {
         let mut unsaved = self.unsaved.lock().await;
-        let stored = ListParams::default().labels(login::ROLE);
-        let stored = self.secrets.list(&stored).await?.into_iter();
-        let mut all: Unsaved = stored.map(|it| (it.name_any(), Some(it))).collect();
-        all.extend(unsaved.clone());
         let mut count = 0;
-        for secret in all.into_values().flatten() {
+        for secret in self.all(&unsaved).await? {
             let login = Login::of(&secret, Timestamp::now());
             if login.as_ref().is_none_or(&is_selected) {
                 count += usize::from(login.is_some());
@@ -85,6 +92,39 @@ impl Sessions {
             }
         }
         Ok(count)
+    }
+
+    /// Returns the valid sessions, those that last longest first.
+    pub(crate) async fn list(&self) -> kube::Result<Vec<Active>> {
+        let secrets = self.all(&*self.unsaved.lock().await).await?;
+        let active = |secret: &Secret| {
+            let name = secret.name_any();
+            let hash = name.strip_prefix(login::PREFIX)?.strip_prefix("session-")?;
+            Some(Active {
+                id: hash.get(..8)?.to_owned(),
+                login: Login::of(secret, Timestamp::now())?,
+                created: secret.creation_timestamp().map(|time| time.0),
+                expires: secret.annotations().get(login::EXPIRES)?.parse().ok()?,
+                secret: name,
+            })
+        };
+        let mut sessions = Vec::from_iter(secrets.iter().filter_map(active));
+        sessions.sort_by_key(|it| std::cmp::Reverse(it.expires));
+        Ok(sessions)
+    }
+
+    pub(crate) async fn end(&self, session: &Active) {
+        let mut unsaved = self.unsaved.lock().await;
+        self.set(&mut unsaved, session.secret.clone(), None).await;
+    }
+
+    /// Returns the Secrets of all links and sessions.
+    async fn all(&self, unsaved: &Unsaved) -> kube::Result<Vec<Secret>> {
+        let stored = ListParams::default().labels(login::ROLE);
+        let stored = self.secrets.list(&stored).await?.into_iter();
+        let mut all: Unsaved = stored.map(|it| (it.name_any(), Some(it))).collect();
+        all.extend(unsaved.clone());
+        Ok(all.into_values().flatten().collect())
     }
 
     /// Stores the changes that exist only in memory.

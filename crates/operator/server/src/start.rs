@@ -109,7 +109,7 @@ impl Server {
         let access = Arc::new(Manager {
             registry,
             directory: Arc::new(directory),
-            sessions: sessions.clone(),
+            sessions,
             monitor: monitor.clone(),
             issuer: Box::new(api.issuer()),
             url: match (options.names.first(), api.address().port()) {
@@ -129,7 +129,7 @@ impl Server {
         let routes = web_ui::router(
             client.clone(),
             options.clusters,
-            sessions,
+            access.clone(),
             status,
             &mut tasks,
         )

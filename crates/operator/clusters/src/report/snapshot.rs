@@ -320,6 +320,7 @@ fn strip_unused_facts(guard: &mut DeserializeGuard<Machine>) {
         .into_iter()
         .flatten();
     let shown = json!({
+        "os": machine.fact("os"),
         "cpu": {"model": machine.fact("cpu.model")},
         "memory": {"mb": machine.fact("memory.mb")},
         "storage": {"disks": Vec::from_iter(disks.map(|disk| json!({"sizeBytes": disk["sizeBytes"]})))},

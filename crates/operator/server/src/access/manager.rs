@@ -1,6 +1,7 @@
 //! Issues and revokes kubeconfigs, and keeps the data directory's `admin.kubeconfig` working.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +25,7 @@ use crate::backup::sha256;
 use crate::data_directory::DataDirectory;
 use crate::error::Error;
 use crate::kubeconfigs::{self, ADMIN, Issued, LOCAL, Refusal, Registry};
-use crate::login::{Login, Role};
+use crate::login::{Kind, Login, Role};
 use crate::sessions::Sessions;
 use crate::status::{Monitor, Source};
 
@@ -99,13 +100,54 @@ impl Manager {
         new: &NewRevocation,
     ) -> Result<Revocation, Failure> {
         caller.require_admin()?;
-        let mut is_saved = self.lock_for(caller).await?;
-        let (mut registry, now) = (self.registry.borrow().clone(), Timestamp::now());
-        if !registry.kubeconfigs.iter().any(|it| it.name == new.name) {
+        let is_saved = self.lock_for(caller).await?;
+        if !self.has_issued(&new.name) {
             return Err(invalid(
                 "there is none with this name; see `nico server kubeconfig list`",
             ));
         }
+        let revoked = self.revoke_as(is_saved, &caller.kubeconfig.name, caller.address, new);
+        revoked.await.map_err(Failure::internal)
+    }
+
+    /// Revokes a kubeconfig for the administrator's web UI session with this token.
+    pub(crate) async fn revoke_for_session(
+        &self,
+        token: &str,
+        user: &str,
+        address: IpAddr,
+        name: String,
+    ) -> Result<Revocation, String> {
+        let is_saved = self.is_saved.lock().await;
+        // The session may have been revoked while its request was waiting.
+        let login = self.sessions.find(Kind::Session, token).await;
+        if login.map_err(|error| chain(&error))?.is_none() {
+            return Err("your session has ended".to_owned());
+        }
+        if !self.has_issued(&name) {
+            return Err(format!("there is no kubeconfig named {name}"));
+        }
+        let new = NewRevocation {
+            name,
+            cascade: false,
+        };
+        let revoked = self.revoke_as(is_saved, user, address, &new).await;
+        revoked.map_err(|error| chain(&error))
+    }
+
+    fn has_issued(&self, name: &str) -> bool {
+        let registry = self.registry.borrow();
+        registry.kubeconfigs.iter().any(|it| it.name == name)
+    }
+
+    async fn revoke_as(
+        &self,
+        mut is_saved: MutexGuard<'_, bool>,
+        user: &str,
+        address: IpAddr,
+        new: &NewRevocation,
+    ) -> kube::Result<Revocation> {
+        let (mut registry, now) = (self.registry.borrow().clone(), Timestamp::now());
         let lineage = registry.lineage(&new.name);
         let names = match new.cascade {
             true => lineage.clone(),
@@ -124,7 +166,7 @@ impl Manager {
         self.registry.send_replace(registry);
         for name in &names {
             info!(
-                target: TARGET, user = caller.kubeconfig.name, address = %caller.address, name,
+                target: TARGET, user, %address, name,
                 cascade = new.cascade, "kubeconfig revoked"
             );
         }
@@ -136,7 +178,7 @@ impl Manager {
         Ok(Revocation {
             remaining,
             admin,
-            logins: logins.map_err(Failure::internal)?,
+            logins: logins?,
             replaced: names.contains(self.local_name()),
             unsaved: saved.err().map(|error| chain(&error)),
             revoked: names.into_iter().collect(),

@@ -3,62 +3,35 @@
 //! All rows share one form. What the user has entered in the other rows returns in the query of the
 //! next page, so it survives both the page load and later live updates.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{Query, RawForm, State};
-use axum::http::Uri;
+use axum::extract::{RawForm, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use kube::ResourceExt;
 use kube::api::ListParams;
-use maud::html;
 use nico_api::Machine;
 use nico_enrolment::acceptance::{self, Acceptance, ROLE};
 use nico_enrolment::{Error, edits};
 
 use super::actions::open_fleet;
+use super::draft::Draft;
 use super::error::RequestError;
+use super::route;
 use super::session::Session;
 use super::state::WebUi;
 
-/// The fields of the form, each named `FIELD:NAMESPACE/MACHINE`.
-#[derive(Default)]
-pub(super) struct Draft(BTreeMap<String, String>);
-
-impl Draft {
-    /// Parses URL-encoded fields. Invalid input counts as empty.
-    pub(super) fn parse(query: &str) -> Self {
-        let uri = format!("/?{query}").parse::<Uri>().ok();
-        let fields = uri.and_then(|uri| Query::try_from_uri(&uri).ok());
-        Self(fields.map(|Query(fields)| fields).unwrap_or_default())
+/// Applies the fields of a machine's row.
+fn fill(draft: &Draft, acceptance: &mut Acceptance) -> Result<(), Error> {
+    let row = row(&acceptance.machine);
+    let field = |name| draft.get(name, &row).unwrap_or_default().trim();
+    let name = Some(field("name").to_lowercase()).filter(|name| !name.is_empty());
+    let name = name.map(|name| name.parse()).transpose();
+    acceptance.name = name.map_err(|error| Error::Refused(format!("{error}")))?;
+    acceptance.labels = edits::parse_labels(field("labels"))?;
+    if !field("role").is_empty() && !acceptance.labels.contains_key(ROLE) {
+        acceptance.set_role(field("role"));
     }
-
-    /// Returns a field of the row with the ID `NAMESPACE/MACHINE`.
-    pub(super) fn get(&self, field: &str, row: &str) -> Option<&str> {
-        self.field(&format!("{field}:{row}"))
-    }
-
-    fn field(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str)
-    }
-
-    fn rows(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().filter_map(|key| key.strip_prefix("name:"))
-    }
-
-    /// Applies the fields of a machine's row.
-    fn fill(&self, acceptance: &mut Acceptance) -> Result<(), Error> {
-        let row = row(&acceptance.machine);
-        let field = |name| self.get(name, &row).unwrap_or_default().trim();
-        let name = Some(field("name").to_lowercase()).filter(|name| !name.is_empty());
-        let name = name.map(|name| name.parse()).transpose();
-        acceptance.name = name.map_err(|error| Error::Refused(format!("{error}")))?;
-        acceptance.labels = edits::parse_labels(field("labels"))?;
-        if !field("role").is_empty() && !acceptance.labels.contains_key(ROLE) {
-            acceptance.set_role(field("role"));
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Returns the ID of a machine's row.
@@ -74,9 +47,9 @@ pub(super) async fn submit(
 ) -> Result<Response, RequestError> {
     let body = String::from_utf8_lossy(&body);
     let draft = Draft::parse(&body);
-    session.authorize_change(draft.field("csrf").unwrap_or_default())?;
+    session.authorize_change(draft.field("csrf"))?;
     let mut accepted = vec![];
-    let action = draft.field("action").unwrap_or_default();
+    let action = draft.field("action");
     let result = match action.split_once(':') {
         Some(("accept", row)) => accept(&ui, &session, &draft, &[row], &mut accepted).await,
         Some(("blink", row)) => blink(&ui, &session, row).await,
@@ -85,7 +58,7 @@ pub(super) async fn submit(
                 &ui,
                 &session,
                 &draft,
-                &Vec::from_iter(draft.rows()),
+                &Vec::from_iter(draft.0.keys().filter_map(|key| key.strip_prefix("name:"))),
                 &mut accepted,
             )
             .await
@@ -97,6 +70,9 @@ pub(super) async fn submit(
         pending.all(|machine| !accepted.contains(&row(machine)))
     })
     .await;
+    if let Err(error) = result {
+        return Ok(route::show_again(&ui, &session, "/ui/", &draft, error).await);
+    }
     let is_open = |pair: &&str| {
         let field = Draft::parse(pair).0.into_keys().next().unwrap_or_default();
         let row = field.split_once(':').map(|(_, row)| row.to_owned());
@@ -104,12 +80,7 @@ pub(super) async fn submit(
     };
     let rest = Vec::from_iter(body.split('&').filter(is_open)).join("&");
     let back = format!("/ui/{}{rest}", if rest.is_empty() { "" } else { "?" });
-    let Err(error) = result else {
-        return Ok(Redirect::to(&back).into_response());
-    };
-    let (status, mut view) = error.view();
-    view.body = html! { (view.body) p { a href=(back) { "Back to the form, with your input" } } };
-    Ok((status, view.document(None)).into_response())
+    Ok(Redirect::to(&back).into_response())
 }
 
 /// Accepts the machines of `rows` that are still pending, and adds their rows to `accepted`.
@@ -134,7 +105,7 @@ async fn accept(
         let mut acceptances = acceptance::pending(&machines);
         acceptances.retain(|it| rows.contains(&&*row(&it.machine)));
         for acceptance in &mut acceptances {
-            draft.fill(acceptance)?;
+            fill(draft, acceptance)?;
         }
         acceptance::assign_names(&mut acceptances, &machines);
         acceptance::check_names(&acceptances, &machines)?;

@@ -1,16 +1,9 @@
-//! The page layout, and the HTML components that several views share.
+//! The HTML components that several views share.
 
-use axum::response::Html;
-use jiff::Timestamp;
-use maud::{DOCTYPE, Markup, PreEscaped, Render, html};
-use nico_clusters::report::text::age;
+use maud::{Markup, Render, html};
+use nico_clusters::report::text::short;
 use nico_terminal::text::printable;
 use nico_terminal::tree::Tone;
-
-use super::state::EventRecord;
-
-/// The stylesheet. It is inlined in each document, so that the first paint needs no second request.
-pub(super) const STYLE: &str = include_str!("style.css");
 
 /// Untrusted text. It is rendered HTML-escaped, and without control characters that could reorder
 /// the text around it.
@@ -24,92 +17,80 @@ impl Render for Text<'_> {
     }
 }
 
-/// The content of a page.
-pub(super) struct View {
-    pub(super) title: String,
-    pub(super) body: Markup,
-}
-
-impl View {
-    pub(super) fn new(title: &str, body: Markup) -> Self {
-        Self {
-            title: title.to_owned(),
-            body,
-        }
-    }
-
-    /// Renders the content of `<main>`.
-    pub(super) fn main(&self) -> Markup {
-        html! { h1 { (Text(&self.title)) } (self.body) }
-    }
-
-    /// Renders the whole document. If `logout` is given, the user is logged in and the document
-    /// updates itself.
-    pub(super) fn document(&self, logout: Option<Markup>) -> Html<String> {
-        let document = html! {
-            (DOCTYPE)
-            html lang="en" {
-                head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width, initial-scale=1";
-                    title { (Text(&self.title)) " · NICO" }
-                    link rel="icon" href="data:,";
-                    style { (PreEscaped(STYLE)) }
-                    @if logout.is_some() { script type="module" src="/ui/live.js" {} }
-                }
-                body {
-                    header {
-                        nav {
-                            a.brand href="/ui/" { "NICO" }
-                            a href="/ui/machines" { "Machines" }
-                            a href="/ui/log" { "Events" }
-                        }
-                        span.bad id="connection" role="status" {}
-                        @if let Some(logout) = logout { (logout) }
-                    }
-                    main { (self.main()) }
-                }
-            }
-        };
-        Html(document.into_string())
-    }
-}
-
 /// Returns the URL path of an object's view. `kinds` is `machines` or `clusters`.
 pub(super) fn path(kinds: &str, namespace: &str, name: &str) -> String {
-    format!("/ui/{kinds}/{namespace}/{name}")
+    printable(&format!("/ui/{kinds}/{namespace}/{name}"))
+}
+
+/// Encodes a value for the query of a URL.
+pub(super) fn encode(value: &str) -> String {
+    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    value.bytes().map(encode).collect()
 }
 
 pub(super) fn link(kinds: &str, namespace: &str, name: &str) -> Markup {
     html! {
-        a href=(printable(&path(kinds, namespace, name))) {
+        a href=(path(kinds, namespace, name)) {
             @if namespace != "default" { (Text(namespace)) "/" }
             (Text(name))
         }
     }
 }
 
-/// Renders a state as a colored word. The word alone conveys the state; the color only reinforces it.
-pub(super) fn state(tone: Tone, word: &str) -> Markup {
-    let class = match tone {
-        Tone::Good => Some("good"),
-        Tone::Busy => Some("busy"),
-        Tone::Bad => Some("bad"),
-        Tone::Plain | Tone::Strong | Tone::Faint => None,
-    };
-    html! { b class=[class] { (Text(word)) } }
+/// Returns the CSS class of a tone.
+pub(super) fn class(tone: Tone) -> &'static str {
+    match tone {
+        Tone::Good => "good",
+        Tone::Busy => "busy",
+        Tone::Bad => "bad",
+        Tone::Plain | Tone::Strong | Tone::Faint => "idle",
+    }
 }
 
-/// Renders a button that submits its form with `action`.
+/// Renders a state as a badge. The word alone conveys the state; the color only reinforces it.
+pub(super) fn state(tone: Tone, word: &str) -> Markup {
+    html! { b class={ "state " (class(tone)) } { (Text(word)) } }
+}
+
+pub(super) fn hash(commit: &str) -> Markup {
+    html! { code.hash { (Text(short(commit))) } }
+}
+
+/// Renders a button that submits its form with `action`. The stylesheet chooses the icon by the action.
 pub(super) fn button(action: &str, label: &str) -> Markup {
     html! { button name="action" value=(action) { (label) } }
 }
 
-/// Renders a message. Multi-line output is collapsed under its first line.
-pub(super) fn message(text: &str) -> Markup {
-    match text.split_once('\n') {
-        Some((first, rest)) => html! { details { summary { (Text(first)) } pre { (Text(rest)) } } },
-        None => html! { p { (Text(text)) } },
+/// Renders a box with a title. `aside` is shown at the other end of the title's line.
+pub(super) fn card(title: &str, aside: &Markup, body: &Markup) -> Markup {
+    html! { section.card { div.top { h2 { (Text(title)) } div { (aside) } } (body) } }
+}
+
+/// Renders a message that stands out. `title` is untrusted text.
+pub(super) fn notice(tone: Tone, title: &str, body: &Markup) -> Markup {
+    html! { div class={ "notice " (class(tone)) } { p.lead { (Text(title)) } (body) } }
+}
+
+pub(super) fn empty(text: &str) -> Markup {
+    html! { p.empty { (text) } }
+}
+
+/// Renders a labelled value inside a `dl`, or nothing if the value is unknown.
+pub(super) fn fact(label: &str, value: Option<impl AsRef<str>>) -> Markup {
+    html! { @if let Some(value) = value { div { dt { (label) } dd { (Text(value.as_ref())) } } } }
+}
+
+/// Renders links to the views below `base`. Each of `tabs` is the rest of the path, and a label.
+pub(super) fn tabs(base: &str, tabs: &[(&str, &str)], current: &str) -> Markup {
+    html! {
+        nav.tabs aria-label="Views" {
+            @for (rest, label) in tabs {
+                a href={ (base) (rest) } aria-current=[(*rest == current).then_some("page")] { (label) }
+            }
+        }
     }
 }
 
@@ -117,26 +98,21 @@ pub(super) fn table(titles: &[&str], rows: &Markup) -> Markup {
     html! { table { thead { tr { @for title in titles { th { (title) } } } } tbody { (rows) } } }
 }
 
-pub(super) fn events<'a>(log: impl Iterator<Item = &'a EventRecord>, now: Timestamp) -> Markup {
-    let rows = html! {
-        @for record in log {
-            tr {
-                td title=(format!("{:.0}", record.time)) { (age(record.time, now)) }
-                td { (state(if record.is_warning { Tone::Bad } else { Tone::Plain }, &record.reason)) }
-                td {
-                    @match &*record.kind {
-                        "Machine" => (link("machines", &record.namespace, &record.name)),
-                        "KubernetesCluster" => (link("clusters", &record.namespace, &record.name)),
-                        _ => (Text(&record.name)),
-                    }
-                }
-                td { (Text(&record.reporter)) }
-                td { (message(&record.message)) }
+/// Renders the links to the previous and the next page of a list. `query` ends with `?` or `&`.
+pub(super) fn pages(query: &str, skip: usize, per_page: usize, total: usize) -> Markup {
+    let next = skip.saturating_add(per_page);
+    html! {
+        div.pages {
+            @if total > per_page || skip > 0 {
+                small { (skip.saturating_add(1).min(total)) "–" (next.min(total)) " of " (total) }
+                @if skip > 0 { a.button href={ (query) "skip=" (skip.saturating_sub(per_page)) } { "Previous" } }
+                @if next < total { a.button href={ (query) "skip=" (next) } { "Next" } }
             }
         }
-    };
-    match rows.0.is_empty() {
-        true => html! { p { "No events." } },
-        false => table(&["Age", "Reason", "Object", "From", "Message"], &rows),
     }
+}
+
+/// Returns `1 machine` or `2 machines`.
+pub(super) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

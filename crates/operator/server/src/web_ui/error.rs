@@ -2,12 +2,13 @@
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::html;
+use maud::{Markup, html};
 use nico_clusters::report::text::sentence;
 use nico_enrolment::Error;
 use nico_runtime::causes::chain;
 
-use super::components::{Text, View};
+use super::components::Text;
+use super::layout::View;
 
 /// The reason why a request failed.
 pub(super) enum RequestError {
@@ -32,9 +33,18 @@ impl From<kube::Error> for RequestError {
     }
 }
 
+/// Returns the message of an error with its causes. One that has sentences of its own is left as it is.
+pub(super) fn explain(error: &Error) -> String {
+    match chain(error) {
+        message if message.contains(". ") => message,
+        phrase => sentence(&phrase),
+    }
+}
+
 impl RequestError {
-    pub(super) fn view(&self) -> (StatusCode, View) {
-        let (status, title, body) = match self {
+    /// Returns the status code, a title and the explanation.
+    pub(super) fn describe(&self) -> (StatusCode, &'static str, Markup) {
+        match self {
             Self::NotLoggedIn => (
                 StatusCode::UNAUTHORIZED,
                 "Not logged in",
@@ -64,12 +74,17 @@ impl RequestError {
             Self::Failed(error) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "Action failed",
-                html! { p.message { (Text(&sentence(&chain(error)))) } },
+                html! { p.message { (Text(&explain(error))) } },
             ),
-        };
+        }
+    }
+
+    pub(super) fn view(&self) -> (StatusCode, View) {
+        let (status, title, body) = self.describe();
+        let back = html! { @if !matches!(self, Self::NotLoggedIn) { p { a.button href="/ui/" { "Back to the overview" } } } };
         (
             status,
-            View::new(title, html! { (body) p { a href="/ui/" { "Home" } } }),
+            View::new(title, html! { div.prose { (body) (back) } }),
         )
     }
 }

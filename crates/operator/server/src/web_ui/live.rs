@@ -13,10 +13,13 @@ use futures::stream;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
+use super::draft::Draft;
 use super::error::RequestError;
-use super::route;
+use super::host::Connection;
+use super::revisions::Revisions;
+use super::route::{self, Refresh};
 use super::session::Session;
 use super::state::{Cache, WebUi};
 use crate::login::Kind;
@@ -30,6 +33,9 @@ const MAX_INTERVAL: Duration = Duration::from_secs(15);
 /// contain the tag, because `<` is escaped.
 const ROW: &str = "<tr";
 
+/// A comment that starts a new piece outside a table.
+pub(super) const BREAK: &str = "<!--<tr-->";
+
 #[derive(Deserialize)]
 pub(super) struct Subscription {
     view: String,
@@ -41,6 +47,8 @@ struct Tab {
     session: Session,
     uri: Uri,
     changes: watch::Receiver<Cache>,
+    revisions: watch::Receiver<Revisions>,
+    connection: Connection,
     shown: String,
 }
 
@@ -55,6 +63,8 @@ pub(super) async fn events(
         .map_err(|_| RequestError::NotFound)?;
     let tab = Tab {
         changes: ui.cache.clone(),
+        revisions: ui.revisions.subscribe(),
+        connection: Connection::default(),
         ui,
         session,
         uri,
@@ -72,20 +82,16 @@ impl Tab {
     async fn next(&mut self) -> Option<Event> {
         loop {
             if !self.shown.is_empty() {
-                sleep(if route::is_costly(&self.uri) {
-                    MAX_INTERVAL
-                } else {
-                    MIN_INTERVAL
-                })
-                .await;
-                timeout(MAX_INTERVAL, self.changes.changed())
-                    .await
-                    .unwrap_or(Ok(()))
-                    .ok()?;
+                self.wait().await?;
                 let session = self.ui.sessions.find(Kind::Session, &self.session.token);
                 session.await.ok()??;
             }
-            let view = route::view(&self.ui, &self.session, &self.uri).await;
+            let (path, draft) = (
+                self.uri.path(),
+                Draft::parse(self.uri.query().unwrap_or_default()),
+            );
+            let view =
+                route::view(&self.ui, &self.session, path, &draft, &mut self.connection).await;
             let html = view
                 .unwrap_or_else(|error| error.view().1)
                 .main()
@@ -95,6 +101,32 @@ impl Tab {
                 self.shown = html;
                 return Some(event);
             }
+        }
+    }
+
+    /// Waits until the view is due. Returns `None` if the server has stopped, or the view is not live.
+    async fn wait(&mut self) -> Option<()> {
+        match route::refresh(self.uri.path()) {
+            Refresh::OnChange => sleep(MIN_INTERVAL).await,
+            Refresh::Every(interval) => {
+                sleep(interval).await;
+                return self.changes.has_changed().ok().map(drop);
+            }
+            Refresh::Never => return None,
+        }
+        let max_interval = self.max_interval();
+        tokio::select! {
+            changed = self.changes.changed() => changed.ok(),
+            changed = self.revisions.changed() => changed.ok(),
+            () = sleep(max_interval) => Some(()),
+        }
+    }
+
+    /// Returns the time after which the displayed ages are stale. They count seconds while a stage runs.
+    fn max_interval(&self) -> Duration {
+        match self.shown.contains("<progress") {
+            true => Duration::from_secs(1),
+            false => MAX_INTERVAL,
         }
     }
 }

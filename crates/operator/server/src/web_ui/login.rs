@@ -14,8 +14,8 @@ use maud::html;
 use serde::Deserialize;
 use tracing::info;
 
-use super::components::View;
 use super::error::RequestError;
+use super::layout::View;
 use super::session::{Session, cookie};
 use super::state::WebUi;
 use crate::audit::{self, TARGET, brief};
@@ -42,7 +42,7 @@ pub(super) async fn offer(
         p { "This browser stays logged in for up to 30 days." }
         form method="post" { button.primary autofocus { "Log in" } }
     };
-    Ok(View::new("Welcome", body).document(None))
+    Ok(View::new("Welcome", html! { div.prose { (body) } }).document(None))
 }
 
 pub(super) async fn log_in(

@@ -1,15 +1,24 @@
 //! The web UI: server-rendered HTML, with a small script for live updates.
 //!
 //! - [`state`]: the cache of watched objects; [`login`], [`session`]: authentication and CSRF protection
-//! - [`route`]: maps a path to one of the [`views`], which are built from [`components`]
-//! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`error`]: error pages
+//! - [`route`]: maps a path to one of the [`views`], which are built from [`layout`] and [`components`]
+//! - [`lane`]: a machine's position in a rollout; [`cause`]: the cause in an error message
+//! - [`revisions`], [`repository`]: what commits contain; [`host`]: a machine's journal and generations
+//! - [`live`]: server-sent events; [`actions`], [`accept`]: form handlers; [`draft`]: their fields; [`error`]: error pages
 
 mod accept;
 mod actions;
+mod cause;
 mod components;
+mod draft;
 mod error;
+mod host;
+mod lane;
+mod layout;
 mod live;
 mod login;
+mod repository;
+mod revisions;
 mod route;
 mod session;
 mod state;
@@ -30,13 +39,13 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::sessions::Sessions;
+use crate::access::Manager;
 use state::WebUi;
 
 static CONTENT_POLICY: LazyLock<String> = LazyLock::new(|| {
-    let style = BASE64_STANDARD.encode(Sha256::digest(components::STYLE));
+    let style = BASE64_STANDARD.encode(Sha256::digest(layout::STYLE));
     format!(
-        "default-src 'none'; script-src 'self'; style-src 'sha256-{style}'; connect-src 'self'; img-src data:; \
+        "default-src 'none'; script-src 'self'; style-src 'sha256-{style}'; connect-src 'self'; img-src 'self' data:; \
          form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     )
 });
@@ -45,7 +54,7 @@ static CONTENT_POLICY: LazyLock<String> = LazyLock::new(|| {
 pub(crate) fn router(
     client: Client,
     settings: nico_clusters::Settings,
-    sessions: Arc<Sessions>,
+    access: Arc<Manager>,
     status: watch::Receiver<ServerStatus>,
     tasks: &mut JoinSet<()>,
 ) -> Router {
@@ -55,10 +64,14 @@ pub(crate) fn router(
             include_str!("live.js"),
         )
     };
-    let ui = Arc::new(WebUi::watch(client, settings, sessions, status, tasks));
+    let logo = async || ([(header::CONTENT_TYPE, "image/svg+xml")], layout::LOGO);
+    let ui = Arc::new(WebUi::watch(client, settings, access, status, tasks));
     Router::new()
         .route("/", get(async || Redirect::to("/ui/")))
         .route("/ui/live.js", get(script))
+        .route("/ui/logo.svg", get(logo))
+        .route("/ui/add", get(route::show).post(actions::on_add))
+        .route("/ui/access", get(route::show).post(actions::on_access))
         .route("/ui/login/{token}", get(login::offer).post(login::log_in))
         .route("/ui/logout", post(login::log_out))
         .route("/ui/accept", post(accept::submit))

@@ -1,32 +1,57 @@
 //! Maps a URL path to its view.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::http::Uri;
-use axum::response::Html;
+use axum::response::{Html, IntoResponse, Response};
 use jiff::Timestamp;
 use kube::{Api, ResourceExt};
 use maud::html;
 use nico_api::Machine;
-use nico_clusters::report::{inventory, plan_report, read, status, text};
+use nico_clusters::report::{plan_report, read, text};
 use nico_enrolment::Error;
+use nico_git::CommitId;
 use nico_runtime::causes::chain;
-use serde::Deserialize;
+use nico_terminal::tree::Tone;
 
-use super::components::{Text, View};
+use super::components::notice;
+use super::draft::Draft;
 use super::error::RequestError;
+use super::host::{Connection, Host};
+use super::layout::View;
+use super::repository::Repository;
 use super::session::Session;
 use super::state::WebUi;
-use super::views::Reports;
+use super::views::{Observation, Reports};
+use super::{actions, revisions};
 
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Filter {
-    /// `not-ready` for machines, `warnings` for Events.
-    only: String,
-    /// Number of newer Events to skip, for paging.
-    skip: usize,
+/// When a live view is rendered again.
+pub(super) enum Refresh {
+    OnChange,
+    /// For a view that queries a host, the Git server or the workload cluster.
+    Every(Duration),
+    Never,
+}
+
+pub(super) fn refresh(path: &str) -> Refresh {
+    match segments(path)[..] {
+        ["ui", "machines", _, _, "journal"] => Refresh::Every(Duration::from_secs(2)),
+        ["ui", "machines", _, _, "generations"] | ["ui", "clusters", _, _, "plan"] => {
+            Refresh::Every(Duration::from_secs(15))
+        }
+        // A confirmation must not change while the user reads it.
+        [
+            "ui",
+            _,
+            _,
+            _,
+            "diff" | "rollback" | "end-rollback" | "remove" | "reboot",
+        ]
+        | ["ui", "access", _] => Refresh::Never,
+        _ => Refresh::OnChange,
+    }
 }
 
 pub(super) async fn show(
@@ -34,80 +59,199 @@ pub(super) async fn show(
     session: Session,
     uri: Uri,
 ) -> Result<Html<String>, RequestError> {
-    Ok(view(&ui, &session, &uri)
-        .await?
-        .document(Some(session.logout())))
+    let draft = Draft::parse(uri.query().unwrap_or_default());
+    let view = view(
+        &ui,
+        &session,
+        uri.path(),
+        &draft,
+        &mut Connection::default(),
+    )
+    .await?;
+    Ok(match refresh(uri.path()) {
+        Refresh::Never => view.document(Some(&session)),
+        _ => view.live_document(&session),
+    })
 }
 
-/// Whether rendering the view queries the Git server and the workload cluster.
-pub(super) fn is_costly(uri: &Uri) -> bool {
-    matches!(segments(uri)[..], ["ui", "clusters", _, _, "plan"])
-}
-
-pub(super) async fn view(ui: &WebUi, session: &Session, uri: &Uri) -> Result<View, RequestError> {
-    let Query(filter) = Query::<Filter>::try_from_uri(uri).unwrap_or_default();
-    let (snapshot, now) = (ui.snapshot().await, Timestamp::now());
-    let status = status::report(&snapshot, now);
-    let inventory = inventory::report(&snapshot, &status);
-    let reports = Reports {
-        snapshot: &snapshot,
-        status: &status,
-        inventory: &inventory,
-        session,
-        draft: &super::accept::Draft::parse(uri.query().unwrap_or_default()),
-        now,
+/// Answers a form that failed with the view at `path`, which shows the error and keeps the input.
+pub(super) async fn show_again(
+    ui: &Arc<WebUi>,
+    session: &Session,
+    path: &str,
+    draft: &Draft,
+    error: RequestError,
+) -> Response {
+    let view = view(ui, session, path, draft, &mut Connection::default()).await;
+    let (Ok(mut view), RequestError::Failed(_)) = (view, &error) else {
+        return error.into_response();
     };
-    let view = match segments(uri)[..] {
-        ["ui"] => Some(reports.home()),
-        ["ui", "machines"] => Some(reports.machines(filter.only == "not-ready")),
-        ["ui", "log"] => {
-            let only_warnings = filter.only == "warnings";
-            Some(reports.log(
-                &ui.log(|it| it.is_warning || !only_warnings),
-                only_warnings,
-                filter.skip,
-            ))
+    let (status, title, body) = error.describe();
+    view.notices = html! { div role="alert" { (notice(Tone::Bad, title, &body)) } (view.notices) };
+    (status, view.document(Some(session))).into_response()
+}
+
+pub(super) async fn view(
+    ui: &Arc<WebUi>,
+    session: &Session,
+    path: &str,
+    draft: &Draft,
+    connection: &mut Connection,
+) -> Result<View, RequestError> {
+    let observation = Observation::of(ui.snapshot().await, Timestamp::now());
+    let revisions = ui.revisions.borrow().clone();
+    let reports = Reports::new(&observation, &revisions, &ui.settings, session, draft);
+    let segments = segments(path);
+    if matches!(segments[..], ["ui"] | ["ui", "clusters"]) {
+        for cluster in observation.snapshot.clusters.iter() {
+            revisions::request_commits(ui, cluster);
         }
-        ["ui", "machines", namespace, name] if snapshot.machines.get(namespace, name).is_some() => {
+    }
+    let view = match segments[..] {
+        ["ui"] => Some(reports.overview()),
+        ["ui", "clusters"] => Some(reports.clusters()),
+        ["ui", "machines"] => Some(reports.machines()),
+        ["ui", "add"] => session.require_admin().map(|()| Some(reports.add()))?,
+        ["ui", "log"] => {
+            let only_warnings = draft.field("only") == "warnings";
+            Some(reports.log(&ui.log(|it| it.is_warning || !only_warnings)))
+        }
+        ["ui", "access", ref rest @ ..] => {
+            session.require_admin()?;
+            let kubeconfigs = ui.access.registry.borrow().kubeconfigs.clone();
+            match rest {
+                [] => Some(reports.access(&ui.sessions.list().await?, &kubeconfigs)),
+                ["revoke"] => reports.confirm_revocation(&kubeconfigs),
+                ["end"] => reports.confirm_end(&ui.sessions.list().await?),
+                _ => None,
+            }
+        }
+        ["ui", "machines", namespace, name, ref rest @ ..] => {
+            let host = Host {
+                ui,
+                session,
+                namespace,
+                name,
+                connection,
+            };
+            machine(&reports, host, rest).await?
+        }
+        ["ui", "clusters", namespace, name, ref rest @ ..] => {
+            cluster(ui, &reports, namespace, name, rest).await?
+        }
+        _ => None,
+    };
+    let mut view = view.ok_or(RequestError::NotFound)?;
+    let server = ui.cache.borrow().server.clone();
+    // The operator cannot renew its Lease while the server cannot write.
+    let absence = observation
+        .status
+        .operator
+        .iter()
+        .filter(|_| server.failure.is_none());
+    let warnings = server
+        .problems()
+        .chain(absence)
+        .chain(&observation.status.unread);
+    view.notices = html! { @for warning in warnings { (notice(Tone::Plain, &text::sentence(warning), &html! {})) } };
+    Ok(view)
+}
+
+async fn machine(
+    reports: &Reports<'_>,
+    mut host: Host<'_>,
+    rest: &[&str],
+) -> Result<Option<View>, RequestError> {
+    let Host {
+        ui,
+        session,
+        namespace,
+        name,
+        ..
+    } = host;
+    let Some(entry) = reports.entry(namespace, name) else {
+        return Ok(None);
+    };
+    if !rest.is_empty() {
+        session.require_admin()?;
+    }
+    Ok(match rest {
+        [] => {
             // Read the Machine from the API, because the snapshot has only some of its facts.
             let machine: Machine = Api::namespaced(ui.client.clone(), namespace)
                 .get(name)
                 .await?;
-            let configuration = snapshot.configurations.iter().find(|it| {
-                it.namespace() == machine.namespace() && it.spec.machine_ref.name == name
-            });
-            let names = [
-                Some(name.to_owned()),
-                configuration.map(ResourceExt::name_any),
-            ];
-            let log = ui.log(|it| {
-                it.namespace == namespace && names.iter().flatten().any(|name| *name == it.name)
-            });
-            reports.machine(&machine, configuration, &log)
+            let configuration = reports
+                .configuration(namespace, name)
+                .map(ResourceExt::name_any);
+            let is_about_it =
+                |object: &str| object == name || Some(object) == configuration.as_deref();
+            let log = ui.log(|it| it.namespace == namespace && is_about_it(&it.name));
+            Some(reports.machine(entry, &machine, &log))
         }
-        ["ui", "clusters", namespace, name] => reports.cluster(
-            namespace,
-            name,
-            &ui.log(|it| it.namespace == namespace && it.name == name),
-        ),
-        ["ui", "clusters", namespace, name, "plan"]
-            if snapshot.clusters.get(namespace, name).is_some() =>
-        {
-            let observed = read::read(&ui.client, &ui.settings, namespace, name, now).await;
-            let observed = observed.map_err(|error| Error::Refused(chain(&error)))?;
-            observed.map(|it| Reports::plan(&plan_report::of(&it, &ui.settings.intervals, now)))
+        ["journal"] => {
+            Some(reports.journal(entry, &host.journal(reports.draft.field("unit")).await))
         }
+        ["generations"] => Some(reports.generations(entry, &host.generations().await)),
+        ["reboot"] => Some(reports.confirm_reboot(entry)),
+        ["remove"] => Some(reports.confirm_removal(
+            entry,
+            &actions::plan_removal(ui, session, namespace, name).await,
+        )),
         _ => None,
-    };
-    let View { title, body } = view.ok_or(RequestError::NotFound)?;
-    let server = ui.cache.borrow().server.clone();
-    // The operator cannot renew its Lease while the server cannot write.
-    let absence = status.operator.iter().filter(|_| server.failure.is_none());
-    let warnings = server.problems().chain(absence).chain(&status.unread);
-    let body = html! { div { @for warning in warnings { p.banner { (Text(&text::sentence(warning))) } } } (body) };
-    Ok(View { title, body })
+    })
 }
 
-fn segments(uri: &Uri) -> Vec<&str> {
-    uri.path().trim_matches('/').split('/').collect()
+async fn cluster(
+    ui: &Arc<WebUi>,
+    reports: &Reports<'_>,
+    namespace: &str,
+    name: &str,
+    rest: &[&str],
+) -> Result<Option<View>, RequestError> {
+    let Some(cluster) = reports.cluster(namespace, name) else {
+        return Ok(None);
+    };
+    revisions::request_commits(ui, cluster.object);
+    if matches!(rest, ["diff" | "rollback" | "end-rollback"]) {
+        reports.session.require_admin()?;
+    }
+    Ok(match rest {
+        [] => Some(cluster.rollout()),
+        ["history"] => Some(cluster.history()),
+        ["events"] => {
+            Some(cluster.events(&ui.log(|it| it.namespace == namespace && it.name == name)))
+        }
+        ["plan"] => {
+            let observed = read::read(&ui.client, &ui.settings, namespace, name, reports.now).await;
+            let observed = observed.map_err(|error| Error::Refused(chain(&error)))?;
+            observed
+                .map(|it| cluster.plan(&plan_report::of(&it, &ui.settings.intervals, reports.now)))
+        }
+        ["diff"] => {
+            let deployed = |field: &str| {
+                let mut commits = cluster.entries().iter().map(|it| &it.commit);
+                commits
+                    .find(|it| *it == reports.draft.field(field))?
+                    .parse::<CommitId>()
+                    .ok()
+            };
+            let (from, to) = deployed("from")
+                .zip(deployed("to"))
+                .ok_or(RequestError::NotFound)?;
+            let commits = [from.clone(), to.clone()];
+            let repository =
+                Repository::fetch(&ui.client, &ui.settings, cluster.object, &commits).await?;
+            Some(cluster.diff(&repository.diff(&from, &to).await?))
+        }
+        ["rollback"] => Some(
+            cluster.confirm_rollback(&actions::propose_rollback(cluster.object, reports.draft)),
+        ),
+        ["end-rollback"] => cluster.confirm_cancellation(),
+        _ => None,
+    })
+}
+
+fn segments(path: &str) -> Vec<&str> {
+    path.trim_matches('/').split('/').collect()
 }

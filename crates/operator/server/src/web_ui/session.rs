@@ -62,6 +62,26 @@ impl FromRequestParts<Arc<WebUi>> for Session {
 }
 
 impl Session {
+    #[cfg(test)]
+    pub(super) fn with_role(role: Role) -> Self {
+        Self {
+            token: "token".to_owned(),
+            role,
+            user: "web session".to_owned(),
+        }
+    }
+
+    pub(super) fn is_admin(&self) -> bool {
+        self.role == Role::Admin
+    }
+
+    /// Rejects read-only users.
+    pub(super) fn require_admin(&self) -> Result<(), RequestError> {
+        self.is_admin()
+            .then_some(())
+            .ok_or(RequestError::Forbidden("Your session is read-only."))
+    }
+
     /// Names the session in logs and Events, such as `web session 3fa9c2d1 of alice`.
     pub(super) fn user(&self) -> &str {
         &self.user
@@ -82,12 +102,12 @@ impl Session {
 
     /// Renders a form that posts to `path`, or nothing for a read-only user.
     pub(super) fn form(&self, path: &str, fields: &Markup) -> Markup {
-        html! { @if self.role == Role::Admin { (self.csrf_form(path, fields)) } }
+        html! { @if self.is_admin() { (self.csrf_form(path, fields)) } }
     }
 
     /// Renders the logout form.
     pub(super) fn logout(&self) -> Markup {
-        self.csrf_form("/ui/logout", &html! { button { "Log out" } })
+        self.csrf_form("/ui/logout", &html! { button.i-logout { "Log out" } })
     }
 
     /// Rejects a form whose CSRF token does not belong to this session.
@@ -102,9 +122,7 @@ impl Session {
     /// Checks the CSRF token, and rejects read-only users.
     pub(super) fn authorize_change(&self, csrf: &str) -> Result<(), RequestError> {
         self.check_csrf(csrf)?;
-        (self.role == Role::Admin)
-            .then_some(())
-            .ok_or(RequestError::Forbidden("Your session is read-only."))
+        self.require_admin()
     }
 
     fn csrf_form(&self, path: &str, fields: &Markup) -> Markup {

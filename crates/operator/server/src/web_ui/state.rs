@@ -14,6 +14,8 @@ use nico_runtime::server_status::ServerStatus;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::revisions::Revisions;
+use crate::access::Manager;
 use crate::sessions::Sessions;
 
 /// Maximum number of Events in memory. The API server keeps Events for seven days.
@@ -26,6 +28,8 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct WebUi {
     pub(super) client: Client,
     pub(super) sessions: Arc<Sessions>,
+    pub(super) access: Arc<Manager>,
+    pub(super) revisions: watch::Sender<Revisions>,
     pub(super) settings: nico_clusters::Settings,
     pub(super) cache: watch::Receiver<Cache>,
 }
@@ -58,7 +62,7 @@ impl WebUi {
     pub(super) fn watch(
         client: Client,
         settings: nico_clusters::Settings,
-        sessions: Arc<Sessions>,
+        access: Arc<Manager>,
         mut status: watch::Receiver<ServerStatus>,
         tasks: &mut JoinSet<()>,
     ) -> Self {
@@ -79,7 +83,9 @@ impl WebUi {
             }
         });
         Self {
-            sessions,
+            sessions: access.sessions.clone(),
+            access,
+            revisions: watch::Sender::default(),
             client,
             settings,
             cache,

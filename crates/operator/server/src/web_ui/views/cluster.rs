@@ -1,113 +1,255 @@
-//! The views of one cluster and of its plan.
+//! What all views of one cluster share: its title, actions and summary.
 
 use maud::{Markup, html};
-use nico_api::kubernetes_cluster::HistoryEntry;
-use nico_clusters::report::history;
+use nico_api::KubernetesCluster;
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult, Phase};
 use nico_clusters::report::plan_report::PlanReport;
-use nico_clusters::report::status::{ClusterReport, MachineReport};
-use nico_clusters::report::text::{self, age, cluster_tone, short};
+use nico_clusters::report::status::ClusterReport;
+use nico_clusters::report::text::{cluster_tone, sentence};
+use nico_terminal::tree::Tone;
 
-use super::super::components::{Text, View, button, events, link, message, path, state, table};
-use super::super::state::EventRecord;
-use super::lists::reasons;
+use super::super::cause::Cause;
+use super::super::components::{Text, button, card, empty, fact, hash, link, path, state, tabs};
+use super::super::lane::Lane;
+use super::super::layout::{Section, View};
+use super::super::repository::{self, Commit};
+use super::super::revisions::Details;
 use super::{MAX_SECTION_ROWS, Reports};
 
+/// One cluster.
+pub(in super::super) struct Cluster<'a> {
+    pub(in super::super) object: &'a KubernetesCluster,
+    pub(super) report: &'a ClusterReport,
+    pub(super) reports: &'a Reports<'a>,
+    pub(super) details: Option<&'a Details>,
+    /// The control plane nodes, and then the workers.
+    pub(super) lanes: Vec<Lane<'a>>,
+}
+
 impl Reports<'_> {
-    pub(in super::super) fn cluster(
-        &self,
-        namespace: &str,
-        name: &str,
-        log: &[EventRecord],
-    ) -> Option<View> {
-        let cluster = self
-            .status
-            .clusters
+    pub(in super::super) fn cluster(&self, namespace: &str, name: &str) -> Option<Cluster<'_>> {
+        let mut reports = self.status.clusters.iter();
+        let report = reports.find(|it| it.namespace == namespace && it.name == name)?;
+        let mut cluster = Cluster {
+            object: self.snapshot.clusters.get(namespace, name)?,
+            report,
+            reports: self,
+            details: self
+                .revisions
+                .0
+                .get(&(namespace.to_owned(), name.to_owned())),
+            lanes: vec![],
+        };
+        let target = cluster.target().unwrap_or_default();
+        let members = report
+            .control_plane
+            .machines
             .iter()
-            .find(|it| it.namespace == namespace && it.name == name)?;
-        let object = self.snapshot.clusters.get(namespace, name)?;
-        let is_paused = object.is_paused();
-        let history = object.status.as_ref().map_or(&[][..], |it| &it.history);
-        let path = path("clusters", namespace, name);
-        let buttons = html! {
-            (button("reconcile", "Reconcile"))
-            @if is_paused { (button("resume", "Resume")) } @else { (button("pause", "Pause")) }
-            (button("kubeconfig", "Download kubeconfig"))
-        };
-        let body = html! {
-            p aria-live="polite" {
-                (state(cluster_tone(cluster), &cluster.state()))
-                @if let Some(revision) = &cluster.revision { " at " code { (Text(short(&revision.commit))) } }
-                @if let Some(rollout) = &cluster.rollout {
-                    " · rollout of " code { (Text(short(&rollout.target_commit))) } ": "
-                    (rollout.updated) " of " (rollout.total) " nodes updated"
-                }
-                @if let Some(activity) = &cluster.activity { " · " (activity) }
-            }
-            (self.session.form(&path, &buttons))
-            p { a href={ (path) "/plan" } { "Plan: what NICO will do next, and why" } }
-            div {
-                @if let Some(pin) = &cluster.rollback { p.banner { (Text(&text::sentence(&text::rollback(name, pin)))) } }
-                @for warning in &cluster.warnings { p.banner { (Text(&text::sentence(warning))) } }
-                @if !cluster.waits_for.is_empty() {
-                    dl { @for concern in &cluster.waits_for { dt { (Text(&concern.reason)) } dd { (message(&concern.message)) } } }
-                }
-            }
-            (self.plane("Control plane", cluster, &cluster.control_plane.machines))
-            (self.plane("Workers", cluster, &cluster.data_plane.machines))
-            (self.plane("Leaving", cluster, &cluster.leaving))
-            (self.history(history))
-            h2 { "Events" }
-            (events(log.iter().take(MAX_SECTION_ROWS), self.now))
-            p { "To browse workloads, open the kubeconfig in " a href="https://headlamp.dev" { "Headlamp" } "." }
-        };
-        Some(View::new(name, body))
+            .chain(&report.data_plane.machines);
+        cluster.lanes = members
+            .map(|it| Lane::of(it, self.configuration(namespace, &it.name), target))
+            .collect();
+        Some(cluster)
     }
 
-    pub(in super::super) fn plan(report: &PlanReport) -> View {
-        // Leave line wrapping to the browser.
-        let lines = text::of_plan(report, usize::MAX);
-        let body = html! {
-            pre { @for line in &lines { (Text(&line.plain())) "\n" } }
-            p { "Back to " (link("clusters", &report.namespace, &report.name)) }
-        };
-        View::new(&format!("Plan for {}", report.name), body)
+    pub(super) fn all_clusters(&self) -> Vec<Cluster<'_>> {
+        let reports = self.status.clusters.iter();
+        reports
+            .filter_map(|it| self.cluster(&it.namespace, &it.name))
+            .collect()
+    }
+}
+
+impl<'a> Cluster<'a> {
+    /// Returns the history, newest first.
+    pub(in super::super) fn entries(&self) -> &'a [HistoryEntry] {
+        self.object
+            .status
+            .as_ref()
+            .map_or(&[][..], |it| &it.history)
     }
 
-    fn history(&self, entries: &[HistoryEntry]) -> Markup {
-        let rows = html! {
-            @for entry in entries {
-                tr {
-                    td {
-                        code { (Text(short(&entry.commit))) }
-                        @if let Some(commit) = &entry.rollback_of { small { " rollback of " (Text(short(commit))) } }
+    /// Returns the commit that the cluster should run.
+    pub(super) fn target(&self) -> Option<&'a str> {
+        let rollout = self.report.rollout.as_ref().map(|it| &*it.target_commit);
+        let desired = self.entries().first().map(|it| &*it.commit);
+        rollout.or(desired).or(self.running())
+    }
+
+    /// Returns the last commit that every node ran.
+    pub(super) fn running(&self) -> Option<&'a str> {
+        self.report.revision.as_ref().map(|it| &*it.commit)
+    }
+
+    pub(super) fn commit(&self, id: &str) -> Option<&'a Commit> {
+        self.details?.commits.get(id)
+    }
+
+    pub(super) fn path(&self) -> String {
+        path("clusters", &self.report.namespace, &self.report.name)
+    }
+
+    pub(super) fn link(&self) -> Markup {
+        link("clusters", &self.report.namespace, &self.report.name)
+    }
+
+    /// Returns the number of ready nodes, and of all nodes.
+    pub(super) fn nodes(&self) -> (i32, i32) {
+        let (control_plane, workers) = (&self.report.control_plane, &self.report.data_plane);
+        (
+            control_plane.ready + workers.ready,
+            control_plane.total + workers.total,
+        )
+    }
+
+    /// Whether a rollout has stopped in a cluster that has worked before.
+    pub(super) fn has_failed_rollout(&self) -> bool {
+        self.report.phase == Some(Phase::Failed)
+            && self.report.rollout.is_some()
+            && self.running().is_some()
+    }
+
+    fn badge(&self) -> Markup {
+        match self.has_failed_rollout() {
+            true => state(Tone::Bad, "Rollout failed"),
+            false => state(cluster_tone(self.report), &self.report.state()),
+        }
+    }
+
+    fn version(&self) -> Option<String> {
+        let mut finished = self
+            .entries()
+            .iter()
+            .filter(|it| it.result == HistoryResult::Succeeded);
+        let version = finished
+            .next()
+            .and_then(|it| it.kubernetes_version.as_deref());
+        let parts = Vec::from_iter(
+            self.report
+                .distribution
+                .as_deref()
+                .into_iter()
+                .chain(version),
+        );
+        (!parts.is_empty()).then(|| parts.join(" "))
+    }
+
+    fn etcd(&self) -> Option<String> {
+        let members = &self.report.etcd.as_ref()?.members;
+        Some(format!(
+            "{} of {} healthy",
+            members.iter().filter(|it| it.healthy).count(),
+            members.len()
+        ))
+    }
+
+    /// Renders the key figures.
+    pub(super) fn facts(&self) -> Markup {
+        let (ready, total) = self.nodes();
+        html! {
+            dl.figures {
+                (fact("Nodes", Some(if self.report.silent { "unknown".to_owned() } else { format!("{ready} of {total} ready") })))
+                (fact("Kubernetes", self.version()))
+                (fact("etcd", self.etcd()))
+                @if let Some(commit) = self.running() { div { dt { @if self.target() == Some(commit) { "Revision" } @else { "Previous revision" } } dd { (hash(commit)) } } }
+            }
+        }
+    }
+
+    /// Renders the cluster as a card of the overview.
+    pub(super) fn summary(&self) -> Markup {
+        let commit = self.target().and_then(|it| self.commit(it));
+        html! {
+            article.card.cluster {
+                div.top { h3.i-cluster { (self.link()) } (self.badge()) }
+                (self.facts())
+                div.foot {
+                    @if let Some(target) = self.target() {
+                        p.commit { (hash(target)) " " @if let Some(commit) = commit { (Text(&commit.subject)) } }
                     }
-                    td { (state(history::tone(entry.result), &format!("{:?}", entry.result))) }
-                    @for time in history::times(entry, self.now) { td { (time) } }
+                    @if self.is_moving() { (self.bar()) small { (Text(&self.sentence())) } }
                 }
             }
-        };
-        html! {
-            section { @if !entries.is_empty() { h2 { "History" } (table(&["Commit", "Result", "Started", "Duration"], &rows)) } }
         }
     }
 
-    fn plane(&self, title: &str, cluster: &ClusterReport, machines: &[MachineReport]) -> Markup {
-        let rows = html! {
-            @for machine in machines {
-                @let applying = machine.configuration.iter().flat_map(|it| &it.waits_for);
-                tr {
-                    td { (link("machines", &cluster.namespace, &machine.name)) }
-                    td { (state(machine.state.tone(), &format!("{:?}", machine.state))) }
-                    td { code { (Text(machine.revision.as_deref().map_or("", short))) } }
-                    td { @if let Some(since) = &machine.since { (age(since.0, self.now)) } }
-                    td { (reasons(&Vec::from_iter(applying.chain(&machine.waits_for).cloned()), machines.len())) }
+    /// Puts the title, the actions and the tabs around the body of the tab with the path `tab`.
+    pub(super) fn view(&self, tab: &str, body: &Markup) -> View {
+        let (session, base) = (self.reports.session, self.path());
+        let can_roll_back = self
+            .entries()
+            .iter()
+            .skip(1)
+            .any(|it| it.result == HistoryResult::Succeeded);
+        let buttons = html! {
+            @if self.object.is_paused() { (button("resume", "Resume")) } @else { (button("pause", "Pause")) }
+            (button("reconcile", if self.report.phase == Some(Phase::Failed) { "Retry" } else { "Reconcile" }))
+            @if can_roll_back { a.button.i-undo href={ (base) "/rollback" } { "Roll back" } }
+            (button("kubeconfig", "Kubeconfig"))
+        };
+        let all = [
+            ("", "Rollout"),
+            ("/history", "History"),
+            ("/plan", "Plan"),
+            ("/events", "Events"),
+        ];
+        let branch = self
+            .object
+            .spec
+            .reference
+            .as_deref()
+            .filter(|it| !it.is_empty());
+        View {
+            section: Some(Section::Clusters),
+            badge: self.badge(),
+            subtitle: html! {
+                @if let Some(url) = repository::url(self.object, self.reports.settings) { span.i-branch { (Text(&without_user(url))) } }
+                @if let Some(branch) = branch { " · " (Text(branch)) }
+            },
+            actions: session.form(&base, &buttons),
+            ..View::new(&self.report.name, html! { (tabs(&base, &all, tab)) (body) })
+        }
+    }
+
+    pub(in super::super) fn plan(&self, plan: &PlanReport) -> View {
+        let list = |title: &str, items: &[String]| {
+            let list = html! { ul.rows { @for item in items.iter().take(MAX_SECTION_ROWS) { li { (self.reports.message(item)) } } } };
+            html! { @if !items.is_empty() { (card(title, &more(items.len()), &list)) } }
+        };
+        let steps = html! {
+            @if plan.steps.is_empty() { (empty("NICO has nothing to do right now.")) }
+            @else {
+                ol.rows {
+                    @for step in plan.steps.iter().take(MAX_SECTION_ROWS) {
+                        li { p { (Text(&sentence(&Cause::of(&step.what).headline))) } small { "Because " (Text(&Cause::of(&step.why).headline)) } }
+                    }
                 }
             }
         };
-        html! {
-            section {
-                @if !machines.is_empty() { h2 { (title) } (table(&["Name", "State", "Revision", "Since", "Message"], &rows)) }
+        let body = html! {
+            section.card.hero {
+                h2 { (sentence(plan.state.describe())) }
+                @if let Some(target) = &plan.target { p.meta { "Desired revision: " (hash(&target.commit)) } }
+                @if let Some(order) = &plan.order { p.meta { (Text(&sentence(&order.describe()))) } }
             }
-        }
+            (list("Waiting for", &plan.waits_for))
+            (card("Next steps", &more(plan.steps.len()), &steps))
+            (list("Updated afterwards, in this order", &plan.later))
+            (list("Notes", &plan.remarks))
+        };
+        self.view("/plan", &body)
+    }
+}
+
+/// Says that a list of `total` items was cut off.
+pub(super) fn more(total: usize) -> Markup {
+    html! { @if total > MAX_SECTION_ROWS { small { "The first " (MAX_SECTION_ROWS) " of " (total) } } }
+}
+
+/// Removes the user from a URL, because it can be a token.
+fn without_user(url: &str) -> String {
+    match url.split_once("://") {
+        Some((scheme, rest)) => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
+        None => url.to_owned(),
     }
 }

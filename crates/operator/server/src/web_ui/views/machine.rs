@@ -1,4 +1,4 @@
-//! The view of one machine.
+//! The views of one machine.
 
 use kube::ResourceExt;
 use maud::{Markup, html};
@@ -8,93 +8,183 @@ use nico_api::nixos_configuration::conditions::{
 use nico_api::reason::MachineReason;
 use nico_api::{Machine, NixosConfiguration, condition};
 use nico_clusters::report::inventory::Entry;
-use nico_clusters::report::text::{age, short};
-use nico_enrolment::manifests;
-use nico_terminal::text::size;
+use nico_enrolment::{Error, manifests};
 use nico_terminal::tree::Tone;
-use serde_json::Value;
 
-use super::super::components::{Text, View, button, events, link, path, state, table};
+use super::super::components::{
+    Text, button, card, empty, fact, hash, link, notice, path, state, table, tabs,
+};
+use super::super::error::explain;
+use super::super::host::{Generation, JOURNAL_LINES};
+use super::super::layout::{Section, View};
 use super::super::state::EventRecord;
-use super::{MAX_SECTION_ROWS, Reports};
+use super::attention::advice;
+use super::{Reports, hardware, machines};
 
 impl Reports<'_> {
     pub(in super::super) fn machine(
         &self,
+        entry: &Entry,
         machine: &Machine,
-        configuration: Option<&NixosConfiguration>,
         log: &[EventRecord],
-    ) -> Option<View> {
-        let (namespace, name) = (machine.namespace()?, machine.name_any());
-        let entry = self
-            .inventory
-            .machines
-            .iter()
-            .find(|it| it.namespace == namespace && it.name == name)?;
-        let status = machine.status.clone().unwrap_or_default();
-        let form = |fields: Markup| {
-            self.session
-                .form(&path("machines", &namespace, &name), &fields)
+    ) -> View {
+        let fingerprints = machine
+            .status
+            .as_ref()
+            .map(|it| it.ssh_host_key_fingerprints.join("\n"));
+        let facts = machine
+            .status
+            .as_ref()
+            .and_then(|it| serde_json::to_string_pretty(it.hardware_facts.as_ref()?).ok());
+        let system = html! {
+            dl.list { (hardware::system(machine)) (fact("Host keys", fingerprints.filter(|it| !it.is_empty()))) }
+            div.foot {
+                @if let Some(facts) = facts { details { summary { "All facts" } pre { (Text(&facts)) } } }
+                details { summary { "YAML for Git" } pre { (Text(&manifests::yaml(machine))) } }
+            }
+        };
+        let tone = match entry.tone {
+            Tone::Bad => Tone::Bad,
+            _ => Tone::Busy,
         };
         let body = html! {
-            p aria-live="polite" {
-                (state(entry.tone, &entry.state)) " at " (Text(&entry.address))
-                @if let Some(cluster) = &entry.cluster { " in " (link("clusters", &namespace, cluster)) }
-            }
-            div { @for reason in &entry.reasons { pre { (Text(reason)) } } }
-            @if entry.pending { (self.accept_form(entry)) }
-            @else {
-                (form(html! {
-                    label { "Labels" input name="labels" placeholder="rack=2, old-" autocapitalize="none"; }
-                    (button("label", "Change labels")) (button("reconcile", "Refresh")) (button("blink", "Blink"))
-                    @if machine.is_in_maintenance() { (button("end-maintenance", "End maintenance")) }
-                    @else { (button("begin-maintenance", "Start maintenance")) }
-                }))
-            }
-            section {
-                @if entry.state == MachineReason::HostKeyChanged.as_str() {
-                    p { "If you changed the host key on purpose, get its fingerprint on the machine's console:" }
-                    pre { "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub" }
-                    (form(html! {
-                        label { "Fingerprint" input name="fingerprint" placeholder="SHA256:…" required; }
-                        (button("trust", "Trust this host key"))
-                    }))
+            div.stack { @for reason in &entry.reasons { (self.problem(tone, reason, &advice(&entry.state))) } }
+            div.stack { @if entry.state == MachineReason::HostKeyChanged.as_str() && self.session.is_admin() { (self.trust(entry)) } }
+            div.stack { (hardware::figures(machine)) }
+            div.columns {
+                div.stack {
+                    @if let Some(configuration) = self.configuration(&entry.namespace, &entry.name) { (self.steps(configuration)) }
+                    (hardware::devices(machine))
                 }
+                div.stack { (self.labels(entry)) (card("System", &html! {}, &system)) }
             }
-            section { @if let Some(configuration) = configuration { (self.steps(configuration)) } }
-            h2 { "Facts" }
-            dl {
-                dt { "labels" }
-                dd { @for (name, value) in machine.labels() { div { (Text(name)) "=" (Text(value)) } } }
-                dt { "host keys" }
-                dd { (Text(&status.ssh_host_key_fingerprints.join(" "))) }
-                @for (name, value) in status.hardware_facts.iter().flatten() { dt { (Text(name)) } dd { (fact(name, value)) } }
-            }
-            details { summary { "YAML for Git" } pre { (Text(&manifests::yaml(machine))) } }
-            h2 { "Events" }
-            (events(log.iter().take(MAX_SECTION_ROWS), self.now))
+            (self.latest_events(log))
         };
-        Some(View::new(&name, body))
+        self.machine_view(entry, "", &body)
     }
 
-    /// Renders the form for naming and accepting a pending machine.
-    fn accept_form(&self, machine: &Entry) -> Markup {
-        let fields = html! {
-            label { "Name" input name="name" value=(machine.name) required autocapitalize="none"; }
-            label { "Labels" input name="labels" placeholder="role=worker" autocapitalize="none"; }
-            (button("accept", "Accept")) (button("blink", "Blink"))
+    pub(in super::super) fn journal(
+        &self,
+        entry: &Entry,
+        journal: &Result<Vec<String>, Error>,
+    ) -> View {
+        let filter = html! {
+            form {
+                input name="unit" value=(Text(self.draft.field("unit"))) aria-label="Unit" placeholder="Unit, such as k3s" autocapitalize="none";
+                button.i-search { "Filter" }
+            }
         };
-        self.session.form(
-            &path("machines", &machine.namespace, &machine.name),
-            &fields,
+        let lines = html! {
+            @match journal {
+                Ok(lines) if lines.is_empty() => { (empty("The journal has no entries for this boot and unit.")) }
+                Ok(lines) => {
+                    table.journal { tbody { @for line in lines { tr { td { (Text(line)) } } } } }
+                    p.foot { small { "The last " (JOURNAL_LINES) " lines, newest first. The values of this namespace's Secrets are redacted." } }
+                }
+                Err(error) => { (unreadable(error)) }
+            }
+        };
+        self.machine_view(entry, "/journal", &card("Journal", &filter, &lines))
+    }
+
+    pub(in super::super) fn generations(
+        &self,
+        entry: &Entry,
+        generations: &Result<Vec<Generation>, Error>,
+    ) -> View {
+        let row = |it: &Generation| {
+            html! { tr {
+                td { b { (it.number) } " " @if it.is_running { (state(Tone::Good, "Running")) } }
+                td { (self.ago(it.created)) }
+                td.wide { code { (Text(&it.system)) } }
+            } }
+        };
+        let list = match generations {
+            Ok(all) if all.is_empty() => empty("This host has no NixOS generations."),
+            Ok(all) => table(
+                &["Generation", "Created", "System"],
+                &html! { @for it in all.iter().take(200) { (row(it)) } },
+            ),
+            Err(error) => unreadable(error),
+        };
+        self.machine_view(
+            entry,
+            "/generations",
+            &card("Generations", &html! {}, &list),
         )
     }
 
+    /// Puts the title, the actions and the tabs around the body of the tab with the path `tab`.
+    fn machine_view(&self, entry: &Entry, tab: &str, body: &Markup) -> View {
+        let base = path("machines", &entry.namespace, &entry.name);
+        let machine = self.snapshot.machines.get(&entry.namespace, &entry.name);
+        let buttons = html! {
+            (button("reconcile", "Refresh")) (button("blink", "Blink"))
+            @if !entry.pending {
+                @if machine.is_some_and(Machine::is_in_maintenance) { (button("end-maintenance", "End maintenance")) }
+                @else { (button("begin-maintenance", "Start maintenance")) }
+            }
+            a.button.i-power href={ (base) "/reboot" } { "Reboot" }
+            a.button.i-trash href={ (base) "/remove" } { "Remove" }
+        };
+        let all = [
+            ("", "Details"),
+            ("/journal", "Journal"),
+            ("/generations", "Generations"),
+        ];
+        let role = machines::role(entry);
+        View {
+            section: Some(Section::Machines),
+            badge: state(entry.tone, &entry.state),
+            subtitle: html! {
+                (Text(&entry.address))
+                @if !role.is_empty() { " · " (Text(role)) }
+                @if let Some(cluster) = &entry.cluster { " in " (link("clusters", &entry.namespace, cluster)) }
+            },
+            actions: self.form(entry, &buttons),
+            ..View::new(
+                &entry.name,
+                html! { @if self.session.is_admin() { (tabs(&base, &all, tab)) } (body) },
+            )
+        }
+    }
+
+    fn form(&self, entry: &Entry, fields: &Markup) -> Markup {
+        self.session
+            .form(&path("machines", &entry.namespace, &entry.name), fields)
+    }
+
+    fn trust(&self, entry: &Entry) -> Markup {
+        let fields = html! {
+            label.grow { "Fingerprint" input name="fingerprint" value=(Text(self.draft.field("fingerprint"))) placeholder="SHA256:…" required; }
+            (button("trust", "Trust this host key"))
+        };
+        let body = html! { div.pad {
+            p { "If you changed the host key on purpose, get its fingerprint on the machine's console:" }
+            pre.command { "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub" }
+            (self.form(entry, &fields))
+        } };
+        card("Host key", &html! {}, &body)
+    }
+
+    /// Renders the labels, with the form that changes them or accepts a pending machine.
+    fn labels(&self, entry: &Entry) -> Markup {
+        let name = Some(self.draft.field("name")).filter(|it| !it.is_empty());
+        let fields = html! {
+            @if entry.pending { label.grow { "Name" input name="name" value=(Text(name.unwrap_or(&entry.name))) required autocapitalize="none"; } }
+            label.grow { "Set or remove labels" input name="labels" value=(Text(self.draft.field("labels"))) placeholder="rack=2, old-" autocapitalize="none"; }
+            @if entry.pending { (button("accept", "Accept")) } @else { (button("label", "Change")) }
+        };
+        let body = html! { div.pad {
+            p.chips { @for (name, value) in &entry.labels { code { (Text(name)) "=" (Text(value)) } } }
+            (self.form(entry, &fields))
+        } };
+        card("Labels", &html! {}, &body)
+    }
+
     fn steps(&self, configuration: &NixosConfiguration) -> Markup {
-        let conditions = configuration
-            .status
-            .as_ref()
-            .map_or(&[][..], |it| &it.conditions);
+        let status = configuration.status.as_ref();
+        let conditions = status.map_or(&[][..], |it| &it.conditions);
         let steps = [SOURCE_READY, EVALUATED, BUILT, COPIED, ACTIVATED]
             .map(|kind| condition::find(conditions, kind));
         let tone = |status: &str| match status {
@@ -104,32 +194,24 @@ impl Reports<'_> {
         };
         let rows = html! {
             @for step in steps.into_iter().flatten() {
-                tr {
-                    td { (step.type_) }
-                    td { (state(tone(&step.status), &step.reason)) }
-                    td { (age(step.last_transition_time.0, self.now)) }
-                }
+                tr { td { (step.type_) } td { (state(tone(&step.status), &step.reason)) } td { small { (self.ago(step.last_transition_time.0)) } } }
             }
         };
-        html! {
-            h2 { "Configuration " (configuration.name_any()) " at " code { (Text(short(&configuration.spec.reference))) } }
+        let log = status.and_then(|it| it.last_attempt.as_ref()?.message.as_ref());
+        let body = html! {
             (table(&["Step", "State", "Since"], &rows))
-        }
+            @if let Some(log) = log.filter(|_| self.session.is_admin()) {
+                details.foot open { summary { "Log of the failed attempt" } pre { (Text(log)) } }
+            }
+        };
+        card(
+            &format!("Configuration {}", configuration.name_any()),
+            &hash(&configuration.spec.reference),
+            &body,
+        )
     }
 }
 
-fn fact(name: &str, value: &Value) -> Markup {
-    html! {
-        @match value {
-            Value::Object(fields) => {
-                @for (name, value) in fields { small { (Text(name.trim_end_matches("Bytes"))) } " " (fact(name, value)) " " }
-            }
-            Value::Array(items) => {
-                @for item in items { @if item.is_object() { div { (fact(name, item)) } } @else { (fact(name, item)) " " } }
-            }
-            Value::String(text) => bdi { (Text(text)) },
-            _ if name.ends_with("Bytes") => (size(value.as_u64().unwrap_or_default())),
-            _ => (value),
-        }
-    }
+fn unreadable(error: &Error) -> Markup {
+    html! { div.pad { (notice(Tone::Bad, &explain(error), &html! {})) } }
 }

@@ -6,7 +6,7 @@ use nico_api::Machine;
 use nico_enrolment::acceptance::{self, Acceptance, CONTROL_PLANE, WORKER};
 
 use super::super::accept::row;
-use super::super::components::{Text, button, link, table};
+use super::super::components::{Text, button, card, link, table};
 use super::{MAX_SECTION_ROWS, Reports};
 
 impl Reports<'_> {
@@ -18,17 +18,12 @@ impl Reports<'_> {
             // Enter presses a form's first button, which belongs to another row. The script handles Enter.
             button hidden disabled {}
             (table(&["Machine", "Accept it so that clusters can select it"], &rows))
-            (button("accept-all", "Accept all"))
+            div.foot { (button("accept-all", "Accept all")) }
         };
+        let rest = html! { @if pending.len() > shown.len() { small { (pending.len() - shown.len()) " more are shown once these are accepted." } } };
         html! {
-            section id="pending" {
-                @if !pending.is_empty() {
-                    h2 { "Waiting to be accepted" }
-                    (self.session.form("/ui/accept", &fields))
-                    @if pending.len() > shown.len() {
-                        p { (pending.len() - shown.len()) " more are shown once these are accepted." }
-                    }
-                }
+            div.stack id="pending" {
+                @if !pending.is_empty() && self.session.is_admin() { (card("Waiting to be accepted", &rest, &self.session.form("/ui/accept", &fields))) }
             }
         }
     }
@@ -54,8 +49,7 @@ impl Reports<'_> {
     fn pending_row(&self, suggestion: &Acceptance) -> Markup {
         let (machine, id) = (&suggestion.machine, row(&suggestion.machine));
         let (namespace, name) = (machine.namespace().unwrap_or_default(), machine.name_any());
-        let mut entries = self.inventory.machines.iter();
-        let entry = entries.find(|it| it.namespace == namespace && it.name == name);
+        let entry = self.entry(&namespace, &name);
         let serial = machine.fact("system.serial").and_then(|it| it.as_str());
         let entered = |field| self.draft.get(field, &id);
         let new_name = entered("name").unwrap_or(if suggestion.needs_name() { "" } else { &name });
@@ -63,7 +57,7 @@ impl Reports<'_> {
         html! {
             tr id=(id) {
                 td {
-                    (link("machines", &namespace, &name)) " " (Text(machine.spec.address().unwrap_or_default()))
+                    (link("machines", &namespace, &name)) " " code { (Text(machine.spec.address().unwrap_or_default())) }
                     p { small {
                         @if let Some(entry) = entry { (Text(&entry.hardware)) }
                         @if let Some(serial) = serial { ", serial " (Text(serial)) }

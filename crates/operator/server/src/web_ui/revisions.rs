@@ -1,0 +1,146 @@
+//! Looks up, in the background, what the commits of a cluster contain.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use kube::ResourceExt;
+use nico_api::KubernetesCluster;
+use nico_enrolment::Error;
+use nico_git::CommitId;
+use nico_preview::report::ClusterPreview;
+use nico_preview::{Request, Target};
+use nico_runtime::causes::chain;
+
+use super::repository::{Commit, Repository};
+use super::state::WebUi;
+
+/// The time after which a commit that could not be read is requested again.
+const RETRY: Duration = Duration::from_mins(2);
+
+/// The namespace and the name of a cluster.
+type Key = (String, String);
+
+/// What is known about the commits of all clusters.
+#[derive(Clone, Default)]
+pub(super) struct Revisions(pub(super) HashMap<Key, Details>);
+
+/// What is known about the commits of one cluster.
+#[derive(Clone, Default)]
+pub(super) struct Details {
+    pub(super) commits: HashMap<String, Commit>,
+    requested: HashMap<String, Instant>,
+    /// The latest comparison, and the commit that it compared with the running systems.
+    pub(super) comparison: Option<(String, Comparison)>,
+}
+
+/// The result of `nico plan --ref`.
+#[derive(Clone)]
+pub(super) enum Comparison {
+    Running,
+    Done(Arc<ClusterPreview>),
+    Failed(String),
+}
+
+fn key(cluster: &KubernetesCluster) -> Key {
+    (cluster.namespace().unwrap_or_default(), cluster.name_any())
+}
+
+/// Starts to fetch the commits of a cluster's history that are not known yet.
+pub(super) fn request_commits(ui: &Arc<WebUi>, cluster: &KubernetesCluster) {
+    let history = cluster.status.as_ref().map_or(&[][..], |it| &it.history);
+    let mut missing: Vec<CommitId> = vec![];
+    ui.revisions.send_if_modified(|revisions| {
+        let details = revisions.0.entry(key(cluster)).or_default();
+        (details.commits).retain(|id, _| history.iter().any(|it| it.commit == *id));
+        details.requested.retain(|_, time| time.elapsed() < RETRY);
+        for id in history.iter().map(|it| &it.commit) {
+            if !details.commits.contains_key(id) && !details.requested.contains_key(id) {
+                details.requested.insert(id.clone(), Instant::now());
+                missing.extend(id.parse::<CommitId>());
+            }
+        }
+        false
+    });
+    if !missing.is_empty() {
+        tokio::spawn(fetch_commits(ui.clone(), cluster.clone(), missing));
+    }
+}
+
+async fn fetch_commits(ui: Arc<WebUi>, cluster: KubernetesCluster, ids: Vec<CommitId>) {
+    // The cluster's own conditions report a repository that cannot be read.
+    let Ok(repository) = Repository::fetch(&ui.client, &ui.settings, &cluster, &ids).await else {
+        return;
+    };
+    for id in ids {
+        if let Some(commit) = repository.commit(&id).await {
+            ui.revisions.send_modify(|revisions| {
+                let details = revisions.0.entry(key(&cluster)).or_default();
+                details.commits.insert(id.to_string(), commit);
+            });
+        }
+    }
+}
+
+/// Starts to compare the running systems of a cluster with those of its desired commit. Only one comparison
+/// runs at a time, because an evaluation needs much memory.
+pub(super) fn compare(ui: &Arc<WebUi>, cluster: &KubernetesCluster) -> Result<(), Error> {
+    let desired = cluster.status.as_ref().and_then(|it| it.history.first());
+    let refused = |why: &str| Error::Refused(format!("cannot compare the systems: {why}"));
+    let commit = desired
+        .ok_or_else(|| refused("the cluster has no commit yet"))?
+        .commit
+        .clone();
+    let (namespace, name) = key(cluster);
+    let is_started = ui.revisions.send_if_modified(|revisions| {
+        let is_running = |it: &Details| matches!(it.comparison, Some((_, Comparison::Running)));
+        let is_free = !revisions.0.values().any(is_running);
+        if is_free {
+            revisions.0.entry(key(cluster)).or_default().comparison =
+                Some((commit.clone(), Comparison::Running));
+        }
+        is_free
+    });
+    if !is_started {
+        return Err(refused(
+            "another comparison is running; try again when it has finished",
+        ));
+    }
+    let request = Request {
+        target: Target::Reference(commit.clone()),
+        namespace: Some(namespace),
+        cluster: Some(name),
+        manifests: "manifests".to_owned(),
+        settings: ui.settings.clone(),
+    };
+    let (ui, key, client) = (ui.clone(), key(cluster), ui.client.clone());
+    let (mut sender, receiver) = tokio::sync::oneshot::channel();
+    let runtime = tokio::runtime::Handle::current();
+    // A preview is not `Send`. It ends when the receiver is dropped, so it does not delay a shutdown.
+    tokio::task::spawn_blocking(move || {
+        let ignore_progress = |_: &str| {};
+        let result = runtime.block_on(async {
+            tokio::select! {
+                result = nico_preview::preview(&client, &request, &ignore_progress) => Some(result.map_err(|it| chain(&it))),
+                () = sender.closed() => None,
+            }
+        });
+        if let Some(result) = result {
+            sender.send(result).ok();
+        }
+    });
+    tokio::spawn(async move {
+        let result = receiver
+            .await
+            .unwrap_or_else(|_| Err("the comparison was interrupted".to_owned()));
+        let comparison = match result {
+            Ok(preview) => Comparison::Done(Arc::new(
+                preview.clusters.into_iter().next().unwrap_or_default(),
+            )),
+            Err(error) => Comparison::Failed(error),
+        };
+        ui.revisions
+            .send_modify(|it| it.0.entry(key).or_default().comparison = Some((commit, comparison)));
+    });
+    Ok(())
+}

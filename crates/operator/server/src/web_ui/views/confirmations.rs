@@ -1,0 +1,202 @@
+//! The pages that say what a destructive action does, and ask for the name of its object.
+
+use kube::ResourceExt;
+use maud::{Markup, html};
+use nico_api::kubernetes_cluster::{HistoryEntry, HistoryResult};
+use nico_clusters::plan::rollback::{self, Proposal};
+use nico_clusters::report::inventory::Entry;
+use nico_enrolment::{Error, Removal, edits};
+use nico_terminal::tree::Tone;
+
+use super::super::components::{Text, hash, notice, path};
+use super::super::error::explain;
+use super::super::layout::{Section, View};
+use super::Reports;
+use super::cluster::Cluster;
+use crate::kubeconfigs::{Issued, State};
+use crate::login::Role;
+use crate::sessions::Active;
+
+/// A destructive action on one object.
+struct Question<'a> {
+    section: Section,
+    /// The path to which the form posts, and to which "Cancel" returns.
+    path: &'a str,
+    name: &'a str,
+    action: &'a str,
+    /// The words before the name, in the title and on the button.
+    verb: &'a str,
+}
+
+impl Reports<'_> {
+    /// `consequences` is inside the form, so it can have hidden fields. An error takes the place of the form.
+    fn ask(&self, question: &Question<'_>, consequences: Result<Markup, &Error>) -> View {
+        let Question {
+            section,
+            path,
+            name,
+            action,
+            verb,
+        } = *question;
+        let body = match consequences {
+            Err(error) => notice(
+                Tone::Bad,
+                &explain(error),
+                &html! { a href=(path) { "Back" } },
+            ),
+            Ok(consequences) => {
+                let fields = html! {
+                    div.prose { (consequences) }
+                    label { span { "Type " b { (Text(name)) } " to confirm" }
+                        input name="confirm" value=(Text(self.draft.field("confirm"))) required autofocus autocomplete="off" autocapitalize="none";
+                    }
+                    div.actions { button.danger name="action" value=(action) { (verb) " " (Text(name)) } a.button href=(path) { "Cancel" } }
+                };
+                html! { section.card.question { (self.session.form(path, &fields)) } }
+            }
+        };
+        View {
+            section: Some(section),
+            ..View::new(&format!("{verb} {name}?"), body)
+        }
+    }
+
+    fn ask_about_machine(
+        &self,
+        entry: &Entry,
+        action: &str,
+        verb: &str,
+        consequences: Result<Markup, &Error>,
+    ) -> View {
+        let path = &path("machines", &entry.namespace, &entry.name);
+        self.ask(
+            &Question {
+                section: Section::Machines,
+                path,
+                name: &entry.name,
+                action,
+                verb,
+            },
+            consequences,
+        )
+    }
+
+    fn ask_about_access(
+        &self,
+        name: &str,
+        action: &str,
+        verb: &str,
+        consequences: &Markup,
+    ) -> View {
+        let question = Question {
+            section: Section::Access,
+            path: "/ui/access",
+            name,
+            action,
+            verb,
+        };
+        self.ask(
+            &question,
+            Ok(html! { (consequences) (hidden("name", name)) }),
+        )
+    }
+
+    pub(in super::super) fn confirm_reboot(&self, entry: &Entry) -> View {
+        let consequences = html! {
+            p { "The host at " (Text(&entry.address)) " reboots." }
+            @if entry.cluster.is_some() { p { "Its Node is not drained. NICO refuses the reboot if the cluster cannot tolerate losing the node." } }
+        };
+        self.ask_about_machine(entry, "reboot", "Reboot", Ok(consequences))
+    }
+
+    pub(in super::super) fn confirm_removal(
+        &self,
+        entry: &Entry,
+        removal: &Result<Removal, Error>,
+    ) -> View {
+        let describe = |removal: &Removal| {
+            html! {
+                @if let Some(cluster) = &removal.cluster {
+                    p { "The machine is drained and leaves cluster " b { (Text(&cluster.name_any())) } ". Its Kubernetes data is erased, including local volumes. Then the Machine is deleted." }
+                    @if cluster.is_paused() { p { "This waits until the cluster is resumed." } }
+                    @if removal.machine.is_in_maintenance() { p { "This waits until its maintenance ends." } }
+                    (hidden("cluster", &cluster.name_any()))
+                } @else { p { "The Machine is deleted. The host is not changed, and still accepts NICO's SSH key." } }
+                @if let Some(tool) = edits::applied_by(&removal.machine) {
+                    p { "It was applied from a manifest by " (Text(&tool)) ". Remove it there too, or it will be created again." }
+                }
+            }
+        };
+        self.ask_about_machine(entry, "remove", "Remove", removal.as_ref().map(describe))
+    }
+
+    pub(in super::super) fn confirm_revocation(&self, kubeconfigs: &[Issued]) -> Option<View> {
+        let (name, mut valid) = (
+            self.draft.field("name"),
+            kubeconfigs
+                .iter()
+                .filter(|it| it.state(self.now) == State::Valid),
+        );
+        let created = valid
+            .clone()
+            .filter(|it| it.created_by.as_deref() == Some(name));
+        let created = Vec::from_iter(created.map(|it| &*it.name));
+        let kubeconfig = valid.find(|it| it.name == name)?;
+        let consequences = html! {
+            p { "Every copy of this kubeconfig stops working immediately." }
+            @if kubeconfig.role == Role::Admin { p { "Its role is admin, so all web UI sessions end, including yours." } }
+            @else { p { "The web UI sessions that were created with it end too." } }
+            @if !created.is_empty() { p { "These kubeconfigs were created with it, and stay valid: " (Text(&created.join(", "))) "." } }
+        };
+        Some(self.ask_about_access(name, "revoke", "Revoke", &consequences))
+    }
+
+    pub(in super::super) fn confirm_end(&self, sessions: &[Active]) -> Option<View> {
+        let session = sessions
+            .iter()
+            .find(|it| it.id == self.draft.field("name"))?;
+        let consequences = html! { p { "The browser with this " (session.login.role.as_str()) " session is logged out, and needs a new login link." } };
+        Some(self.ask_about_access(&session.id, "end", "End session", &consequences))
+    }
+}
+
+impl Cluster<'_> {
+    fn ask(&self, action: &str, verb: &str, consequences: Result<Markup, &Error>) -> View {
+        let question = Question {
+            section: Section::Clusters,
+            path: &self.path(),
+            name: &self.report.name,
+            action,
+            verb,
+        };
+        self.reports.ask(&question, consequences)
+    }
+
+    pub(in super::super) fn confirm_rollback(&self, proposal: &Result<Proposal, Error>) -> View {
+        let line = |label: &str, entry: &HistoryEntry| {
+            html! { div { dt { (label) } dd { (hash(&entry.commit)) " " @if let Some(commit) = self.commit(&entry.commit) { (Text(&commit.subject)) } } } }
+        };
+        let describe = |proposal: &Proposal| {
+            html! {
+                dl.list { (line("From", &proposal.current)) (line("To", &proposal.target)) }
+                p { "The cluster is rolled back node by node, and stays there until a newer commit arrives. Git, manifests and data are not changed." }
+                @if proposal.target.result != HistoryResult::Succeeded { p { b { "This commit has never run on every node." } } }
+                @if self.object.is_paused() { p { "The cluster is paused, so the rollback waits until you resume it." } }
+                (hidden("to", self.reports.draft.field("to")))
+                (hidden("commit", &proposal.rollback.commit))
+                (hidden("instead-of", &proposal.rollback.instead_of))
+            }
+        };
+        self.ask("rollback", "Roll back", proposal.as_ref().map(describe))
+    }
+
+    pub(in super::super) fn confirm_cancellation(&self) -> Option<View> {
+        let pin = rollback::requested(self.object)?;
+        let consequences = html! { p { "The cluster leaves " (hash(&pin.commit)) ", and rolls out " (hash(&pin.instead_of)) " again." } };
+        Some(self.ask("end-rollback", "End the rollback of", Ok(consequences)))
+    }
+}
+
+fn hidden(name: &str, value: &str) -> Markup {
+    html! { input type="hidden" name=(name) value=(Text(value)); }
+}

@@ -1,0 +1,277 @@
+//! The main view of a cluster: the desired commit, and each machine's way to it.
+
+use std::time::Duration;
+
+use maud::{Markup, html};
+use nico_api::kubernetes_cluster::{HistoryResult, Phase};
+use nico_clusters::report::machine_state::MachineState;
+use nico_clusters::report::text::{age, sentence};
+use nico_terminal::text::abridge;
+
+use super::super::cause::Cause;
+use super::super::components::{Text, card, encode, hash, link, state, table};
+use super::super::lane::{Lane, Stage, Status};
+use super::super::layout::View;
+use super::MAX_SECTION_ROWS;
+use super::cluster::{Cluster, more};
+
+/// Maximum number of lanes for each role. Those that have failed or are running come first.
+const MAX_LANES: usize = 40;
+
+/// Maximum length in bytes of the note below a machine's name.
+const MAX_NOTE_BYTES: usize = 160;
+
+impl Cluster<'_> {
+    pub(in super::super) fn rollout(&self) -> View {
+        let body = html! {
+            div.stack { (self.problems()) }
+            div.stack { (self.hero()) }
+            div.stack { (self.lanes_table()) }
+            div.stack { (self.leaving()) (self.packages()) }
+        };
+        self.view("", &body)
+    }
+
+    /// Whether the cluster is being created or updated.
+    pub(super) fn is_moving(&self) -> bool {
+        let is_deleted = self.report.phase == Some(Phase::Deleting);
+        !is_deleted && (self.report.rollout.is_some() || self.running().is_none())
+    }
+
+    /// Returns the stages that apply. A cluster that is being created has nothing to drain.
+    fn stages(&self) -> Vec<Stage> {
+        let all = Stage::ALL.into_iter();
+        all.filter(|it| *it != Stage::Drain || self.running().is_some())
+            .collect()
+    }
+
+    /// Returns the number of machines that have finished, and of all machines.
+    fn progress(&self) -> (i32, i32) {
+        let rollout = self
+            .report
+            .rollout
+            .as_ref()
+            .filter(|_| self.running().is_some());
+        rollout.map_or_else(|| self.nodes(), |it| (it.updated, it.total))
+    }
+
+    pub(super) fn bar(&self) -> Markup {
+        let (done, total) = self.progress();
+        html! { progress.bad[self.report.phase == Some(Phase::Failed)] aria-label="Finished nodes" value=(done) max=(total.max(1)) {} }
+    }
+
+    /// Says in one sentence what the rollout is doing or waiting for.
+    pub(super) fn sentence(&self) -> String {
+        let with = |status: Status| self.lanes.iter().filter(move |it| it.status == status);
+        let running = |stage: Stage| {
+            let names = Vec::from_iter(
+                with(Status::Running)
+                    .filter(|it| it.stage == stage)
+                    .map(|it| &*it.machine.name),
+            );
+            match names.len() {
+                0 => None,
+                1..=2 => Some(format!("{} {}", stage.participle(), names.join(" and "))),
+                count => Some(format!("{} {count} machines", stage.participle())),
+            }
+        };
+        let running = Vec::from_iter(Stage::ALL.into_iter().rev().filter_map(running));
+        let blocker = self.report.blockers.first().map(|it| match &it.machine {
+            Some(machine) if !it.message.contains(machine) => format!("{machine}: {}", it.message),
+            _ => it.message.clone(),
+        });
+        let reported = self
+            .report
+            .rollout
+            .as_ref()
+            .and_then(|it| it.message.clone());
+        let concern = self.report.waits_for.first().map(|it| it.message.clone());
+        let phrase = match (with(Status::Failed).next(), blocker) {
+            (Some(lane), _) => match with(Status::Failed).count() {
+                1 => format!("the rollout has failed on {}", lane.machine.name),
+                count => format!("the rollout has failed on {count} machines"),
+            },
+            _ if self.object.is_paused() => "paused: no further update is started".to_owned(),
+            (_, Some(blocker)) => return format!("Waiting: {}.", Cause::of(&blocker).headline),
+            _ if !running.is_empty() => running.join(", "),
+            _ => reported
+                .or(concern)
+                .unwrap_or_else(|| "waiting for the operator".to_owned()),
+        };
+        sentence(&Cause::of(&phrase).headline)
+    }
+
+    fn hero(&self) -> Markup {
+        let (reports, (done, total)) = (self.reports, self.progress());
+        let entry = self.entries().first();
+        let commit = self.target().and_then(|it| self.commit(it));
+        let has_failed = self.report.phase == Some(Phase::Failed);
+        let label = match self.running() {
+            _ if self.report.phase == Some(Phase::Deleting) => "Deleting the cluster",
+            None => "Creating the cluster",
+            Some(_) if !self.is_moving() => "Current revision",
+            Some(_) if has_failed => "Rollout stopped",
+            Some(_) if self.report.rollback.is_some() => "Rolling back",
+            Some(_) => "Rolling out",
+        };
+        let started = self
+            .report
+            .rollout
+            .as_ref()
+            .and_then(|it| it.started_at.as_ref());
+        let started = started
+            .or(entry.and_then(|it| it.started_at.as_ref()))
+            .map(|it| it.0);
+        let finished =
+            entry.filter(|it| it.result == HistoryResult::Succeeded && !self.is_moving());
+        let finished = finished
+            .and_then(|it| it.finished_at.as_ref())
+            .map(|it| it.0);
+        let change = self
+            .running()
+            .zip(self.target())
+            .filter(|(from, to)| from != to);
+        html! {
+            section.card.hero {
+                div.top {
+                    div {
+                        p.eyebrow.i-commit { (label) }
+                        h2 {
+                            @match (commit, self.target()) {
+                                (Some(commit), _) => { (Text(&commit.subject)) }
+                                (None, Some(target)) => { "Commit " (hash(target)) }
+                                (None, None) => { "Waiting for the Git repository" }
+                            }
+                        }
+                        p.meta {
+                            @if let Some(commit) = commit { span.i-user { (Text(&commit.author)) } }
+                            @if let Some(target) = self.target() {
+                                span { @if let Some((from, _)) = change { (hash(from)) " → " } (hash(target)) }
+                            }
+                            @if let Some(finished) = finished {
+                                span.i-clock { "Finished " (reports.ago(finished)) @if let Some(started) = started { ", took " (age(started, finished)) } }
+                            } @else if let Some(started) = started { span.i-clock { "Started " (reports.ago(started)) } }
+                            @if let Some((from, to)) = change.filter(|_| reports.session.is_admin()) {
+                                a.i-diff href={ (self.path()) "/diff?from=" (encode(from)) "&to=" (encode(to)) } { "View diff" }
+                            }
+                        }
+                    }
+                    @if self.is_moving() {
+                        p.score { b { (done) } " / " (total) small { @if self.running().is_some() { "nodes updated" } @else { "nodes ready" } } }
+                    }
+                }
+                @if self.is_moving() { (self.bar()) p.now.bad[has_failed] aria-live="polite" { (Text(&self.sentence())) } }
+                (self.facts())
+            }
+        }
+    }
+
+    fn lanes_table(&self) -> Markup {
+        let stages = self.stages();
+        let (control_plane, workers) = self
+            .lanes
+            .split_at(self.report.control_plane.machines.len());
+        let group = |title: &str, lanes: &[Lane<'_>]| {
+            let mut shown = Vec::from_iter(lanes);
+            if shown.len() > MAX_LANES {
+                shown.sort_by_key(|it| it.status);
+                shown.truncate(MAX_LANES);
+            }
+            html! {
+                @if !lanes.is_empty() {
+                    tbody {
+                        tr.group { th colspan=(stages.len() + 2) scope="rowgroup" {
+                            (title)
+                            @if shown.len() < lanes.len() {
+                                " · " (shown.len()) " of " (lanes.len()) " · "
+                                a href={ "/ui/machines?q=" (encode(&self.report.name)) } { "all machines" }
+                            }
+                        } }
+                        @for lane in &shown { (self.lane(lane, &stages)) }
+                    }
+                }
+            }
+        };
+        html! {
+            @if !self.lanes.is_empty() {
+                section.card aria-label="Machines" { table.lanes {
+                    thead { tr {
+                        th { "Machine" }
+                        @for stage in &stages {
+                            @let done = self.lanes.iter().filter(|it| it.at(*stage) == Some(Status::Done)).count();
+                            th { (format!("{stage:?}")) " " small { (done) "/" (self.lanes.len()) } }
+                        }
+                        th { "State" }
+                    } }
+                    (group("Control plane", control_plane))
+                    (group("Workers", workers))
+                } }
+            }
+        }
+    }
+
+    fn lane(&self, lane: &Lane<'_>, stages: &[Stage]) -> Markup {
+        let (machine, reports) = (lane.machine, self.reports);
+        let entry = reports.entry(&self.report.namespace, &machine.name);
+        let waits = machine.waits_for.first().filter(|_| lane.error.is_none());
+        let note = lane.progress.or(waits.map(String::as_str));
+        let note = note.map(|it| abridge(Cause::of(it).headline, MAX_NOTE_BYTES));
+        html! {
+            tr.active[lane.status == Status::Running] {
+                th scope="row" {
+                    (link("machines", &self.report.namespace, &machine.name))
+                    @if let Some(revision) = &machine.revision { " " (hash(revision)) }
+                    @if let Some(note) = note { small { (Text(&note)) } }
+                }
+                @for stage in stages { (self.cell(lane, *stage)) }
+                td.end {
+                    @match entry {
+                        Some(entry) => { (state(entry.tone, &entry.state)) }
+                        None => { (state(machine.state.tone(), &format!("{:?}", machine.state))) }
+                    }
+                }
+            }
+        }
+    }
+
+    fn cell(&self, lane: &Lane<'_>, stage: Stage) -> Markup {
+        let seconds = lane.seconds(stage, self.reports.now);
+        let time = seconds.map(nico_terminal::age::of);
+        let required = Duration::from(self.object.spec.rollout().min_healthy_time).as_secs();
+        let fraction = match stage {
+            Stage::Verify => seconds.zip(i64::try_from(required).ok()),
+            Stage::Build | Stage::Copy => lane.fraction(),
+            _ => None,
+        };
+        let name = format!("{stage:?}");
+        html! {
+            @match lane.at(stage) {
+                Some(Status::Done) => { td.done { i {} @if let Some(time) = &time { span { (time) } } @else { span role="img" aria-label="done" { "✓" } } } }
+                Some(Status::Running) => {
+                    td.running {
+                        progress aria-label=(name) value=[fraction.map(|it| it.0)] max=[fraction.map(|it| it.1.max(1))] {}
+                        span { @if let Some(time) = &time { (time) } @else { "running" } }
+                    }
+                }
+                Some(Status::Failed) => { td.failed { i {} span { "failed" } } }
+                Some(Status::Waiting) => { td.waiting { i {} span { @if lane.machine.state == MachineState::Prepared { "queued" } @else { "waiting" } } } }
+                None => { td { i {} } }
+            }
+        }
+    }
+
+    fn leaving(&self) -> Markup {
+        let leaving = &self.report.leaving;
+        let rows = html! {
+            @for machine in leaving.iter().take(MAX_SECTION_ROWS) {
+                @let applying = machine.configuration.iter().flat_map(|it| &it.waits_for);
+                tr {
+                    td { (link("machines", &self.report.namespace, &machine.name)) }
+                    td { (state(machine.state.tone(), &format!("{:?}", machine.state))) }
+                    td.wide { @for reason in applying.chain(&machine.waits_for) { (self.reports.message(reason)) } }
+                }
+            }
+        };
+        html! { @if !leaving.is_empty() { (card("Leaving", &more(leaving.len()), &table(&["Machine", "State", "Message"], &rows))) } }
+    }
+}

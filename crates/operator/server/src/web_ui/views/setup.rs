@@ -1,0 +1,118 @@
+//! The steps from an empty server to the first cluster.
+
+use maud::{Markup, html};
+use nico_api::machine::OperatingSystem;
+use nico_terminal::tree::Tone;
+
+use super::super::components::{Text, button, card, link, state, table};
+use super::super::layout::{Section, View};
+use super::cluster::more;
+use super::{MAX_SECTION_ROWS, Reports};
+
+const STEPS: [(&str, &str); 4] = [
+    ("Add machines", "Any host with SSH"),
+    ("Name and accept them", "Choose their roles"),
+    ("Create the repository", "A flake for these machines"),
+    ("Push", "NICO creates the cluster"),
+];
+
+impl Reports<'_> {
+    /// Returns the index in [`STEPS`] of the step that is due.
+    fn step_of_setup(&self) -> usize {
+        let machines = &self.inventory.machines;
+        match machines.iter().any(|it| it.pending) {
+            _ if machines.is_empty() => 0,
+            true => 1,
+            false if self.status.syncs.is_empty() => 2,
+            false => 3,
+        }
+    }
+
+    pub(super) fn progress_of_setup(&self) -> Markup {
+        let due = self.step_of_setup();
+        let steps = html! {
+            ol.steps {
+                @for (index, (title, hint)) in STEPS.into_iter().enumerate() {
+                    li.done[index < due] aria-current=[(index == due).then_some("step")] { b { (title) } small { (hint) } }
+                }
+            }
+        };
+        card("Create your first cluster", &html! {}, &steps)
+    }
+
+    pub(super) fn next_step_of_setup(&self) -> Markup {
+        let command = |title: &str, text: &str, command: &str| {
+            html! { (card(title, &html! {}, &html! { div.pad { p { (text) } pre.command { (command) } } })) (self.disks()) }
+        };
+        match self.step_of_setup() {
+            0 => self.ways_to_add(),
+            1 => html! {},
+            2 => command(
+                "Create the repository",
+                "Create an empty Git repository, and run this command with its URL. It writes a flake for your machines, and changes none of them.",
+                "nico init clusters --repository URL",
+            ),
+            _ => command(
+                "Push the repository",
+                "The push starts the installation, and the cluster appears here.",
+                "git -C clusters push",
+            ),
+        }
+    }
+
+    /// Renders what the first cluster does to the disks of each machine.
+    fn disks(&self) -> Markup {
+        let machines = &self.inventory.machines;
+        let rows = html! {
+            @for entry in machines.iter().take(MAX_SECTION_ROWS) {
+                @let machine = self.snapshot.machines.get(&entry.namespace, &entry.name);
+                @let (tone, word, effect) = match machine.and_then(|it| it.facts().operating_system()) {
+                    Some(OperatingSystem::Nixos) => (Tone::Good, "Kept", "It runs NixOS, and is adopted in place."),
+                    Some(OperatingSystem::Installer) => (Tone::Bad, "Erased", "It runs an installer. nico init names the disk before you push."),
+                    Some(OperatingSystem::Other) => (Tone::Bad, "Erased if installed", "It runs another system, which NICO replaces only with installMode: Always."),
+                    None => (Tone::Plain, "Unknown", "It has not been inspected yet."),
+                };
+                tr {
+                    td { (link("machines", &entry.namespace, &entry.name)) }
+                    td { (state(tone, word)) }
+                    td { (effect) }
+                    td { small { (Text(&entry.hardware)) } }
+                }
+            }
+        };
+        card(
+            "What happens to the disks",
+            &more(machines.len()),
+            &table(&["Machine", "Disk", "Why", "Hardware"], &rows),
+        )
+    }
+
+    pub(in super::super) fn add(&self) -> View {
+        View {
+            section: Some(Section::Machines),
+            subtitle: html! { "A new machine is pending: no cluster uses it until you accept it." },
+            ..View::new("Add a machine", self.ways_to_add())
+        }
+    }
+
+    fn ways_to_add(&self) -> Markup {
+        let fields = html! {
+            label.grow { "Address" input name="address" value=(Text(self.draft.field("address"))) placeholder="10.0.0.11 or box.lan:2222" required autocapitalize="none"; }
+            (button("add", "Add machine"))
+        };
+        let terminal = html! { div.pad {
+            p { "This logs in with your own SSH access, and authorizes NICO's key. The host can run NixOS or its installer." }
+            pre.command { "nico machines add ADDRESS..." }
+        } };
+        let browser = html! { div.pad {
+            p { "Root on the host must already accept the key that " code { "nico machines key" } " prints." }
+            (self.session.form("/ui/add", &fields))
+        } };
+        html! {
+            div.cards {
+                (card("From a terminal", &html! {}, &terminal))
+                @if self.session.is_admin() { (card("From here", &html! {}, &browser)) }
+            }
+        }
+    }
+}
