@@ -32,7 +32,17 @@ pub(super) struct Generation {
 
 /// The SSH connection of one view. A live view keeps it, because each login adds lines to the journal.
 #[derive(Default)]
-pub(super) struct Connection(Option<nico_ssh::Session>);
+pub(super) struct Connection {
+    ssh: Option<nico_ssh::Session>,
+    is_used: bool,
+}
+
+impl Connection {
+    /// Whether the last login or command has failed.
+    pub(super) fn has_failed(&self) -> bool {
+        self.is_used && self.ssh.is_none()
+    }
+}
 
 /// A machine, as one user reads it.
 pub(super) struct Host<'a> {
@@ -86,7 +96,8 @@ impl Host<'_> {
     }
 
     async fn run(&mut self, script: &str) -> Result<String, Error> {
-        let ssh = match self.connection.0.take() {
+        self.connection.is_used = true;
+        let ssh = match self.connection.ssh.take() {
             Some(ssh) => ssh,
             None => {
                 open_fleet(self.ui, self.session, self.namespace)
@@ -96,7 +107,7 @@ impl Host<'_> {
             }
         };
         let output = ssh.run_as_root("sh -s", script.as_bytes(), TIMEOUT).await?;
-        self.connection.0 = Some(ssh);
+        self.connection.ssh = Some(ssh);
         match output.success() {
             true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
             false => Err(Error::Program {

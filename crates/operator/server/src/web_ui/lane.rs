@@ -118,7 +118,9 @@ impl<'a> Lane<'a> {
             }
             (_, MachineState::Prepared) => (Stage::Drain, Status::Waiting),
             (_, MachineState::Draining) => (Stage::Drain, Status::Running),
-            (_, MachineState::Changing) if is_applied => (Stage::Verify, Status::Running),
+            (_, MachineState::Changing | MachineState::Joining) if is_applied => {
+                (Stage::Verify, Status::Running)
+            }
             (_, MachineState::Changing) => (Stage::Activate, Status::Running),
             (_, MachineState::Ready) if has_target => (Stage::Verify, Status::Done),
             (_, MachineState::NotReady | MachineState::Unknown) if has_target => {

@@ -29,6 +29,9 @@ use crate::login::Kind;
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_INTERVAL: Duration = Duration::from_secs(15);
 
+/// The time after which a view logs in to a host again. Frequent failures could get the server blocked.
+const LOGIN_RETRY: Duration = Duration::from_mins(2);
+
 /// The tag that starts a table row. A view's HTML is split into pieces at this tag. Text in a view cannot
 /// contain the tag, because `<` is escaped.
 const ROW: &str = "<tr";
@@ -109,7 +112,8 @@ impl Tab {
         match route::refresh(self.uri.path()) {
             Refresh::OnChange => sleep(MIN_INTERVAL).await,
             Refresh::Every(interval) => {
-                sleep(interval).await;
+                let has_failed = self.connection.has_failed();
+                sleep(if has_failed { LOGIN_RETRY } else { interval }).await;
                 return self.changes.has_changed().ok().map(drop);
             }
             Refresh::Never => return None,

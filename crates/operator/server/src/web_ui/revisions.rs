@@ -1,6 +1,6 @@
 //! Looks up, in the background, what the commits of a cluster contain.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,6 +30,8 @@ pub(super) struct Revisions(pub(super) HashMap<Key, Details>);
 pub(super) struct Details {
     pub(super) commits: HashMap<String, Commit>,
     requested: HashMap<String, Instant>,
+    /// The commits that the remote no longer has.
+    lost: HashSet<String>,
     /// The latest comparison, and the commit that it compared with the running systems.
     pub(super) comparison: Option<(String, Comparison)>,
 }
@@ -55,7 +57,8 @@ pub(super) fn request_commits(ui: &Arc<WebUi>, cluster: &KubernetesCluster) {
         (details.commits).retain(|id, _| history.iter().any(|it| it.commit == *id));
         details.requested.retain(|_, time| time.elapsed() < RETRY);
         for id in history.iter().map(|it| &it.commit) {
-            if !details.commits.contains_key(id) && !details.requested.contains_key(id) {
+            let is_known = details.commits.contains_key(id) || details.lost.contains(id);
+            if !is_known && !details.requested.contains_key(id) {
                 details.requested.insert(id.clone(), Instant::now());
                 missing.extend(id.parse::<CommitId>());
             }
@@ -73,12 +76,14 @@ async fn fetch_commits(ui: Arc<WebUi>, cluster: KubernetesCluster, ids: Vec<Comm
         return;
     };
     for id in ids {
-        if let Some(commit) = repository.commit(&id).await {
-            ui.revisions.send_modify(|revisions| {
-                let details = revisions.0.entry(key(&cluster)).or_default();
-                details.commits.insert(id.to_string(), commit);
-            });
-        }
+        let commit = repository.commit(&id).await;
+        ui.revisions.send_modify(|revisions| {
+            let details = revisions.0.entry(key(&cluster)).or_default();
+            match commit {
+                Some(commit) => drop(details.commits.insert(id.to_string(), commit)),
+                None => details.lost.extend([id.to_string()]),
+            }
+        });
     }
 }
 
