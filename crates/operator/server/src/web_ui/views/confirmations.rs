@@ -117,7 +117,11 @@ impl Reports<'_> {
         let describe = |removal: &Removal| {
             html! {
                 @if let Some(cluster) = &removal.cluster {
-                    p { "The machine is drained and leaves cluster " b { (Text(&cluster.name_any())) } ". Its Kubernetes data is erased, including local volumes. Then the Machine is deleted." }
+                    @if cluster.spec.adopted {
+                        p { "NICO stops managing the machine, and deletes the Machine. The host is not changed, and stays a member of the adopted cluster " b { (Text(&cluster.name_any())) } "." }
+                    } @else {
+                        p { "The machine is drained and leaves cluster " b { (Text(&cluster.name_any())) } ". Its Kubernetes data is erased, including local volumes. Then the Machine is deleted." }
+                    }
                     @if cluster.is_paused() { p { "This waits until the cluster is resumed." } }
                     @if removal.machine.is_in_maintenance() { p { "This waits until its maintenance ends." } }
                     (hidden("cluster", &cluster.name_any()))
