@@ -40,6 +40,7 @@ const ENVIRONMENT: &[(&str, &str)] = &[
 const PGREP: (&str, &str) = ("pgrep", "procps");
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn simulated_k0s() -> Result<()> {
     simulated(K0s).await
 }

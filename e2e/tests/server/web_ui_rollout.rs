@@ -17,6 +17,7 @@ const CLUSTER: &str = "clusters/default/home";
 const SUBJECT: &str = "Set the <b>time zone</b>";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "run it with ./scripts/test --long"]
 async fn the_web_ui_follows_a_first_run_a_rollout_a_failure_and_a_rollback() -> Result<()> {
     if skipped_without(browser::PROGRAMS) {
         return Ok(());
