@@ -77,6 +77,13 @@ spec:
           spec:
             description: The desired state of a workload cluster.
             properties:
+              adopted:
+                description: |-
+                  Whether the cluster was already running when NICO took it over. NICO adds no files to the
+                  flake of such a cluster, never initializes it, and never resets its machines, not even when
+                  the cluster is deleted. Nothing is changed until `nico adopt` has confirmed the adoption.
+                  This field cannot be changed.
+                type: boolean
               configurationSubdir:
                 description: >-
                   Directory in the repository that contains `flake.nix`. Must be a relative path
@@ -177,9 +184,22 @@ spec:
                     maximum: 65535.0
                     minimum: 1.0
                     type: integer
+                  virtualIP:
+                    description: |-
+                      Whether `host` is a virtual IP that the control plane nodes hold themselves. It must be a
+                      free address in their subnet, and `port` must be 6443. The flake receives this field in
+                      `cluster.nix` and provides the address. Leave it unset for your own load balancer.
+                    type: boolean
                 required:
                 - host
                 type: object
+                x-kubernetes-validations:
+                - message: controlPlaneEndpoint.host must be an IP address if virtualIP is true
+                  rule: "!has(self.virtualIP) || !self.virtualIP || self.host.matches('^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])$|^([0-9A-Fa-f]{0,4}:){2,7}[0-9A-Fa-f]{0,4}$')"
+                - message: >-
+                    controlPlaneEndpoint.port must be 6443, the port of the API server, if
+                    virtualIP is true
+                  rule: "!has(self.virtualIP) || !self.virtualIP || self.port == 6443"
               credentialsRef:
                 description: |-
                   Secret with the credentials for the Git repository. It must contain either `token`, or
@@ -456,6 +476,14 @@ spec:
             x-kubernetes-validations:
             - message: a machine cannot be listed in both controlPlane and dataPlane
               rule: "!has(self.dataPlane) || !has(self.dataPlane.machines) || !has(self.controlPlane.machines) || !self.dataPlane.machines.exists(machine, machine in self.controlPlane.machines)"
+            - message: >-
+                adopted cannot be changed; use `nico release` to stop managing an adopted
+                cluster
+              rule: (has(self.adopted) && self.adopted) == (has(oldSelf.adopted) && oldSelf.adopted)
+            - message: "an adopted cluster requires installMode: Never, secretDelivery: Host and deliverSshKey: false"
+              rule: "!has(self.adopted) || !self.adopted || (self.installMode == 'Never' && self.secretDelivery == 'Host' && has(self.deliverSshKey) && !self.deliverSshKey)"
+            - message: an adopted cluster must list its machines by name, without machineSelector
+              rule: "!has(self.adopted) || !self.adopted || (!has(self.controlPlane.machineSelector) && (!has(self.dataPlane) || !has(self.dataPlane.machineSelector)))"
           status:
             description: The observed state of a workload cluster.
             nullable: true
@@ -475,6 +503,12 @@ spec:
                     ready:
                       description: Whether `/readyz` succeeds at the machine's own address.
                       type: boolean
+                    version:
+                      description: >-
+                        Kubernetes version of the API server. Reported only for a machine without a
+                        Node.
+                      nullable: true
+                      type: string
                   required:
                   - machine
                   - ready
@@ -745,6 +779,13 @@ spec:
                   to work.
                 nullable: true
                 type: string
+              machinesWithoutNode:
+                description: |-
+                  Control plane machines that register no Node, such as k0s controllers without a worker. Their
+                  health is that of their own API server and etcd member.
+                items:
+                  type: string
+                type: array
               observedGeneration:
                 description: Generation of the spec that this status describes.
                 format: int64
@@ -1266,7 +1307,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, or the removal of an etcd member."
+        description: "MachineOperation is a one-time operation on a Machine: a reboot, a restart of Kubernetes, the removal of an etcd member, or joining a cluster."
         properties:
           spec:
             description: The operation to run, and its target Machine.
@@ -1279,6 +1320,35 @@ spec:
                 nullable: true
                 pattern: ^[0-9a-f]+$
                 type: string
+              join:
+                description: "For `Join`: where the credentials come from, and the role for which they are valid."
+                nullable: true
+                properties:
+                  role:
+                    description: >-
+                      The role of the Machine that joins. It must be the role that the Machine has in
+                      the cluster.
+                    enum:
+                    - ControlPlane
+                    - Worker
+                    type: string
+                  through:
+                    description: |-
+                      The control plane Machine that creates the credentials. It must belong to the same cluster
+                      as the Machine that joins.
+                    properties:
+                      name:
+                        description: Name of the referenced object, which must be in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                required:
+                - role
+                - through
+                type: object
               machineRef:
                 description: The Machine on which the operation runs, in the same namespace.
                 properties:
@@ -1298,6 +1368,7 @@ spec:
                 - Reboot
                 - RestartKubernetes
                 - RemoveEtcdMember
+                - Join
                 type: string
             required:
             - machineRef
@@ -1310,6 +1381,12 @@ spec:
                 etcdMember is required for the type RemoveEtcdMember, and not allowed for other
                 types
               rule: (self.type == 'RemoveEtcdMember') == has(self.etcdMember)
+            - message: join is required for the type Join, and not allowed for other types
+              rule: (self.type == 'Join') == has(self.join)
+            - message: >-
+                a machine cannot join through itself; join.through must name a control plane
+                that has joined
+              rule: "!has(self.join) || self.join.through.name != self.machineRef.name"
           status:
             description: The progress and the result of an operation.
             nullable: true
