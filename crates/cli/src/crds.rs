@@ -59,6 +59,13 @@ fn write_all(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The CRDs as YAML, for the schemas of `nico check`.
+#[cfg(feature = "gitops")]
+pub(crate) fn texts() -> Vec<String> {
+    let all = render_all().expect("the CRDs can be serialized");
+    all.into_iter().map(|(_, text)| text).collect()
+}
+
 fn render_all() -> anyhow::Result<Vec<(&'static str, String)>> {
     nico_api::crds::all()
         .into_iter()

@@ -207,6 +207,8 @@ pub fn nico() -> ExitCode {
     let arguments: Arguments =
         invocation::parse(&mut root, &words).unwrap_or_else(|error| refuse(error, &words));
     drop(root);
+    #[cfg(feature = "gitops")]
+    nico_gitops::schema::supply_crds(crds::texts);
     let result = match arguments.command {
         #[cfg(feature = "server")]
         Command::Server(arguments) => block_on(server::run(*arguments)).map(done),

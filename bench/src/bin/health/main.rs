@@ -1,5 +1,5 @@
 //! Measures `nico health`:
-//! `cargo build --profile published --workspace --bin nico --bin health && target/published/health`.
+//! `cargo build --profile published -p nico-cli -p nico-bench --bin nico --bin health && target/published/health`.
 //!
 //! It measures a built `nico health` in a process of its own. So is the API server, with a cluster of
 //! the size of the specification in it. Both share the machine's cores.

@@ -54,6 +54,15 @@ fn the_exit_code_says_how_bad_it_is() {
 }
 
 #[test]
+fn nicos_own_kinds_are_validated_against_their_crds() {
+    let machine = "apiVersion: nio.homystack.com/v1alpha1\nkind: Machine\nmetadata: {name: a}\n\
+                   spec: {hostname: a.lan, sshPrt: 22}\n";
+    let output = check(tree(machine).path(), &[]);
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.contains("sshPort"), "{output:?}");
+}
+
+#[test]
 fn a_usage_error_is_2_unless_that_means_findings() {
     for (arguments, expected) in [
         (&["checks"][..], 2),

@@ -10,23 +10,13 @@
 //! - [`containers`], [`kubeadm`], [`real_k3s`]: real containers and real Kubernetes on the hosts
 //! - [`stack`]: API server and operator as processes
 //! - [`manifests`], [`kubectl`]: what a user applies, and with what
-//! - [`netmaker`], [`talos`]: stand-ins for a Netmaker server and for a cluster of Talos; they need
-//!   no root
-//! - [`flux`], [`registry`]: stand-ins for Flux, with a Git remote, and for a registry of charts
 //! - [`tutorial`]: the machines, Git repository and workstation of the tutorial
 //! - [`proof`]: what must be true once a cluster is deleted
 //! - [`demo`](demo()), [`up`], [`clean`]: what `nico sandbox` does
 //!
-//! The modules `flux`, `netmaker`, `registry` and `talos` require the default features of the same names.
+//! The default features `flux`, `netmaker`, `registry` and `talos` re-export the simulations of those names, which
+//! are in the `nico-simulated-*` crates.
 
-#[cfg(any(feature = "flux", feature = "talos"))]
-#[cfg_attr(
-    not(all(feature = "flux", feature = "talos")),
-    allow(dead_code, reason = "each simulation uses a part")
-)]
-mod api;
-#[cfg(any(feature = "flux", feature = "talos"))]
-mod background;
 mod command;
 pub mod containers;
 mod control_group;
@@ -35,34 +25,20 @@ mod demo;
 mod deprecated;
 pub mod distribution;
 pub mod flake;
-#[cfg(feature = "flux")]
-pub mod flux;
 pub mod host;
 mod k0s;
 mod k3s;
 pub mod kubeadm;
 pub mod kubectl;
 pub mod manifests;
-#[cfg(feature = "netmaker")]
-pub mod netmaker;
 pub mod network;
 pub mod proof;
 pub mod real_k3s;
-#[cfg(feature = "registry")]
-pub mod registry;
 mod sandbox;
 pub mod stack;
 pub mod state;
-#[cfg(feature = "talos")]
-pub mod talos;
 pub mod tools;
 pub mod tutorial;
-#[cfg(any(feature = "flux", feature = "talos"))]
-#[cfg_attr(
-    not(all(feature = "flux", feature = "talos")),
-    allow(dead_code, reason = "each simulation uses a part")
-)]
-mod workloads;
 
 pub use command::CommandError;
 pub use demo::{DemoError, DemoOptions, Kubernetes, UpOptions, demo, up};
@@ -72,4 +48,12 @@ pub use deprecated::{
 };
 pub use k0s::{K0sError, k0s};
 pub use k3s::{K3sError, k3s, rke2};
+#[cfg(feature = "flux")]
+pub use nico_simulated_cluster::flux;
+#[cfg(feature = "talos")]
+pub use nico_simulated_cluster::talos;
+#[cfg(feature = "netmaker")]
+pub use nico_simulated_netmaker as netmaker;
+#[cfg(feature = "registry")]
+pub use nico_simulated_registry as registry;
 pub use sandbox::{FIVE_HOSTS, Sandbox, SandboxError, clean};

@@ -1,7 +1,9 @@
 //! Requirements of a sandbox: programs, and root.
 
-use std::env;
 use std::path::{Path, PathBuf};
+
+pub(crate) use nico_requirements::directories;
+pub use nico_requirements::{find, skip, skip_unpackaged};
 
 /// Programs and the Debian packages that have them.
 const PROGRAMS: &[(&str, &str)] = &[
@@ -71,42 +73,6 @@ pub fn check(also: &[(&'static str, &'static str)]) -> Result<(), MissingTools> 
     is_root().then_some(()).ok_or(MissingTools::NotRoot)
 }
 
-/// Says that a test is skipped, and why.
-///
-/// # Panics
-/// When `NICO_REQUIRE_ALL=1` forbids to skip.
-pub fn skip(why: &str) {
-    let required = env::var_os("NICO_REQUIRE_ALL").is_some_and(|value| value == "1");
-    assert!(!required, "NICO_REQUIRE_ALL=1, but: {why}");
-    skip_unpackaged(why);
-}
-
-/// Says that a test is skipped, and why, also when nothing else may be: what it needs cannot be installed from
-/// Debian's packages.
-#[expect(
-    clippy::print_stderr,
-    reason = "where test runners look for what a test says"
-)]
-pub fn skip_unpackaged(why: &str) {
-    eprintln!("SKIPPED, nothing was tested: {why}");
-}
-
-/// The directories of the `PATH`. Users other than root often have no `/usr/sbin` in theirs.
-pub(crate) fn directories() -> Vec<PathBuf> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&path)
-        .chain(["/usr/sbin".into(), "/sbin".into()])
-        .collect()
-}
-
-/// Where a program is.
-pub fn find(program: &str) -> Option<PathBuf> {
-    directories()
-        .into_iter()
-        .map(|directory| directory.join(program))
-        .find(|candidate| candidate.is_file())
-}
-
 fn is_root() -> bool {
     use std::os::unix::fs::MetadataExt;
     Path::new("/proc/self")
@@ -126,11 +92,5 @@ mod tests {
         };
         assert!(programs.contains(&"no-such-program"));
         assert!(packages.contains(&"no-such-package"));
-    }
-
-    #[test]
-    fn programs_of_sbin_are_found_without_it_in_the_path() {
-        assert!(find("mount").is_some());
-        assert!(find("no-such-program").is_none());
     }
 }

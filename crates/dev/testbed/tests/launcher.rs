@@ -8,7 +8,6 @@ use anyhow::{Context, Result, ensure};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
 use kube::Api;
 use kube::api::{ListParams, PostParams};
-use nico_sandbox::tools;
 use nico_testbed::{ControlPlane, TestbedError};
 use serde_json::json;
 use tempfile::TempDir;
@@ -81,7 +80,7 @@ fn nico() -> Result<PathBuf> {
 /// A folder as `KUBEBUILDER_ASSETS` names it; none, said loudly, where there is no etcd.
 fn folder() -> Result<Option<TempDir>> {
     let Some(etcd) = find("etcd") else {
-        tools::skip("not installed: etcd; on Debian: apt-get install etcd-server");
+        nico_requirements::skip("not installed: etcd; on Debian: apt-get install etcd-server");
         return Ok(None);
     };
     let folder = TempDir::new()?;

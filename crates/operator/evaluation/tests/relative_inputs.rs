@@ -45,7 +45,7 @@ impl Environment for CannotArchive {
 #[tokio::test]
 async fn a_restart_evaluates_again_only_if_an_input_has_changed() {
     if std::process::Command::new("nix").output().is_err() {
-        return nico_sandbox::tools::skip("this test needs nix in PATH");
+        return nico_requirements::skip("this test needs nix in PATH");
     }
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);

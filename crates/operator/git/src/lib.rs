@@ -25,8 +25,6 @@ mod memory;
 mod resolve;
 mod server_access;
 mod signature;
-#[cfg(feature = "test-server")]
-pub mod test_server;
 
 pub use command::Git;
 pub use commit::{FetchedCommit, TreeEntry};
@@ -35,6 +33,8 @@ pub use error::GitError;
 pub use large_files::LargeFileError;
 pub use memory::Memory;
 pub use nico_api::names::{CommitId, GitUrl};
+#[cfg(feature = "test-server")]
+pub use nico_git_server as test_server;
 pub use resolve::{default_branch, resolve};
 pub use server_access::ServerAccess;
 pub use signature::{SignatureError, SigningKey};

@@ -16,7 +16,6 @@ pub struct Proxy {
     authorization: Option<HeaderValue>,
     variable: &'static str,
     /// The value of the variable, which may contain a password.
-    #[cfg(feature = "client")]
     pub(crate) value: String,
 }
 
@@ -81,7 +80,6 @@ impl Proxy {
             url: found.uri().clone(),
             authorization: found.basic_auth().cloned(),
             variable,
-            #[cfg(feature = "client")]
             value: text,
         }))
     }

@@ -1,5 +1,8 @@
 //! Schemas that are refused.
 
+use std::fs;
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use super::lines;
@@ -282,17 +285,15 @@ fn alternatives_may_say_more_of_what_is_an_integer_or_a_text() {
 
 #[test]
 fn generated_definitions_are_accepted() {
-    for (_, definition) in nico_api::crds::all() {
-        for version in definition.spec.versions {
-            let schema = version.schema.and_then(|schema| schema.open_api_v3_schema);
-            let schema = serde_json::to_value(schema).unwrap();
-            let parsed = Schema::parse(&schema);
-            assert!(
-                parsed.is_ok(),
-                "{}: {:?}",
-                definition.spec.names.kind,
-                parsed.err()
-            );
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../crds");
+    let files: Vec<_> = fs::read_dir(directory).unwrap().flatten().collect();
+    assert!(!files.is_empty());
+    for file in files {
+        let text = fs::read_to_string(file.path()).unwrap();
+        let definition: Value = serde_saphyr::from_str(&text).unwrap();
+        for version in definition["spec"]["versions"].as_array().unwrap() {
+            let parsed = Schema::parse(&version["schema"]["openAPIV3Schema"]);
+            assert!(parsed.is_ok(), "{file:?}: {:?}", parsed.err());
         }
     }
 }

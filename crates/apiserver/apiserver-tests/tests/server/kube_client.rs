@@ -9,7 +9,6 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, Secret, Service};
 use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use k8s_openapi::api::resource::v1::ResourceSlice;
 use k8s_openapi::api::scheduling::v1::PriorityClass;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{
     Api, DeleteParams, ListParams, Patch, PatchParams, PostParams, WatchEvent, WatchParams,
 };
@@ -19,30 +18,17 @@ use kube::runtime::reflector;
 use kube::runtime::wait::{await_condition, conditions};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Client, Resource, ResourceExt};
-use nico_api::Machine;
 use nico_apiserver::Server;
 use serde_json::json;
 use tokio::time::timeout;
 
 use crate::support;
+use crate::support::definitions::{self, Machine};
 
 const SOON: Duration = Duration::from_secs(20);
 
 async fn define_machines(client: &Client) -> Api<Machine> {
-    let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
-    for (_, definition) in nico_api::crds::all() {
-        definitions
-            .create(&PostParams::default(), &definition)
-            .await
-            .expect("the definition is accepted");
-        let name = definition.name_any();
-        let established =
-            await_condition(definitions.clone(), &name, conditions::is_crd_established());
-        timeout(SOON, established)
-            .await
-            .expect("it does not take long")
-            .expect("the definition can be watched");
-    }
+    definitions::install(client).await;
     Api::namespaced(client.clone(), "default")
 }
 
@@ -286,7 +272,7 @@ async fn a_controller_writes_status_by_apply_and_events_are_recorded() {
         .unwrap();
     let discoverable = |machine: Option<&Machine>| {
         let status = machine.and_then(|machine| machine.status.as_ref());
-        status.is_some_and(|status| status.discoverable == Some(true))
+        status.is_some_and(|status| status["discoverable"] == true)
     };
     let found = timeout(SOON, await_condition(machines.clone(), "one", discoverable))
         .await
@@ -295,7 +281,8 @@ async fn a_controller_writes_status_by_apply_and_events_are_recorded() {
         .unwrap();
     assert_eq!(found.metadata.generation, Some(1));
     assert_eq!(
-        found.spec.ssh_port, 22,
+        found.spec.ssh_port,
+        Some(22),
         "defaults of the schema are filled in"
     );
     let owner = found
@@ -354,7 +341,7 @@ async fn what_does_not_fit_the_schema_of_a_custom_resource_is_refused() {
     let (_server, client) = support::server().await;
     let machines = define_machines(&client).await;
     let mut wrong = machine("wrong");
-    wrong.spec.ssh_port = 70_000;
+    wrong.spec.ssh_port = Some(70_000);
     let error = machines
         .create(&PostParams::default(), &wrong)
         .await

@@ -9,7 +9,6 @@ use crate::support::cluster::object;
 use crate::support::eventually;
 use futures::{StreamExt, TryStreamExt};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{Api, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::core::PartialObjectMeta;
 use kube::discovery::{Discovery, Scope, verbs};
@@ -349,17 +348,7 @@ fn summary(discovery: &Discovery) -> BTreeMap<String, Value> {
 #[tokio::test]
 async fn both_kinds_of_discovery_find_the_same_and_all_that_is_found_can_be_listed() {
     let (_server, client) = support::server().await;
-    let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
-    for (_, definition) in nico_api::crds::all() {
-        definitions
-            .create(&PostParams::default(), &definition)
-            .await
-            .unwrap();
-        let name = definition.name_any();
-        let known = conditions::is_crd_established();
-        let known = await_condition(definitions.clone(), &name, known);
-        timeout(SOON, known).await.unwrap().unwrap();
-    }
+    support::definitions::install(&client).await;
     let plain = Discovery::new(client.clone()).run().await.unwrap();
     let aggregated = Discovery::new(client.clone()).run_aggregated().await;
     let (one, other) = (summary(&plain), summary(&aggregated.unwrap()));

@@ -324,7 +324,7 @@ fn a_real_repository_gives_the_order_and_the_values_of_helmfile() {
     let root =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/gitops/anton-2025-06");
     let Ok(repository) = nico_gitops::disk::load(&root) else {
-        return eprintln!("skipped: there is no ../shared/gitops");
+        return nico_requirements::skip_unpackaged("there is no ../shared/gitops");
     };
     // Its key is not published.
     let paths = helmfile::paths(&repository);

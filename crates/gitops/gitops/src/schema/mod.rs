@@ -8,6 +8,7 @@ pub mod directory;
 mod flux;
 mod invariants;
 mod kubernetes;
+mod nico;
 mod objects;
 mod operators;
 pub(crate) mod spelling;
@@ -21,22 +22,15 @@ use serde_json::{Map, Value, json};
 
 use crate::graph::Graph;
 use crate::kustomize::Object;
-use crate::load;
 use crate::settings::Settings;
-use crate::source::FileId;
 use crate::yaml::Node;
 
+#[cfg(feature = "supplied-crds")]
+pub use self::nico::supply_crds;
 pub use crate::settings::ByKind;
 
 /// The schemas of `spec` for Flux' kinds, by `group/version/Kind`.
 const FLUX: &str = include_str!("flux.json");
-
-/// NICO's own CustomResourceDefinitions.
-const NICO: [&str; 3] = [
-    include_str!("../../../../../crds/kubernetescluster.yaml"),
-    include_str!("../../../../../crds/machine.yaml"),
-    include_str!("../../../../../crds/nixosconfiguration.yaml"),
-];
 
 /// The schema in a CustomResourceDefinition, and its JSON, which is made on first use.
 type Defined = (Node, OnceLock<Arc<Value>>);
@@ -132,18 +126,9 @@ fn built_in(key: &str) -> Option<Arc<Value>> {
         .map(|spec| whole(spec, key))
         .or_else(|| kubernetes::schema(key))
         .or_else(|| operators::schema(key))
-        .or_else(|| of_nico(key));
+        .or_else(|| nico::schema(key));
     let schema = schema.map(Arc::new);
     known().entry(key.to_owned()).or_insert(schema).clone()
-}
-
-fn of_nico(key: &str) -> Option<Value> {
-    let (group, _) = key.split_once('/').filter(|(group, _)| !group.is_empty())?;
-    let line = format!("group: {group}\n");
-    let texts = NICO.iter().filter(|text| text.contains(&line));
-    let definitions = texts.flat_map(|text| load::parse(FileId::default(), text).documents);
-    let mut all = definitions.flat_map(|definition| versions(&definition));
-    all.find_map(|(known, schema)| (known == key).then(|| schema.to_json()))
 }
 
 fn key(group: &str, version: &str, kind: &str) -> String {

@@ -10,14 +10,13 @@ use nico_gitops::render::helm::Helm;
 use nico_gitops::render::{NotRendered, Rendering};
 use nico_gitops::report::Report;
 use nico_gitops::{disk, rules};
-use nico_sandbox::registry::TestChart;
-use nico_sandbox::tools;
+use nico_simulated_registry::TestChart;
 use tempfile::TempDir;
 
 fn has_helm() -> bool {
     let is_there = Command::new("helm").arg("version").output().is_ok();
     if !is_there {
-        tools::skip_unpackaged("there is no helm on the PATH");
+        nico_requirements::skip_unpackaged("there is no helm on the PATH");
     }
     is_there
 }

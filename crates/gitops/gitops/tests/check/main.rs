@@ -2,6 +2,7 @@
 
 mod builds;
 mod cases;
+mod crds;
 mod diffs;
 mod helm;
 mod malformed;

@@ -6,7 +6,7 @@ use std::path::Path;
 use nico_gitops::graph::Clusters;
 use nico_gitops::presets::{self, Intervals, Preset};
 use nico_gitops::{Severity, disk};
-use nico_sandbox::tools::skip_unpackaged;
+use nico_requirements::skip_unpackaged;
 
 #[test]
 fn the_preset_has_the_numbers_of_the_script() {

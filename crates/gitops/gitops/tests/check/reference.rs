@@ -6,7 +6,7 @@ use std::path::Path;
 use nico_gitops::check::Check;
 use nico_gitops::graph::Clusters;
 use nico_gitops::{Finding, Repository, disk, rules};
-use nico_sandbox::tools::skip_unpackaged;
+use nico_requirements::skip_unpackaged;
 
 /// `file:line object`, for each finding of the rule.
 fn places(repository: &Repository, findings: &[Finding], rule: &str) -> Vec<String> {

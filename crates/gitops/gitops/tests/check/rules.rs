@@ -26,6 +26,7 @@ fn folders(rule: &str) -> Vec<PathBuf> {
 
 /// `RULE file:line:column object`, for each finding.
 fn findings(root: &Path) -> Vec<String> {
+    crate::crds::supply();
     let repository = disk::load(root).expect("the folder is there");
     let config = fs::read_to_string(root.join(config::FILE)).unwrap_or_default();
     let config = Config::parse(&config).expect("a configuration");

@@ -272,7 +272,7 @@ mod tests {
             .spawn();
         let mut child = match child {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                nico_sandbox::tools::skip("nix-instantiate is not installed");
+                nico_requirements::skip("nix-instantiate is not installed");
                 return None;
             }
             other => other.unwrap(),

@@ -34,7 +34,7 @@ fn find(command: &str) -> Option<PathBuf> {
 pub fn has(commands: &[&str]) -> bool {
     let missing = commands.iter().find(|command| find(command).is_none());
     if let Some(command) = missing {
-        nico_sandbox::tools::skip(&format!("{command} is not installed"));
+        nico_requirements::skip(&format!("{command} is not installed"));
     }
     missing.is_none()
 }

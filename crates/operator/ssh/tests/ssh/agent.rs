@@ -79,7 +79,7 @@ async fn a_password_alone_makes_no_agent() {
 #[tokio::test]
 async fn openssh_understands_the_agent() {
     if !Path::new("/usr/bin/ssh-add").exists() {
-        return nico_sandbox::tools::skip(
+        return nico_requirements::skip(
             "ssh-add is not installed; on Debian: apt-get install openssh-client",
         );
     }

@@ -1,7 +1,5 @@
 //! The crate, held against files of the real `sops` and `age`, and against these programs.
 
-#![allow(clippy::print_stderr, reason = "a test that is skipped says so")]
-
 mod decrypt;
 mod encrypt;
 
@@ -59,7 +57,7 @@ fn search_path() -> String {
 fn installed(program: &str) -> bool {
     let is_there = std::env::split_paths(&search_path()).any(|it| it.join(program).is_file());
     if !is_there {
-        eprintln!("SKIPPED, nothing was tested: {program} is not installed");
+        nico_requirements::skip_unpackaged(&format!("{program} is not installed"));
     }
     is_there
 }

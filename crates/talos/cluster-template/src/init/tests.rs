@@ -92,7 +92,7 @@ fn openssh_reads_the_deploy_key() {
         .arg(repository.root().join("deploy.key"))
         .output()
     else {
-        return eprintln!("skipped: there is no ssh-keygen");
+        return nico_requirements::skip("there is no ssh-keygen");
     };
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),

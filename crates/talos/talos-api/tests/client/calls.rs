@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use nico_sandbox::talos::{Defect, Fault, FaultRule, Options, Point, STORAGE_SCHEMATIC};
+use nico_simulated_cluster::talos::{Defect, Fault, FaultRule, Options, Point, STORAGE_SCHEMATIC};
 use nico_talos_api::messages::{AlarmType, ErrorCode};
 use nico_talos_api::resources::{MachineType, Stage};
 use nico_talos_api::{ApplyMode, ErrorKind, Event, ImageNamespace, RebootMode};
@@ -220,7 +220,8 @@ async fn an_old_node_gets_the_old_calls_and_tells_a_refusal_only_as_an_event() {
     assert_eq!(failure.unwrap().unwrap().code, ErrorCode::Locked);
     stopping.release();
     for version in ["v1.13.9", "v1.12.7"] {
-        let runs = |node: nico_sandbox::talos::NodeState| node.ready && node.version == version;
+        let runs =
+            |node: nico_simulated_cluster::talos::NodeState| node.ready && node.version == version;
         lab.cluster
             .until(version, |it| runs(it.node("worker-1")))
             .await;

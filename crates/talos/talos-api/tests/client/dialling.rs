@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use nico_sandbox::talos::Options;
+use nico_simulated_cluster::talos::Options;
 use nico_talos_api::resources::{MachineType, Stage};
 use nico_talos_api::{Address, Context, Credentials, Dialer, Dialled, ErrorKind, discover};
 use serde_json::Value;
@@ -162,7 +162,7 @@ async fn a_fingerprint_is_the_one_that_talosctl_takes() {
         command.env("HOME", lab.cluster.directory());
         let output = match command.output().await {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-                return eprintln!("skipped: talosctl is not installed");
+                return nico_requirements::skip_unpackaged("talosctl is not installed");
             }
             output => output.unwrap(),
         };

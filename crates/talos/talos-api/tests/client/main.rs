@@ -5,7 +5,7 @@
 mod calls;
 mod dialling;
 
-use nico_sandbox::talos::{Cluster, Options};
+use nico_simulated_cluster::talos::{Cluster, Options};
 use nico_talos_api::{Address, Client, Context};
 use tempfile::TempDir;
 

@@ -73,7 +73,3 @@ pub fn running(configuration: &Configuration) -> Configuration {
 pub fn read(text: &str) -> Vec<Value> {
     serde_saphyr::from_multiple(text).unwrap()
 }
-
-pub fn skip(why: &str) {
-    eprintln!("SKIPPED, nothing was tested: {why}");
-}

@@ -6,7 +6,7 @@ use std::path::Path;
 use nico_talos_config::{Cni, Configuration, Input, Patch, Role, Secrets, Version, generate};
 use serde_json::json;
 
-use crate::fixtures::{ENDPOINT, KUBERNETES, bundle, control_plane, input, read, skip, talos};
+use crate::fixtures::{ENDPOINT, KUBERNETES, bundle, control_plane, input, read, talos};
 use crate::talosctl::Talosctl;
 
 const ROLES: [Role; 2] = [Role::ControlPlane, Role::Worker];
@@ -29,7 +29,9 @@ fn assert_same(ours: &Configuration, expected: &str, name: &str) {
 fn every_expected_file_of_talos_is_generated() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/talos");
     let Ok(folders) = fs::read_dir(&root) else {
-        return skip("../shared/talos, the expected files of Talos, is not there");
+        return nico_requirements::skip_unpackaged(
+            "../shared/talos, the expected files of Talos, is not there",
+        );
     };
     let text = |name: &str| fs::read_to_string(root.join(name)).unwrap();
     let secrets = Secrets::parse(&text("secrets.yaml"), "secrets.yaml").unwrap();

@@ -1,6 +1,6 @@
 //! Configurations against Talos' expected files and the real `talosctl`, and the rules of comparing them.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "tests")]
+#![allow(clippy::unwrap_used, reason = "tests")]
 
 mod comparing;
 mod fields;

@@ -1,6 +1,6 @@
 //! Small repositories, read and compared with what talhelper, topf, sops, age and talosctl make of them.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "these are tests")]
+#![allow(clippy::unwrap_used, reason = "these are tests")]
 
 mod encryption;
 mod folder;

@@ -11,7 +11,7 @@ use nico_health::issue::Layer;
 use nico_health::report::{Report, Status, redact};
 use nico_health::thresholds::Thresholds;
 use nico_health::world::{Outcome, World};
-use nico_sandbox::talos::{Cluster, Defect, Options};
+use nico_simulated_cluster::talos::{Cluster, Defect, Options};
 use nico_talos_api::{ApplyMode, Context, TalosconfigError};
 
 use crate::cluster::everything;

@@ -9,7 +9,7 @@ use nico_mesh::Metrics;
 use nico_mesh::names::NetworkName;
 use nico_mesh::netmaker::{ClientError, Credentials, Netmaker, Secret};
 use nico_mesh::ownership::Cluster;
-use nico_sandbox::netmaker::{Fault, FaultRule, NetmakerServer};
+use nico_simulated_netmaker::{Fault, FaultRule, NetmakerServer};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 

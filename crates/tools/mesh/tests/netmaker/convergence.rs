@@ -12,7 +12,7 @@ use crate::support::{PASSWORD, USER};
 use http::Method;
 use nico_mesh::Metrics;
 use nico_runtime::leader::Fence;
-use nico_sandbox::netmaker::{Fault, FaultRule, Rule, Seen, Version};
+use nico_simulated_netmaker::{Fault, FaultRule, Rule, Seen, Version};
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use rand::rngs::StdRng;

@@ -20,7 +20,7 @@ use http::Method;
 use nico_mesh::ownership::Cluster;
 use nico_mesh::{Mesh, Settings};
 use nico_runtime::leader::Fence;
-use nico_sandbox::netmaker::{Fault, FaultRule, Seen};
+use nico_simulated_netmaker::{Fault, FaultRule, Seen};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 

@@ -12,7 +12,7 @@ const NAME: &str = "netmaker.test";
 
 /// A client of `url` in an environment with these variables.
 fn client(
-    server: &nico_sandbox::netmaker::NetmakerServer,
+    server: &nico_simulated_netmaker::NetmakerServer,
     url: &str,
     certificate: Option<String>,
     environment: &[(&str, String)],

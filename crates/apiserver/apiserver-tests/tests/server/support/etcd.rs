@@ -5,7 +5,6 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nico_apiserver::storage::{ConnectError, Etcd, EtcdOptions};
-use nico_sandbox::tools;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -49,7 +48,9 @@ impl Cluster {
 
     fn start_with(count: usize, guarded: bool) -> Option<Self> {
         if Command::new("etcd").arg("--version").output().is_err() {
-            tools::skip("etcd is not installed; on Debian: apt-get install etcd-server");
+            nico_requirements::skip(
+                "etcd is not installed; on Debian: apt-get install etcd-server",
+            );
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");

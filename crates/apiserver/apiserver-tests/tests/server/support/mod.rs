@@ -1,6 +1,7 @@
 //! A server and a `kube` client for it.
 
 pub mod cluster;
+pub mod definitions;
 pub mod etcd;
 pub mod sender;
 

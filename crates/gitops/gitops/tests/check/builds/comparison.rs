@@ -7,7 +7,7 @@ use std::process::Command;
 use nico_gitops::disk;
 use nico_gitops::kustomize::{self, Object};
 use nico_gitops::load::{RawFile, Repository};
-use nico_sandbox::tools::skip;
+use nico_requirements::skip;
 use serde_json::Value;
 
 type Objects = BTreeMap<String, Value>;

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use nico_gitops::{disk, kustomize};
-use nico_sandbox::tools::skip_unpackaged;
+use nico_requirements::skip_unpackaged;
 use proptest::prelude::*;
 
 use comparison::{NEWEST, by_name, compare, kubectl_minor, read};

@@ -38,6 +38,7 @@ fn as_written(byte: u8) -> u8 {
 
 /// The findings of some rules: `RULE file:line`.
 fn findings(repository: &Repository, rules: &[&'static Rule]) -> BTreeSet<String> {
+    crate::crds::supply();
     let check = Check {
         rules: Some(rules.to_vec()),
         ..Check::default()

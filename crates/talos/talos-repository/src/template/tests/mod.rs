@@ -73,7 +73,7 @@ fn go_agrees_with_the_expected_texts() {
     helm.args(["template", "--set", "Mtu=1500,Map.z=1"])
         .arg(chart.path());
     let Ok(output) = helm.output() else {
-        return eprintln!("SKIPPED, nothing was tested: helm is not installed");
+        return nico_requirements::skip_unpackaged("helm is not installed");
     };
     assert!(
         output.status.success(),
@@ -154,7 +154,7 @@ fn openssl_accepts_a_dsa_key() {
         .args(["pkey", "-check", "-noout", "-in"])
         .arg(file.path());
     let Ok(output) = openssl.output() else {
-        return eprintln!("SKIPPED, nothing was tested: openssl is not installed");
+        return nico_requirements::skip("openssl is not installed");
     };
     assert!(output.stdout.starts_with(b"Key is valid"), "{output:?}");
 }

@@ -12,7 +12,7 @@ use nico_runtime::context::Context;
 use nico_runtime::events::Events;
 use nico_runtime::leader::{Candidate, Fence, Timing};
 use nico_runtime::server::Readiness;
-use nico_sandbox::netmaker::{NetmakerServer, Rule};
+use nico_simulated_netmaker::{NetmakerServer, Rule};
 use nico_testbed::ControlPlane;
 use serde_json::json;
 use tokio::task::JoinHandle;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use nico_mesh::Metrics;
 use nico_mesh::netmaker::{ClientSettings, Credentials, Netmaker, RuleBody, Secret};
-use nico_sandbox::netmaker::NetmakerServer;
+use nico_simulated_netmaker::NetmakerServer;
 
 pub(crate) const USER: &str = "robot";
 pub(crate) const PASSWORD: &str = "a-good-password";
