@@ -3,9 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow, ensure};
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use kube::Client;
-use kube::api::Api;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::api::{Api, Patch, PatchParams, PostParams};
+use kube::runtime::wait::Condition;
+use kube::runtime::wait::conditions::is_crd_established;
+use kube::{Client, ResourceExt};
 use nico_api::labels::RECONCILE_AT;
 use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use nico_sandbox::kubeadm::Kubeadm;
@@ -119,18 +123,25 @@ impl Lab {
     /// Applies the CRDs to a management cluster that is running.
     ///
     /// # Errors
-    /// What `kubectl` says.
+    /// When the API server refuses one.
     pub async fn on(stack: Stack) -> Result<Self> {
         let lab = Self {
             kubectl: stack.kubectl(),
             client: stack.client().await?,
             stack,
         };
+        // Not with `kubectl`, whose start would cost every test seconds. `kubectl/reads.rs` applies `crds/` with it.
+        let definitions: Api<CustomResourceDefinition> = Api::all(lab.client.clone());
         for (_, crd) in nico_api::crds::all() {
-            lab.apply(&serde_json::to_string(&crd)?).await?;
-        }
-        lab.kubectl(&["wait", "--for=condition=Established", "crd", "--all"])
+            let created = definitions.create(&PostParams::default(), &crd).await?;
+            eventually("the CRD is established", async || {
+                let seen = definitions.get(&created.name_any()).await?;
+                Ok(is_crd_established()
+                    .matches_object(Some(&seen))
+                    .then_some(()))
+            })
             .await?;
+        }
         Ok(lab)
     }
 
@@ -164,7 +175,7 @@ impl Lab {
     /// Makes the Secret with the key that all hosts accept.
     ///
     /// # Errors
-    /// What `kubectl` says.
+    /// When the API server refuses it.
     pub async fn create_key(&self) -> Result<()> {
         let key = self.stack.sandbox().private_key()?;
         self.create_secret(manifests::KEY_SECRET, "ssh-privatekey", &key)
@@ -174,13 +185,16 @@ impl Lab {
     /// Makes or replaces a Secret with one key.
     ///
     /// # Errors
-    /// What `kubectl` says.
+    /// When the API server refuses it.
     pub async fn create_secret(&self, name: &str, key: &str, value: &str) -> Result<()> {
         let secret = serde_json::json!({
             "apiVersion": "v1", "kind": "Secret",
-            "metadata": {"name": name}, "stringData": {key: value},
+            "metadata": {"name": name}, "data": {key: ByteString(value.into())},
         });
-        self.apply(&secret.to_string()).await?;
+        let parameters = PatchParams::apply("e2e").force();
+        self.secrets()
+            .patch(name, &parameters, &Patch::Apply(secret))
+            .await?;
         Ok(())
     }
 

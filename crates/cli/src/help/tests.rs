@@ -24,10 +24,10 @@ fn commands() -> Vec<(String, Command)> {
 }
 
 /// A sentence may name a command without its arguments; a block has to be complete.
-fn mistakes(code: &Code) -> Vec<String> {
+fn mistakes(root: &mut Command, code: &Code) -> Vec<String> {
     let refused = code.calls("nico").into_iter().filter_map(|words| {
         let line = Vec::from_iter(words.iter().map(OsString::from));
-        let error = invocation::parse::<Arguments>(&mut command(), &line).err()?;
+        let error = invocation::parse::<Arguments>(root, &line).err()?;
         let is_unknown = matches!(
             error.kind(),
             ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand
@@ -41,7 +41,12 @@ fn mistakes(code: &Code) -> Vec<String> {
 /// The examples of the help texts are among them, in the reference.
 #[test]
 fn every_command_line_of_the_documentation_parses() {
-    let wrong = Vec::from_iter(manual::all().iter().flat_map(mistakes));
+    let mut root = command();
+    let wrong = Vec::from_iter(
+        manual::all()
+            .iter()
+            .flat_map(|code| mistakes(&mut root, code)),
+    );
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
@@ -53,7 +58,8 @@ fn a_wrong_command_line_in_a_page_is_found() {
         "    true && A=b nico plan",
         "```\n$ nico health \\\n -o xml\n```",
     ] {
-        assert_eq!(mistakes(&manual::parse("page", page)[0]).len(), 1, "{page}");
+        let code = &manual::parse("page", page)[0];
+        assert_eq!(mistakes(&mut command(), code).len(), 1, "{page}");
     }
 }
 
