@@ -1,0 +1,1 @@
+//! The tests of the scripts in `scripts/` are in `tests/`.
