@@ -36,10 +36,9 @@ fn install(environment: &Path) -> Result<(), String> {
             "python3 -m venv: {}",
             String::from_utf8_lossy(&made.stdout)
         );
-        output(
-            &python,
-            &["-m", "pip", "install", "-q", "-r", &requirements],
-        )
+        // Python compiles the modules that it imports; compiling all of them takes far longer.
+        let install = ["-m", "pip", "install", "-q", "--no-compile", "-r"];
+        output(&python, &[&install[..], &[&requirements]].concat())
     });
     match installed {
         Ok(installed) if installed.status.success() => Ok(()),

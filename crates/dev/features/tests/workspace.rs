@@ -6,7 +6,7 @@ use std::process::Command;
 /// The lines of `cargo tree` for some arguments: `NAME VERSION FEATURES`, with the path of a crate of the workspace.
 fn tree(arguments: &[&str]) -> BTreeSet<String> {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--frozen", "--prefix=none", "--format={p} {f}"])
+        .args(["tree", "--locked", "--prefix=none", "--format={p} {f}"])
         .args(arguments)
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../.."))
         .output()

@@ -8,6 +8,8 @@ use proptest::prelude::*;
 
 /// The seeds of the fuzzers.
 fn seeds(target: &str) -> Vec<Vec<u8>> {
+    // Some of them contain objects of NICO's.
+    crate::crds::supply();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("fuzz/seeds")
         .join(target);
