@@ -76,9 +76,10 @@ mount -t tmpfs -o mode=0755 dev "$root/dev"
 # The boot id of the machine below would stay the same over a reboot of the host.
 cat /proc/sys/kernel/random/uuid >"$root/run/boot-id"
 bind_read_only "$root/run/boot-id" "$root/proc/sys/kernel/random/boot_id"
+# A device on a read-only mount still accepts writes, but its mode and owner cannot be changed.
 for device in null zero full random urandom tty; do
   : >"$root/dev/$device"
-  bind "/dev/$device" "$root/dev/$device"
+  bind_read_only "/dev/$device" "$root/dev/$device"
 done
 mkdir "$root/dev/pts" "$root/dev/shm"
 mount -t devpts -o newinstance,ptmxmode=0666,mode=0620 devpts "$root/dev/pts"
