@@ -65,7 +65,7 @@ fn a_host_sees_and_changes_nothing_of_the_real_file_system() -> Result<()> {
             .success(),
         "/proc/sys can be written"
     );
-    // It has this mode already, so a failure of the test does not damage the machine.
+    // /dev/null has this mode already, so a failure of the test does not damage the machine.
     ensure!(
         !host.run("chmod 666 /dev/null")?.status.success(),
         "the mode of the real /dev/null can be changed"

@@ -67,7 +67,7 @@ fn released_binaries_get_no_features_from_this_crate() {
 fn a_change_to_the_resources_does_not_rebuild_the_side_tools_or_the_api_server() {
     let rebuilt = tests_that_need("nico-api");
     assert!(rebuilt.contains("nico-clusters"), "{rebuilt:?}");
-    // `flux-bootstrap`, `health` and `talos` are not listed, because they read NICO's resources.
+    // Not listed: `flux-bootstrap` and `health` read NICO's resources, and `talos` uses `health`.
     let independent = [
         "apiserver",
         "apps",
