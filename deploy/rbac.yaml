@@ -36,6 +36,14 @@ rules:
   - apiGroups: [nico.homystack.com]
     resources: [kubernetesclusters/finalizers]
     verbs: [update]
+  # A cluster that is deleted together with its namespace or its CRD does not reset its hosts.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get]
+  - apiGroups: [apiextensions.k8s.io]
+    resources: [customresourcedefinitions]
+    resourceNames: [kubernetesclusters.nico.homystack.com]
+    verbs: [get]
   # SSH keys, Git credentials and additional files are read; join tokens, kubeconfigs and pinned
   # host keys are written.
   - apiGroups: [""]

@@ -5,6 +5,7 @@
 //! unless `NICO_REQUIRE_ALL=1` makes them fail. `NICO_BIN` names the binary under test;
 //! otherwise it is the one of the same build.
 
+pub mod accidents;
 mod api;
 mod helm;
 mod lab;

@@ -257,7 +257,8 @@ impl OneHost {
         self.power_cycle()
     }
 
-    /// Marks the configuration `web` as that of a machine with this role in a cluster.
+    /// Marks the configuration `web` as that of a machine with this role in a cluster, which has approved
+    /// its removal.
     ///
     /// # Errors
     /// What `kubectl` says.
@@ -266,6 +267,18 @@ impl OneHost {
         let cluster = format!("{}=home", nico_api::labels::CLUSTER);
         let command = ["label", "nixconf", "web", &cluster, &role];
         self.lab.kubectl(&command).await?;
+        let uid = self
+            .lab
+            .configurations()
+            .get("web")
+            .await?
+            .metadata
+            .uid
+            .unwrap_or_default();
+        let approval = format!("{}={uid}", nico_api::labels::REMOVAL_APPROVED);
+        self.lab
+            .kubectl(&["annotate", "nixconf", "web", &approval])
+            .await?;
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! One cluster from nothing to Ready, seen with `kubectl`, and back.
 
 use anyhow::{Result, ensure};
-use nico_e2e::{Lab, skipped};
+use nico_e2e::{Lab, accidents, skipped};
 use nico_sandbox::FIVE_HOSTS;
 
 fn header_has(table: &str, columns: &[&str]) -> bool {
@@ -86,8 +86,17 @@ async fn a_cluster_becomes_ready_shows_itself_in_kubectl_and_leaves_nothing() ->
         );
         ensure!(nodes.matches("control-plane").count() == 3, "{nodes}");
 
-        lab.kubectl(&["delete", "kcluster", "home", "--timeout=120s"])
-            .await?;
+        accidents::survives(lab, &accidents::CONFIGURATIONS).await?;
+
+        // Kubernetes now deletes the configurations before the cluster has approved their removal.
+        lab.kubectl(&[
+            "delete",
+            "kcluster",
+            "home",
+            "--cascade=foreground",
+            "--timeout=120s",
+        ])
+        .await?;
         lab.assert_nothing_is_left().await
     })
     .await

@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use nico_e2e::{Helm, Lab, kubeadm_or_skip};
+use nico_e2e::{Helm, Lab, accidents, kubeadm_or_skip};
 use nico_sandbox::kubeadm::Kubeadm;
 use nico_sandbox::kubectl::Kubectl;
 use nico_sandbox::{FIVE_HOSTS, tools};
@@ -15,10 +15,17 @@ use crate::cluster;
 
 const NAMESPACE: &str = "nico-system";
 
+/// An operation that changes nothing, because etcd has no such member.
+const OPERATION: &str = "apiVersion: nio.homystack.com/v1alpha1
+kind: MachineOperation
+metadata: {name: remove}
+spec: {machineRef: {name: cp-01}, type: RemoveEtcdMember, etcdMember: abc}
+";
+
 /// The hosts run the simulated k3s: only the management cluster has to be real here.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "run it with ./scripts/test --long"]
-async fn a_real_api_server_refuses_no_request_of_the_operator_under_the_charts_rbac() -> Result<()>
+async fn under_the_charts_rbac_no_request_is_refused_and_no_deletion_changes_a_host() -> Result<()>
 {
     let Some(kubeadm) = kubeadm_or_skip().filter(|_| !Helm::is_missing()) else {
         return Ok(());
@@ -55,7 +62,8 @@ async fn a_real_api_server_refuses_no_request_of_the_operator_under_the_charts_r
     lab.stack.set_operator_kubeconfig(kubeconfig);
     lab.restart_operator()?;
     lab.run(async |lab| {
-        form_update_shrink_and_delete(lab).await?;
+        survive_every_accident(lab).await?;
+        update_shrink_and_delete(lab).await?;
         let refused = refusals(lab).await? - expected;
         ensure!(refused == 0, "{refused} requests were refused");
         Ok(())
@@ -63,11 +71,18 @@ async fn a_real_api_server_refuses_no_request_of_the_operator_under_the_charts_r
     .await
 }
 
-async fn form_update_shrink_and_delete(lab: &Lab) -> Result<()> {
+async fn survive_every_accident(lab: &Lab) -> Result<()> {
     lab.create_machines().await?;
     lab.apply(&lab.cluster("home")).await?;
     cluster::wait_for(lab, "the cluster is Ready", cluster::is_settled).await?;
+    lab.apply(OPERATION).await?;
+    for accident in accidents::ALL {
+        accidents::survives(lab, accident).await?;
+    }
+    Ok(())
+}
 
+async fn update_shrink_and_delete(lab: &Lab) -> Result<()> {
     let repository = lab.stack.sandbox().repository();
     repository.write("kubernetes-version.nix", "\"1.32.5+k3s1\"\n")?;
     let commit = repository.commit("Upgrade")?;
@@ -90,8 +105,14 @@ async fn form_update_shrink_and_delete(lab: &Lab) -> Result<()> {
     )
     .await?;
 
-    lab.kubectl(&["delete", "kcluster", "home", "--timeout=3m"])
-        .await?;
+    lab.kubectl(&[
+        "delete",
+        "kcluster",
+        "home",
+        "--cascade=foreground",
+        "--timeout=3m",
+    ])
+    .await?;
     lab.assert_nothing_is_left().await
 }
 

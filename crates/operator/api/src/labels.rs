@@ -104,6 +104,10 @@ pub const ROLLBACK: &str = "nico.homystack.com/rollback";
 /// deletion without changing the host.
 pub const FORCE_REMOVE: &str = "nio.homystack.com/force-remove";
 
+/// Annotation on a cluster's NixosConfiguration, set to the object's UID: the cluster has decided that the
+/// machine leaves. Without it, deleting the object changes nothing on the host.
+pub const REMOVAL_APPROVED: &str = "nico.homystack.com/removal-approved";
+
 /// Annotation on a NixosConfiguration, set to the value of `status.fullInstallStartedTime`: allows
 /// erasing the disk again after that full install failed or its outcome is unknown.
 pub const REPEAT_FULL_INSTALL: &str = "nio.homystack.com/repeat-full-install";

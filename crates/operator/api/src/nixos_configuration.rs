@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, OwnerReference, Time};
 use kube::core::Duration;
-use kube::{CustomResource, KubeSchema};
+use kube::{CustomResource, KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::labels;
 use crate::references::{LocalReference, SecretKeyReference};
 
 /// The desired NixOS configuration of one Machine.
@@ -438,6 +439,20 @@ pub mod conditions {
     pub const ACTIVATED: &str = "Activated";
     /// The operator does not retry until an input changes.
     pub const STALLED: &str = "Stalled";
+}
+
+impl NixosConfiguration {
+    /// Returns the reference to the KubernetesCluster that has created this configuration.
+    pub fn owning_cluster(&self) -> Option<&OwnerReference> {
+        let mut owners = self.owner_references().iter();
+        owners.find(|owner| owner.kind == "KubernetesCluster")
+    }
+
+    /// Whether the machine leaves its cluster: see [`labels::REMOVAL_APPROVED`].
+    pub fn is_removal_approved(&self) -> bool {
+        let approved = self.annotations().get(labels::REMOVAL_APPROVED);
+        approved.is_some() && approved == self.metadata.uid.as_ref()
+    }
 }
 
 impl NixosConfigurationSpec {

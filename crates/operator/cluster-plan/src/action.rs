@@ -67,6 +67,10 @@ pub enum Action {
     },
     /// Creates the NixosConfiguration of a machine.
     CreateConfiguration(Box<NixosConfiguration>),
+    /// Removes the finalizer from a deleted NixosConfiguration, unless the object has changed since it was read.
+    DiscardConfiguration(ObjectVersion),
+    /// Creates the copy of a discarded NixosConfiguration, with its status.
+    RecreateConfiguration(Box<NixosConfiguration>),
     /// Updates the NixosConfiguration of a machine to the desired revision.
     UpdateConfiguration(Box<NixosConfiguration>),
     /// Stages the desired revision on a machine without activating it.
@@ -214,7 +218,7 @@ pub enum Action {
         /// The operation's uid.
         uid: String,
     },
-    /// Deletes the NixosConfiguration of a machine, which resets the machine.
+    /// Approves the removal of a machine's NixosConfiguration and deletes it, which resets the machine.
     DeleteConfiguration {
         /// The machine.
         machine: MachineName,
@@ -502,6 +506,19 @@ impl Action {
                     (
                         format!("create NixosConfiguration {name} at {revision}{notes}"),
                         format!("{machine} has no configuration"),
+                    )
+                })
+            }
+            Self::DiscardConfiguration(deleted) => step(
+                None,
+                format!("complete the deletion of NixosConfiguration {}", deleted.name),
+                "the cluster has not requested it, so the host stays as it is".to_owned(),
+            ),
+            Self::RecreateConfiguration(configuration) => {
+                Description::of(configuration, |machine, _| {
+                    (
+                        format!("recreate NixosConfiguration {}", configuration.name_any()),
+                        format!("{machine} is still part of the cluster"),
                     )
                 })
             }

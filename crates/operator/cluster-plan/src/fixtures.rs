@@ -147,6 +147,7 @@ impl World {
                 cluster,
                 machines: numbered.collect(),
                 unreadable_machines: BTreeMap::new(),
+                is_deleted_indirectly: false,
                 other_clusters: vec![],
                 deleted_clusters: std::collections::BTreeSet::new(),
                 configurations: BTreeMap::new(),
@@ -402,9 +403,15 @@ impl World {
             .unwrap()
     }
 
-    /// Marks the configuration of a machine as being deleted.
+    /// Marks the configuration of a machine as being removed by its cluster.
     pub fn start_removal(&mut self, machine: &str) {
-        self.configuration(machine).metadata.deletion_timestamp = Some(Time(at(900)));
+        let configuration = self.configuration(machine);
+        configuration.metadata.deletion_timestamp = Some(Time(at(900)));
+        let approval = (
+            labels::REMOVAL_APPROVED.to_owned(),
+            configuration.uid().unwrap(),
+        );
+        configuration.annotations_mut().extend([approval]);
     }
 
     /// Completes the deletion of a machine's configuration.

@@ -29,6 +29,9 @@ pub use nico_drain::DrainedPod;
 pub struct Observed {
     /// The KubernetesCluster, as stored in the management cluster.
     pub cluster: KubernetesCluster,
+    /// Whether the cluster is being deleted together with its namespace or its CRD. That is no request to reset
+    /// its hosts.
+    pub is_deleted_indirectly: bool,
     /// All Machines of the namespace. Those that the cluster has claimed are up to date. The others
     /// may be slightly stale, so a Machine that appears to be free counts as claimed only after the
     /// API server has accepted the write of the claim.
@@ -390,6 +393,18 @@ impl Observed {
         self.configurations
             .values()
             .find(|configuration| configuration.spec.machine_ref.name == machine.as_str())
+    }
+
+    /// Whether a configuration goes away for good: the cluster has approved its removal, or it is being
+    /// garbage-collected. The cluster replaces any other configuration that is deleted.
+    pub(crate) fn is_being_removed(&self, configuration: &NixosConfiguration) -> bool {
+        let is_owned = || {
+            configuration
+                .owning_cluster()
+                .is_some_and(|it| it.uid == self.uid())
+        };
+        configuration.is_removal_approved()
+            || configuration.metadata.deletion_timestamp.is_some() && !is_owned()
     }
 
     /// Whether the last status reported the state of the workload cluster as unknown.

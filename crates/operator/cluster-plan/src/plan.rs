@@ -17,7 +17,7 @@
 //! - [`rollout`]: the next steps of a rollout; [`annotations`]: the annotations that store a rollout's
 //!   progress; [`attempt`]: the hash that identifies a rollout
 //! - [`rollback`]: the pin to an earlier commit
-//! - [`deletion`]: the deletion of a cluster
+//! - [`deletion`]: the deletion of a cluster; `recreation`: configurations that someone else has deleted
 //! - [`actions`]: the ordered actions
 //! - [`history`]: the last rollout; [`status`]: the new status
 //!
@@ -43,6 +43,7 @@ pub mod join;
 mod nodeless;
 pub mod queries;
 pub mod readiness;
+mod recreation;
 pub mod renewal;
 pub mod rollback;
 pub mod rollout;
@@ -329,6 +330,10 @@ fn delivered_copies(observed: &Observed, selection: &Selection) -> DeliveredCopi
 fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
     let observed = inventory.observed;
     let planes = [&selection.control_plane, &selection.workers];
+    let unclaimed = inventory
+        .iter()
+        .filter(|(_, it)| it.claim.is_none())
+        .count();
     let named: Vec<String> = [
         Some(observed.cluster.spec.control_plane.clone()),
         observed.cluster.spec.data_plane.clone(),
@@ -346,7 +351,7 @@ fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
             let is_deselected = planes.iter().any(|plane| plane.leaving.contains(&machine));
             let is_named = named.iter().any(|name| name == machine.as_str());
             (!is_member && (is_deselected || !is_named)).then(|| Leaving {
-                has_machine: inventory.get(&machine).machine.is_some(),
+                is_forced: inventory.get(&machine).machine.is_none() && unclaimed == 1,
                 is_claimed: is_deselected,
                 machine: readiness::machine_state(
                     inventory,

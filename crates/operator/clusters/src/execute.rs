@@ -13,7 +13,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::finalizers;
+use nico_runtime::{finalizers, status};
 use rand::RngExt;
 use serde_json::{Value, json};
 
@@ -123,6 +123,8 @@ impl<'a> Executor<'a> {
             Action::RestoreJoinToken { copy } => self.restore_join_token(copy).await,
             Action::CopySecret { secret, copy } => self.copy_secret(secret, copy).await,
             Action::CreateConfiguration(configuration) => self.create(configuration).await,
+            Action::DiscardConfiguration(deleted) => self.discard(deleted).await,
+            Action::RecreateConfiguration(configuration) => self.recreate(configuration).await,
             Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::UpdateJoinTarget(configuration)
@@ -181,9 +183,7 @@ impl<'a> Executor<'a> {
             Action::DeleteOperation { name, uid, .. } => {
                 delete(&self.api::<MachineOperation>(), name, uid).await
             }
-            Action::DeleteConfiguration { name, uid, .. } => {
-                delete(&self.api::<NixosConfiguration>(), name, uid).await
-            }
+            Action::DeleteConfiguration { name, uid, .. } => self.remove(name, uid).await,
             Action::MarkInstalled {
                 machine,
                 configuration,
@@ -206,8 +206,6 @@ impl<'a> Executor<'a> {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Adds or removes the cluster's finalizer, unless the cluster has changed since it was
-    /// observed.
     async fn end_rollback(&self) -> Result<(), ExecuteError> {
         let name = self.cluster.name_any();
         let patch = json!({"metadata": {
@@ -218,6 +216,7 @@ impl<'a> Executor<'a> {
         patch_if_exists(&self.api::<KubernetesCluster>(), &name, &patch, task).await
     }
 
+    /// Adds or removes the cluster's finalizer, unless the cluster has changed since it was observed.
     async fn set_finalizer(&self, present: bool) -> Result<(), ExecuteError> {
         let name = self.cluster.name_any();
         finalizers::set(
@@ -464,6 +463,45 @@ impl<'a> Executor<'a> {
             return Err(ExecuteError::NameTaken { name });
         }
         self.apply(configuration).await
+    }
+
+    async fn discard(&self, deleted: &ObjectVersion) -> Result<(), ExecuteError> {
+        let patch = json!({"metadata": {"resourceVersion": deleted.version, "finalizers": null}});
+        let task = format!("remove the finalizer from {}", deleted.name);
+        patch_if_exists(
+            &self.api::<NixosConfiguration>(),
+            &deleted.name,
+            &patch,
+            task,
+        )
+        .await
+    }
+
+    /// Creates a configuration with a status. The owner is written last, because the configuration controller
+    /// ignores an object that has neither. After an interruption, the cluster adopts the object as an orphan.
+    async fn recreate(&self, copy: &NixosConfiguration) -> Result<(), ExecuteError> {
+        let mut object = copy.clone();
+        let (status, owners) = (
+            object.status.take(),
+            object.metadata.owner_references.take(),
+        );
+        self.create(&object).await?;
+        status::apply(self.client, labels::CONFIGURATION_CONTROLLER, copy, status)
+            .await
+            .map_err(failed_to(format!(
+                "restore the status of {}",
+                copy.name_any()
+            )))?;
+        object.metadata.owner_references = owners;
+        self.apply(&object).await
+    }
+
+    async fn remove(&self, name: &str, uid: &str) -> Result<(), ExecuteError> {
+        let api = self.api::<NixosConfiguration>();
+        let approval = json!({"metadata": {"annotations": {labels::REMOVAL_APPROVED: uid}}});
+        let task = format!("approve the removal of NixosConfiguration {name}");
+        patch_if_exists(&api, name, &approval, task).await?;
+        delete(&api, name, uid).await
     }
 
     async fn apply(&self, configuration: &NixosConfiguration) -> Result<(), ExecuteError> {

@@ -9,12 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{Namespace, Secret};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::ListParams;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
-use kube::{Api, Client, Resource, ResourceExt};
+use kube::{Api, Client, CustomResourceExt, Resource, ResourceExt};
 use nico_api::names::MachineName;
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration, labels};
@@ -144,6 +145,7 @@ impl Observer {
         let all = machines.values().map(AsRef::as_ref);
 
         let mut observed = Observed {
+            is_deleted_indirectly: is_deleted && self.is_deleted_indirectly(namespace).await?,
             orphans,
             misowned_secrets,
             other_clusters: self.other_clusters(namespace, &cluster),
@@ -199,6 +201,22 @@ impl Observer {
             }
         }
         Ok(Some(observed))
+    }
+
+    /// Returns whether the namespace or the CRD of clusters is being deleted.
+    async fn is_deleted_indirectly(&self, namespace: &str) -> Result<bool, ObserveError> {
+        let namespaces: Api<Namespace> = Api::all(self.client.clone());
+        let definitions: Api<CustomResourceDefinition> = Api::all(self.client.clone());
+        match futures::try_join!(
+            namespaces.get_metadata(namespace),
+            definitions.get_metadata(KubernetesCluster::crd_name())
+        ) {
+            Ok((namespace, definition)) => Ok(namespace.metadata.deletion_timestamp.is_some()
+                || definition.metadata.deletion_timestamp.is_some()),
+            // `nico plan` changes nothing, and works without these permissions.
+            Err(_) if self.hosts.is_none() => Ok(false),
+            Err(error) => Err(reading("the cluster's namespace and CRD")(error)),
+        }
     }
 
     /// Returns all Machines of the namespace. Those that the cluster has claimed, according to

@@ -52,6 +52,14 @@ pub fn of_action(action: &Action) -> Option<Event> {
                 configuration.spec.machine_ref.name, configuration.spec.reference
             ),
         ),
+        Action::RecreateConfiguration(configuration) => normal(
+            "ConfigurationRecreated",
+            "Create",
+            format!(
+                "recreated the deleted NixosConfiguration of Machine {}; its host was not changed",
+                configuration.spec.machine_ref.name
+            ),
+        ),
         Action::UpdateConfiguration(configuration) => normal(
             "NodeUpdating",
             "Update",

@@ -138,10 +138,7 @@ async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
             .owner_references()
             .iter()
             .any(|owner| running.contains(&owner.uid));
-        if is_member
-            && has_run(&configuration)
-            && configuration.metadata.deletion_timestamp.is_none()
-        {
+        if is_member && has_run(&configuration) && !configuration.is_removal_approved() {
             let (namespace, name) = (
                 configuration.namespace().unwrap_or_default(),
                 configuration.name_any(),
@@ -150,7 +147,9 @@ async fn delete_stale_configurations(client: &Client) -> kube::Result<()> {
             let remove_finalizers = Patch::Merge(json!({"metadata": {"finalizers": null}}));
             api.patch(&name, &PatchParams::default(), &remove_finalizers)
                 .await?;
-            api.delete(&name, &DeleteParams::default()).await?;
+            if configuration.metadata.deletion_timestamp.is_none() {
+                api.delete(&name, &DeleteParams::default()).await?;
+            }
         }
     }
     Ok(())

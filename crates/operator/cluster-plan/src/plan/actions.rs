@@ -25,7 +25,9 @@ use super::join::is_join;
 use super::readiness::has_run;
 use super::rollout::{Blocker, Move};
 use super::secret_actions;
-use super::{Assessment, adoption, cluster_init, deletion, has_finalizer, nodeless, renewal};
+use super::{
+    Assessment, adoption, cluster_init, deletion, has_finalizer, nodeless, recreation, renewal,
+};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -44,6 +46,10 @@ pub(super) fn of(
             ran: has_run_before(inventory, &orphan.name),
         };
         return observed.orphans.iter().map(adopt).collect();
+    }
+    let deletions = recreation::actions(observed, &assessment.rollout.state);
+    if !deletions.is_empty() {
+        return deletions;
     }
     let selection = &assessment.selection;
     let version = |name: &MachineName| {
@@ -87,7 +93,7 @@ fn needed_for_joins<'a>(
     let mut blocked = assessment.rollout.blocked.iter();
     blocked.find(|it| it.change == Change::Join && it.blocker == Blocker::NoOtherControlPlane)?;
     let runs_control_plane = |it: &NixosConfiguration| {
-        deletion::role_of(it) == Role::ControlPlane && it.metadata.deletion_timestamp.is_none()
+        deletion::role_of(it) == Role::ControlPlane && !inventory.observed.is_being_removed(it)
     };
     let unclaimed = inventory.iter().find(|(name, view)| {
         (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
@@ -134,7 +140,7 @@ fn pauses(observed: &Observed) -> Vec<Action> {
     };
     let configurations = observed.configurations.values();
     configurations
-        .filter(|it| it.metadata.deletion_timestamp.is_none())
+        .filter(|it| !observed.is_being_removed(it))
         .filter_map(pause)
         .collect()
 }

@@ -113,7 +113,7 @@ fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
     let view = inventory.get(machine);
     match view.configuration {
         Some(configuration) => {
-            configuration.metadata.deletion_timestamp.is_none() && readiness::has_run(configuration)
+            !inventory.observed.is_being_removed(configuration) && readiness::has_run(configuration)
         }
         // A running machine may have lost its NixosConfiguration, for example in a restore.
         None => {

@@ -30,6 +30,14 @@ pub struct Deletion {
 /// Plans the next actions for a cluster that is being deleted.
 pub fn next(inventory: &Inventory<'_>) -> Deletion {
     let observed = inventory.observed;
+    if observed.is_deleted_indirectly {
+        // The claims and Secrets stay, so that a new cluster with this name takes the hosts over.
+        return Deletion {
+            actions: vec![Action::RemoveFinalizer],
+            message: "the namespace or the CRD is being deleted, so the hosts keep running"
+                .to_owned(),
+        };
+    }
     let mut actions = secret_actions::set_owners(observed);
     actions.extend(releases(inventory));
     // The inventory keeps only one configuration per machine. A machine may have several, and all must
@@ -79,10 +87,12 @@ fn releases(inventory: &Inventory<'_>) -> Vec<Action> {
         .collect()
 }
 
-/// Deletes a configuration, unless it is already being deleted.
+/// Approves the removal of a configuration and deletes it, unless both have been done.
 pub(super) fn delete(configuration: &NixosConfiguration) -> Option<Action> {
     let machine: MachineName = configuration.spec.machine_ref.name.parse().ok()?;
-    (configuration.metadata.deletion_timestamp.is_none()).then(|| Action::DeleteConfiguration {
+    let is_done =
+        configuration.is_removal_approved() && configuration.metadata.deletion_timestamp.is_some();
+    (!is_done).then(|| Action::DeleteConfiguration {
         machine,
         name: configuration.name_any(),
         uid: configuration.uid().unwrap_or_default(),

@@ -333,6 +333,9 @@ pub fn machine_state(
     let node = node_state(inventory, machine);
     let host = Host::of(inventory, machine);
     let configuration = existing.map_or(ConfigurationState::Absent, |existing| {
+        if observed.is_being_removed(existing) {
+            return ConfigurationState::Removing;
+        }
         let state = configuration_state(existing);
         let is_member = inventory
             .etcd
@@ -397,7 +400,7 @@ pub fn kubeconfig_sources(
     control_plane: &[MachineName],
 ) -> Vec<MachineName> {
     let has_kubeconfig = |existing: &NixosConfiguration| {
-        existing.metadata.deletion_timestamp.is_none()
+        !inventory.observed.is_being_removed(existing)
             && (has_run(existing) || is_applied(existing))
     };
     control_plane
@@ -430,7 +433,7 @@ pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState 
 }
 
 fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState {
-    if existing.metadata.deletion_timestamp.is_some() {
+    if existing.is_removal_approved() {
         return ConfigurationState::Removing;
     }
     let status = existing.status.clone().unwrap_or_default();

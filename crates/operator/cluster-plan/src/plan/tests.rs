@@ -541,6 +541,39 @@ fn the_configuration_of_a_deleted_machine_is_deleted_and_the_total_is_unchanged(
 }
 
 #[test]
+fn working_nodes_stay_if_several_machines_are_deleted() {
+    for (deleted, leaves) in [
+        (&["w-01"][..], true),
+        (&["w-01", "w-02"], false),
+        (&["w-01", "cp-03"], false),
+    ] {
+        let mut world = home().applied();
+        let node = |name: &str| Node {
+            name: name.to_owned(),
+            ready: true,
+            ..Node::default()
+        };
+        world.observed.workload = reachable(
+            world
+                .observed
+                .machines
+                .keys()
+                .map(|it| node(it.as_str()))
+                .collect(),
+        );
+        world
+            .observed
+            .machines
+            .retain(|it, _| !deleted.contains(&it.as_str()));
+        assert_eq!(
+            action_names(&world).contains(&"drain w-01".to_owned()),
+            leaves,
+            "{deleted:?}"
+        );
+    }
+}
+
+#[test]
 fn a_join_token_that_cannot_be_used_stops_creation() {
     let mut world = World::of_one_control_plane();
     world.step();

@@ -175,6 +175,7 @@ impl Cluster {
         self.operator = Operator::default();
         for configuration in self.configurations.values_mut() {
             configuration.status = None;
+            configuration.metadata.deletion_timestamp = None;
         }
         self.orphans = self.configurations.keys().cloned().collect();
         // After the restore, NICO has no record of the machines that were about to be removed.

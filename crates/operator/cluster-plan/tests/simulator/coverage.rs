@@ -29,6 +29,7 @@ pub(crate) enum Situation {
     JoinLeftMemberBehind,
     NodelessUpdated,
     EtcdObjectDeleted,
+    ConfigurationRecreated,
 }
 
 impl Situation {

@@ -206,6 +206,8 @@ pub(crate) enum Event {
     LoseToken(usize),
     /// The copies of the join token Secret are deleted.
     LoseCopies(usize),
+    /// A user deletes one NixosConfiguration, or all of them.
+    DeleteConfigurations(Option<usize>),
     /// The management cluster is restored from a backup, without any status.
     Restore {
         /// Whether the restored objects keep their owner references, which are now dangling.

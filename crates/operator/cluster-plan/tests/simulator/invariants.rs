@@ -460,5 +460,5 @@ fn is_staged_or_unavailable(world: &World, configuration: &NixosConfiguration) -
     let is_unavailable = |it: &Arc<Machine>| it.spec.maintenance || !it.is_discoverable();
     world.machines.get(&machine).is_none_or(is_unavailable)
         || matches!(reason, Some("Staged" | "MachineNotReachable"))
-        || configuration.metadata.deletion_timestamp.is_some()
+        || configuration.is_removal_approved()
 }

@@ -131,9 +131,10 @@ impl World {
             Action::Adopt { orphan, ran } => {
                 let cluster = &mut self.clusters[number];
                 cluster.orphans.remove(&orphan.name);
-                if *ran && let Some(adopted) = cluster.configurations.get_mut(&orphan.name) {
-                    let annotations = adopted.annotations_mut();
-                    annotations.insert(labels::RESTORED.to_owned(), "true".to_owned());
+                if let Some(adopted) = cluster.configurations.get_mut(&orphan.name) {
+                    adopted.owner_references_mut()[0].uid = uid;
+                    let restored = ran.then(|| (labels::RESTORED.to_owned(), "true".to_owned()));
+                    adopted.annotations_mut().extend(restored);
                 }
             }
             Action::Claim {
@@ -201,7 +202,23 @@ impl World {
                 if let Some(found) = self.clusters[number].configurations.get_mut(name) {
                     let time = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(now);
                     found.metadata.deletion_timestamp = Some(time);
+                    let approval = (labels::REMOVAL_APPROVED.to_owned(), name.clone());
+                    found.annotations_mut().extend([approval]);
                 }
+            }
+            Action::DiscardConfiguration(deleted) => {
+                let configurations = &mut self.clusters[number].configurations;
+                let found = configurations.get(&deleted.name);
+                if found
+                    .is_some_and(|it| it.resource_version().unwrap_or_default() != deleted.version)
+                {
+                    return Ok(false);
+                }
+                configurations.remove(&deleted.name);
+            }
+            Action::RecreateConfiguration(configuration) => {
+                self.store(number, configuration);
+                self.coverage.record(Situation::ConfigurationRecreated);
             }
             Action::PauseConfiguration { name, paused, .. } => {
                 if let Some(found) = self.clusters[number].configurations.get_mut(name) {
@@ -320,7 +337,7 @@ impl World {
         let mut stored = configuration.clone();
         let generation = existing.and_then(|existing| existing.metadata.generation);
         let is_same = existing.is_some_and(|existing| existing.spec == stored.spec);
-        for key in [labels::RESTORED, labels::PAUSED] {
+        for key in [labels::RESTORED, labels::PAUSED, labels::REMOVAL_APPROVED] {
             if let Some(value) = existing.and_then(|it| it.annotations().get(key)) {
                 let annotations = stored.annotations_mut();
                 annotations.insert(key.to_owned(), value.clone());
@@ -329,7 +346,9 @@ impl World {
         stored.metadata.generation = Some(generation.unwrap_or(0) + i64::from(!is_same));
         stored.metadata.deletion_timestamp =
             existing.and_then(|existing| existing.metadata.deletion_timestamp.clone());
-        stored.status = existing.and_then(|existing| existing.status.clone());
+        stored.status = existing.unwrap_or(configuration).status.clone();
+        stored.metadata.uid = Some(name.clone());
+        stored.metadata.finalizers = Some(vec![labels::CONFIGURATION_FINALIZER.to_owned()]);
         configurations.insert(name, stored);
     }
 }
@@ -362,6 +381,7 @@ fn disrupted_by(action: &Action) -> Option<MachineName> {
 fn short(action: &Action) -> String {
     match action {
         Action::CreateConfiguration(it) => format!("create {}", it.name_any()),
+        Action::RecreateConfiguration(it) => format!("recreate {}", it.name_any()),
         Action::UpdateConfiguration(it) => {
             format!(
                 "update {} to {}",

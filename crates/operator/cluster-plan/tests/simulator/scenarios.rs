@@ -1,6 +1,7 @@
 //! Scripted runs: incidents that were seen on real clusters, under the same invariants.
 
 mod credentials;
+mod deletions;
 
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::machine_operation::OperationType;

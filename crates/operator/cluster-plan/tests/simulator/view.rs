@@ -91,6 +91,7 @@ impl World {
             cluster: cluster.object.clone(),
             machines: self.machines.clone(),
             unreadable_machines: BTreeMap::new(),
+            is_deleted_indirectly: false,
             other_clusters: other_clusters.collect(),
             deleted_clusters: self
                 .clusters

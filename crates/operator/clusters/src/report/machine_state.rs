@@ -169,7 +169,9 @@ fn state_of(inputs: &MachineInputs<'_>) -> (MachineState, Option<Time>) {
     let annotations = RolloutAnnotations::of(configuration);
     let transitioned_at =
         ready_condition(configuration).map(|ready| ready.last_transition_time.clone());
-    if let Some(deleted) = &configuration.metadata.deletion_timestamp {
+    if let Some(deleted) = &configuration.metadata.deletion_timestamp
+        && (configuration.is_removal_approved() || configuration.owning_cluster().is_none())
+    {
         return (MachineState::Leaving, Some(deleted.clone()));
     }
     if inputs.is_missing {

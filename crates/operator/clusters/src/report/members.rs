@@ -165,7 +165,7 @@ fn revision_on(
 
 pub(super) fn of_configuration(configuration: &NixosConfiguration) -> ConfigurationReport {
     let ready = machine_state::ready_condition(configuration);
-    let is_removed = configuration.metadata.deletion_timestamp.is_some();
+    let is_removed = configuration.is_removal_approved();
     ConfigurationReport {
         name: configuration.name_any(),
         state: match ready {

@@ -80,6 +80,7 @@ pub async fn without_secrets(
     let foreign = (foreign.iter())
         .filter_map(|it| Some((it.spec.machine_ref.name.parse().ok()?, it.name_any())));
     Ok(Observed {
+        is_deleted_indirectly: false,
         cluster,
         machines: machines.collect(),
         unreadable_machines: BTreeMap::new(),

@@ -1,13 +1,16 @@
 //! Tests that deleting a cluster releases its machines.
 
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::Api;
-use kube::api::{Patch, PatchParams};
+use kube::api::{DeleteParams, Patch, PatchParams};
 use nico_api::NixosConfiguration;
 use nico_api::kubernetes_cluster::{Phase, conditions as kind};
 use serde_json::json;
 
 use crate::creation::{FIVE, home};
 use crate::lab::{Lab, eventually};
+use crate::machine_layer::MINIMAL;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_cluster_leaves_nothing_behind() {
@@ -61,4 +64,51 @@ async fn a_blocked_deletion_is_reported_and_the_control_plane_waits_for_the_work
     set_finalizers(json!([])).await;
     lab.gone("home").await;
     lab.assert_nothing_is_left().await;
+}
+
+/// Earlier versions deleted a configuration without approving its removal.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_that_an_earlier_version_began_is_completed() {
+    let lab = Lab::start(&FIVE).await;
+    let operator = lab.operator().await;
+    lab.create("home", home()).await;
+    lab.condition("home", kind::READY, "True").await;
+    operator.stop().await;
+    let (configurations, parameters) = (lab.api::<NixosConfiguration>(), DeleteParams::default());
+    configurations
+        .delete("home-w-02", &parameters)
+        .await
+        .unwrap();
+    lab.delete("home").await;
+    let _operator = lab.operator().await;
+    lab.gone("home").await;
+    lab.assert_nothing_is_left().await;
+    let resets = lab.layer.log().into_iter().filter(|(_, it)| it == MINIMAL);
+    assert_eq!(resets.count(), FIVE.len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_the_crd_resets_no_host_and_keeps_the_claims_and_secrets() {
+    let lab = Lab::start(&FIVE).await;
+    let _operator = lab.operator().await;
+    lab.create("home", home()).await;
+    lab.condition("home", kind::READY, "True").await;
+    let before = (lab.claims().await, lab.names::<Secret>().await);
+    let definitions: Api<CustomResourceDefinition> = Api::all(lab.client.clone());
+    let name = "kubernetesclusters.nico.homystack.com";
+    definitions
+        .delete(name, &DeleteParams::default())
+        .await
+        .unwrap();
+    eventually("the CRD is gone", async || {
+        definitions
+            .get_opt(name)
+            .await
+            .unwrap()
+            .is_none()
+            .then_some(())
+    })
+    .await;
+    assert_eq!((lab.claims().await, lab.names::<Secret>().await), before);
+    assert!(lab.layer.log().iter().all(|(_, it)| it != MINIMAL));
 }

@@ -144,5 +144,20 @@ async fn taking_over_a_running_cluster_starts_no_rollout_and_the_next_push_does(
     let mut updates = lab.layer.log().split_off(activations);
     updates.sort();
     assert_eq!(updates, FIVE.map(|it| (it.to_owned(), second.clone())));
+
+    // Deleting the GitSync deletes nothing that it has applied.
+    let before = (lab.layer.log(), lab.claims().await);
+    let syncs = lab.api::<nico_api::GitSync>();
+    syncs
+        .delete("main", &kube::api::DeleteParams::foreground())
+        .await
+        .unwrap();
+    eventually("the GitSync is gone", async || {
+        syncs.get_opt("main").await.unwrap().is_none().then_some(())
+    })
+    .await;
+    change(&lab, json!({"paused": true})).await;
+    lab.condition("home", kind::PAUSED, "True").await;
+    assert_eq!((lab.layer.log(), lab.claims().await), before);
     lab.layer.assert_no_violations();
 }

@@ -137,7 +137,12 @@ impl Worker {
         };
         let machine = configuration.spec.machine_ref.name.clone();
         if configuration.metadata.deletion_timestamp.is_some() {
-            return self.remove(&configuration, &machine).await;
+            // Without an approval, a configuration that has run waits for its cluster.
+            let waits = !configuration.is_removal_approved() && configuration.status.is_some();
+            return match waits {
+                true => Ok(()),
+                false => self.remove(&configuration, &machine).await,
+            };
         }
         let finalizers = configuration.finalizers();
         if !finalizers

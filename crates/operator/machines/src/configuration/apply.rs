@@ -23,7 +23,9 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::wait::await_condition;
 use kube::{Api, ResourceExt};
 use nico_api::NixosConfiguration;
-use nico_api::labels::{CLUSTER, CONFIGURATION_CONTROLLER, PAUSED, RESTORED};
+use nico_api::labels::{
+    CLUSTER, CONFIGURATION_CONTROLLER, FORCE_REMOVE, PAUSED, REMOVAL_APPROVED, RESTORED,
+};
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{StagedSystem, Step};
 use nico_process::Redactor;
@@ -286,13 +288,14 @@ impl Run<'_> {
         Ok(self.write().await?)
     }
 
-    /// Cancels the attempt when the spec changes, when it is paused or, unless this is a removal, when the
-    /// object is deleted. The watch runs until the handle is dropped.
+    /// Cancels an attempt other than a removal when the spec changes, or when the object is paused, deleted or
+    /// replaced. A deletion increases the generation. The watch runs until the handle is dropped.
     fn cancel_when_outdated(&self) -> AbortOnDropHandle<()> {
         let client = self.reconciler.context.client.clone();
         let namespace = self.configuration.namespace().unwrap_or_default();
         let name = self.configuration.name_any();
         let generation = self.configuration.metadata.generation;
+        let uid = self.configuration.uid();
         let is_install = self.attempt.desired.request.purpose == Purpose::Install;
         let can_be_paused = self.attempt.can_be_paused;
         let stop = self.stop.clone();
@@ -300,11 +303,14 @@ impl Run<'_> {
             let api: Api<PartialObjectMeta<NixosConfiguration>> =
                 Api::namespaced(client, &namespace);
             let is_out_of_date = |seen: Option<&PartialObjectMeta<NixosConfiguration>>| {
-                seen.is_some_and(|seen| {
-                    let is_deleted = seen.metadata.deletion_timestamp.is_some();
-                    seen.metadata.generation > generation && !is_deleted
-                        || is_deleted && is_install
-                        || can_be_paused && seen.annotations().contains_key(PAUSED)
+                seen.filter(|_| is_install).is_some_and(|seen| {
+                    let annotation = |key| seen.annotations().get(key);
+                    let may_be_removed = annotation(REMOVAL_APPROVED) == uid.as_ref()
+                        || annotation(FORCE_REMOVE).is_some_and(|it| it == "true");
+                    seen.metadata.generation > generation
+                        || seen.metadata.uid != uid
+                        || seen.metadata.deletion_timestamp.is_some() && may_be_removed
+                        || can_be_paused && annotation(PAUSED).is_some()
                 })
             };
             // If the watch fails, the attempt continues, and the next reconcile handles the change.

@@ -15,7 +15,7 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller, watcher};
-use kube::{Api, ResourceExt};
+use kube::{Api, Resource, ResourceExt};
 use nico_api::{Machine, NixosConfiguration, labels};
 use nico_runtime::backoff::Backoff;
 use nico_runtime::category::{Categorized, Category};
@@ -47,6 +47,9 @@ const KIND: &str = "NixosConfiguration";
 
 /// Maximum interval between checks of a full disk.
 const SPACE_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Maximum interval between reconciles of a deleted object.
+const DELETION_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Delay before reconciling again after a write conflict.
 const CONFLICT_BACKOFF: Backoff = Backoff {
@@ -247,6 +250,10 @@ async fn reconcile(
     let executed = execute(&reconciler, &observed.configuration, plan.actions).await;
     reconciler.reconciles.observe(KIND, started.elapsed());
     match executed {
+        // Clusters are not watched, and the one that a deletion waits for may disappear.
+        Ok(()) if object.meta().deletion_timestamp.is_some() => Ok(Action::requeue(
+            plan.requeue.unwrap_or(Duration::MAX).min(DELETION_INTERVAL),
+        )),
         Ok(()) => Ok(plan
             .requeue
             .map_or_else(Action::await_change, Action::requeue)),

@@ -142,7 +142,7 @@ async fn execute_all(
             Action::ReleaseRunning(machine) => {
                 let note = format!(
                     "NICO no longer manages the machine, which keeps running its system and its Kubernetes, so no \
-                     new cluster selects it; adopt it again, or run `nico machines remove {}`",
+                     new cluster selects it; create or adopt its cluster again, or run `nico machines remove {}`",
                     machine.name_any()
                 );
                 let reason = MachineReason::Released;

@@ -9,19 +9,20 @@ use kube::{Api, Client, ResourceExt};
 use nico_api::labels::CONFIGURATION_FINALIZER;
 use nico_api::nixos_configuration::Step;
 use nico_api::reason::ConfigurationReason;
-use nico_api::{Machine, NixosConfiguration};
+use nico_api::{KubernetesCluster, Machine, NixosConfiguration};
 use nico_git::Credentials;
 use nico_runtime::category::{Categorized, Category};
 
 use super::desired::{Blocker, Desired, Purpose, Request, reconcile_at};
 use super::files::{self, Missing};
-use super::plan::removal::stops_kubernetes_first;
+use super::plan::removal::{lacks_approval, stops_kubernetes_first};
 use crate::claim::{self, Holder};
 use crate::git::{Freshness, Mirrors};
 
 /// The inputs of one reconcile.
 #[derive(Clone, Debug)]
 pub(super) struct Observed {
+    /// The object, without its `deletionTimestamp` for as long as the deletion waits for its cluster.
     pub(super) configuration: NixosConfiguration,
     /// The Machine in the spec or, during deletion, the Machine that the configuration was applied
     /// to.
@@ -64,9 +65,12 @@ impl Observer {
         name: &str,
     ) -> Result<Option<Observed>, kube::Error> {
         let api: Api<NixosConfiguration> = Api::namespaced(self.client.clone(), namespace);
-        let Some(configuration) = api.get_opt(name).await? else {
+        let Some(mut configuration) = api.get_opt(name).await? else {
             return Ok(None);
         };
+        if self.deletion_awaits_cluster(&configuration).await? {
+            configuration.metadata.deletion_timestamp = None;
+        }
         let machines: Api<Machine> = Api::namespaced(self.client.clone(), namespace);
         let applied_machine = configuration
             .status
@@ -102,6 +106,26 @@ impl Observer {
             previous_machine,
             desired,
         }))
+    }
+
+    /// Returns whether a cluster has yet to replace a deleted configuration, or to approve its removal. The
+    /// configuration stays in effect until then, so that an update in progress is completed or rolled back.
+    async fn deletion_awaits_cluster(
+        &self,
+        configuration: &NixosConfiguration,
+    ) -> Result<bool, kube::Error> {
+        let is_undecided = configuration.metadata.deletion_timestamp.is_some()
+            && has_finalizer(configuration)
+            && lacks_approval(configuration);
+        let Some(owner) = configuration.owning_cluster().filter(|_| is_undecided) else {
+            return Ok(false);
+        };
+        let namespace = configuration.namespace().unwrap_or_default();
+        let clusters: Api<KubernetesCluster> = Api::namespaced(self.client.clone(), &namespace);
+        match clusters.get_metadata(&owner.name).await {
+            Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
+            cluster => Ok(cluster?.uid().as_ref() == Some(&owner.uid)),
+        }
     }
 
     /// Drops the state kept for a deleted object.
@@ -235,7 +259,8 @@ fn purpose(configuration: &NixosConfiguration) -> Option<Purpose> {
     }
     let flake = configuration.spec.on_remove_flake.as_deref();
     let has_flake = flake.is_some_and(|flake| !flake.is_empty());
-    (has_flake && has_finalizer(configuration)).then_some(Purpose::Remove)
+    (has_flake && has_finalizer(configuration) && !lacks_approval(configuration))
+        .then_some(Purpose::Remove)
 }
 
 /// Returns whether the object has this controller's finalizer.

@@ -73,7 +73,7 @@ pub(super) enum Action {
     /// Publish an Event that warns that the host keeps running its current system. The Machine was
     /// deleted, so the configuration cannot be removed from the host.
     ReportAbandonedHost,
-    /// Release the Machine of an adopted cluster without contacting its host.
+    /// Release a cluster's Machine without contacting its host.
     ReleaseRunning(Machine),
     /// Release the Machine.
     Release {
@@ -307,8 +307,8 @@ fn attempt(
                 failures,
                 resumed_from,
             } => (started_at, failures, resumed_from),
-            NextAttempt::In(wait) => return Plan::idle(Some(wait)),
-            NextAttempt::AfterChange => return Plan::idle(Some(jittered_interval(policy))),
+            NextAttempt::In(delay) => return wait(observed, progress, delay),
+            NextAttempt::AfterChange => return wait(observed, progress, jittered_interval(policy)),
         };
     let can_be_paused = turn::can_be_paused(&observed.configuration, resumed_from);
     if can_be_paused && observed.configuration.annotations().contains_key(PAUSED) {
@@ -343,6 +343,16 @@ fn attempt(
     Plan {
         actions,
         requeue: Some(jittered_interval(policy)),
+    }
+}
+
+/// Plans no attempt. A new generation with the same inputs, which a deletion causes, is only acknowledged.
+fn wait(observed: &Observed, progress: Progress, delay: Duration) -> Plan {
+    let reported = status(&observed.configuration).and_then(|it| it.observed_generation);
+    let is_new = reported != progress.status().observed_generation;
+    Plan {
+        actions: Vec::from_iter(is_new.then_some(Action::Report(progress))),
+        requeue: Some(delay),
     }
 }
 

@@ -1,7 +1,9 @@
 //! Tests the planning rules.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use nico_api::labels::{CLUSTER, CONFIGURATION_FINALIZER, FORCE_REMOVE, RECONCILE_AT, ROLE};
+use nico_api::labels::{
+    CLUSTER, CONFIGURATION_FINALIZER, FORCE_REMOVE, RECONCILE_AT, REMOVAL_APPROVED, ROLE,
+};
 use nico_api::nixos_configuration::Step;
 use nico_api::nixos_configuration::conditions::READY;
 use nico_api::{MachineStatus, NixosConfigurationSpec};
@@ -505,9 +507,36 @@ fn of_cluster(role: &str, mut observed: Observed) -> Observed {
     observed
 }
 
+/// Adds the labels of a cluster member, and the cluster's approval of its removal.
+fn leaving_as(role: &str, observed: Observed) -> Observed {
+    let mut observed = of_cluster(role, observed);
+    observed.configuration.metadata.uid = Some("uid".to_owned());
+    let annotations = observed.configuration.annotations_mut();
+    annotations.insert(REMOVAL_APPROVED.to_owned(), "uid".to_owned());
+    observed
+}
+
+#[test]
+fn a_clusters_host_is_not_changed_without_an_approval_for_this_very_object() {
+    for role in ["control-plane", "worker"] {
+        let mut restored = leaving_as(role, deleted(applied()));
+        restored.configuration.metadata.uid = Some("another".to_owned());
+        for observed in [of_cluster(role, deleted(applied())), restored] {
+            let actions = plan(&observed, &POLICY, at(200)).actions;
+            assert!(
+                matches!(
+                    actions[..],
+                    [Action::ReleaseRunning(_), Action::RemoveFinalizer]
+                ),
+                "{actions:?}"
+            );
+        }
+    }
+}
+
 #[test]
 fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
-    let mut leaving = of_cluster("control-plane", deleted(applied()));
+    let mut leaving = leaving_as("control-plane", deleted(applied()));
     let machine = leaving.machine.clone().unwrap();
     assert!(removal::stops_kubernetes_first(
         &leaving.configuration,
@@ -532,16 +561,16 @@ fn kubernetes_is_stopped_first_on_a_leaving_control_plane_node() {
 
 #[test]
 fn kubernetes_is_not_stopped_on_workers_or_untouched_hosts_or_during_maintenance() {
-    let worker = of_cluster("worker", deleted(applied()));
+    let worker = leaving_as("worker", deleted(applied()));
     assert_eq!(
         actions(&worker, 200),
         ["apply", "leave", "remove finalizer"]
     );
-    let mut maintained = of_cluster("control-plane", deleted(applied()));
+    let mut maintained = leaving_as("control-plane", deleted(applied()));
     maintained.machine.as_mut().unwrap().spec.maintenance = true;
     assert_eq!(actions(&maintained, 200), ["report"]);
     let untouched = deleted(failed(Step::Build, Category::Transient));
-    let untouched = of_cluster("control-plane", untouched);
+    let untouched = leaving_as("control-plane", untouched);
     assert_eq!(actions(&untouched, 200), ["release", "remove finalizer"]);
 }
 

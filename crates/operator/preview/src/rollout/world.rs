@@ -68,6 +68,10 @@ impl<'a> World<'a> {
             .push(labels::CLUSTER_FINALIZER.to_owned());
         observed.operations.clear();
         observed.orphans.clear();
+        // The cluster replaces a configuration that a user has deleted with an equal one.
+        for configuration in observed.configurations.values_mut() {
+            configuration.metadata.deletion_timestamp = None;
+        }
         if observed.join_token == OwnedSecret::Missing {
             observed.join_token = OwnedSecret::Foreign;
         }

@@ -128,8 +128,9 @@ impl<'a> RolloutInput<'a> {
 pub struct Leaving {
     /// The machine's state.
     pub machine: MachineState,
-    /// Whether the Machine exists. Without it, nothing can be removed from the host.
-    pub has_machine: bool,
+    /// Whether this Machine alone was deleted, so that it leaves without a replacement. Several deleted Machines
+    /// are more likely an accident, and draining them would leave their Pods nowhere to run.
+    pub is_forced: bool,
     /// Whether the cluster has a claim on the Machine. A Machine that was recreated has none.
     pub is_claimed: bool,
 }

@@ -386,7 +386,7 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     if machine.join.is_running {
         blockers.push(after(Change::Join)(vec![machine.machine.clone()]));
     }
-    let is_in_service = leaving.has_machine && !leaving.is_down();
+    let is_in_service = !leaving.is_forced && !leaving.is_down();
     let is_control_plane = machine.role == Role::ControlPlane;
     if (is_in_service || is_control_plane) && !cluster.is_departing(leaving) {
         let others = cluster.departing(machine);

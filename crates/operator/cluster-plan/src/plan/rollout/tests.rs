@@ -192,7 +192,7 @@ impl Case {
             self.view().nodes.extend(member.observed_node.clone());
             self.leaving.push(Leaving {
                 machine: member,
-                has_machine,
+                is_forced: !has_machine,
                 is_claimed: has_machine,
             });
         }

@@ -46,8 +46,7 @@ pub(super) fn of_plan(
         let is_ready = world.looks_ready(number, machine);
         let is_worker = role(configuration) == Role::Worker;
         let has_left_etcd = !is_worker && !cluster.etcd.members.contains_key(machine);
-        let is_already_leaving =
-            configuration.metadata.deletion_timestamp.is_some() || has_left_etcd;
+        let is_already_leaving = configuration.is_removal_approved() || has_left_etcd;
         if is_ready && !is_already_leaving && observed.machines.contains_key(machine) {
             others_are_ready(world, number, observed, plan, machine)?;
         }

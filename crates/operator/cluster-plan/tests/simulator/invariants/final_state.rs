@@ -100,6 +100,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
             || host.drift != Drift::None
             || host.is_stranded
             || configuration.spec.hold
+            || configuration.metadata.deletion_timestamp.is_some()
             || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
         {
             return Err(format!(

@@ -158,6 +158,7 @@ impl World {
             Event::ChangeToken(number) => self.cluster(number).token.change(),
             Event::LoseToken(number) => self.cluster(number).token.lose(),
             Event::LoseCopies(number) => self.cluster(number).token.lose_copies(),
+            Event::DeleteConfigurations(which) => self.delete_configurations(which),
             Event::Restore { with_owners } => self.restore(with_owners),
             Event::DeleteCluster(number) => {
                 let now = at(self.now);
@@ -171,6 +172,19 @@ impl World {
             self.log(&format!("{event:?}"));
         }
         self.step()
+    }
+
+    fn delete_configurations(&mut self, which: Option<usize>) {
+        let count = self.configurations().len();
+        let all = self
+            .clusters
+            .iter_mut()
+            .flat_map(|it| it.configurations.values_mut());
+        for (index, configuration) in all.enumerate() {
+            if which.is_none_or(|which| which % count == index) {
+                configuration.metadata.deletion_timestamp = Some(Time(at(self.now)));
+            }
+        }
     }
 
     /// Restores the management cluster from a backup. Skipped while a cluster is still forming, because

@@ -170,7 +170,7 @@ impl World {
         let is_managed = claimed.is_some_and(|it| claimant_uid(it).is_some())
             && cluster
                 .configuration_of(machine)
-                .is_some_and(|it| it.metadata.deletion_timestamp.is_none());
+                .is_some_and(|it| !it.is_removal_approved());
         if !is_managed || !self.kubelet_works(number, machine) {
             return;
         }

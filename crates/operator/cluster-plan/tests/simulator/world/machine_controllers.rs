@@ -40,11 +40,12 @@ impl World {
             return Ok(());
         };
         self.steps += 1;
-        if configuration.metadata.deletion_timestamp.is_some() {
+        if configuration.is_removal_approved() {
             return self.remove(number, &configuration);
         }
         if let Some((reason, is_stalled)) = self.reconcile(number, &mut configuration)? {
             report(&mut configuration, reason, is_stalled, self.now);
+            configuration.metadata.resource_version = Some(self.steps.to_string());
             let configurations = &mut self.clusters[number].configurations;
             configurations.insert(name.to_owned(), configuration);
         }

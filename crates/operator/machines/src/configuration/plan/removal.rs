@@ -4,14 +4,14 @@
 //! deleted the Node. Kubernetes is therefore stopped on the machine first, so that the machine does
 //! not rejoin the cluster. Kubernetes stays stopped until the Machine is released.
 //!
-//! The host of an adopted cluster is never changed by a removal. That is decided here and not by the
-//! cluster controller, so that it also holds when Kubernetes garbage-collects the configuration.
+//! The host of a cluster's machine is changed only if the cluster has approved the removal, and never if the
+//! cluster was adopted. That also holds when Kubernetes garbage-collects the configuration.
 
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use nico_api::labels::{CLUSTER, FORCE_REMOVE, ROLE};
+use nico_api::labels::{CLUSTER, FORCE_REMOVE, RESTORED, ROLE};
 use nico_api::nixos_configuration::Outcome;
 use nico_api::{Machine, NixosConfiguration};
 
@@ -27,7 +27,7 @@ use crate::claim::Holder;
 /// Plans the actions for a configuration that is being deleted and still has the finalizer.
 pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) -> Plan {
     let configuration = &observed.configuration;
-    let touched = status(configuration).is_some_and(touched_the_host);
+    let touched = is_on_host(configuration);
     let (Some(machine), Holder::This) = (&observed.machine, &observed.holder) else {
         let is_abandoned = touched && observed.machine.is_none() && !is_adopted(configuration);
         let report = is_abandoned.then_some(Action::ReportAbandonedHost);
@@ -38,7 +38,7 @@ pub(super) fn plan(observed: &Observed, policy: &RequeuePolicy, now: Timestamp) 
                 .collect(),
         );
     };
-    if is_adopted(configuration) {
+    if is_adopted(configuration) || touched && lacks_approval(configuration) {
         let release = Action::ReleaseRunning(machine.clone());
         return Plan::of(vec![release, Action::RemoveFinalizer]);
     }
@@ -136,13 +136,27 @@ pub(in super::super) fn stops_kubernetes_first(
         && is_control_plane(configuration)
         && !is_forced(configuration)
         && !is_adopted(configuration)
+        && !lacks_approval(configuration)
         && !machine.is_in_maintenance()
-        && status.is_some_and(touched_the_host)
+        && is_on_host(configuration)
         && status.and_then(|status| status.kubernetes_stopped) != Some(true)
 }
 
+/// Returns whether the configuration belongs to a cluster that has not approved its removal.
+pub(in super::super) fn lacks_approval(configuration: &NixosConfiguration) -> bool {
+    is_cluster_member(configuration)
+        && !configuration.is_removal_approved()
+        && !is_forced(configuration)
+}
+
+/// Returns whether the host may run this configuration. A restored object has no status that would tell.
+fn is_on_host(configuration: &NixosConfiguration) -> bool {
+    status(configuration).is_some_and(touched_the_host)
+        || configuration.annotations().contains_key(RESTORED)
+}
+
 fn is_cluster_member(configuration: &NixosConfiguration) -> bool {
-    configuration.labels().contains_key(CLUSTER)
+    configuration.labels().contains_key(CLUSTER) || configuration.owning_cluster().is_some()
 }
 
 fn is_control_plane(configuration: &NixosConfiguration) -> bool {

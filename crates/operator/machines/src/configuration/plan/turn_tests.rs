@@ -218,10 +218,7 @@ fn another_boot_default_does_not_keep_a_host_from_its_turn() {
 #[test]
 fn the_host_of_an_adopted_cluster_is_not_touched_by_a_removal() {
     for (annotations, is_touched) in [(&[(ADOPTED, "true")][..], false), (&[], true)] {
-        let mut node = deleted(node(annotations));
-        let role = nico_api::labels::ROLE.to_owned();
-        let labels = node.configuration.labels_mut();
-        labels.insert(role, "control-plane".to_owned());
+        let node = leaving_as("control-plane", deleted(node(annotations)));
         let actions = actions(&node, 200);
         assert_eq!(actions[0] != "release running", is_touched, "{actions:?}");
     }

@@ -1,0 +1,84 @@
+//! Replaces the NixosConfigurations that someone other than the cluster has deleted.
+//!
+//! The replacement is a copy with the same spec, rollout annotations and status. The machine therefore keeps
+//! its place in a rollout and the revision to roll back to, and neither its host nor Git has to be reachable.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::ResourceExt;
+use nico_api::nixos_configuration::conditions::READY;
+use nico_api::reason::ConfigurationReason::InProgress;
+use nico_api::{NixosConfiguration, condition, labels};
+
+use crate::action::Action;
+use crate::observed::{ObjectVersion, Observed};
+
+use super::configuration::without_user_fields;
+use super::deletion;
+use super::rollout::State;
+
+/// Replaces deleted configurations, and deletes those whose approved removal was interrupted.
+pub(super) fn actions(observed: &Observed, rollout: &State) -> Vec<Action> {
+    let mut actions = vec![];
+    for configuration in observed.configurations.values() {
+        if configuration.is_removal_approved() {
+            actions.extend(deletion::delete(configuration));
+        } else if configuration.metadata.deletion_timestamp.is_some()
+            && configuration.finalizers() == [labels::CONFIGURATION_FINALIZER]
+            && !observed.is_being_removed(configuration)
+            && !is_in_use(configuration, rollout)
+        {
+            actions.push(Action::DiscardConfiguration(ObjectVersion {
+                name: configuration.name_any(),
+                version: configuration.resource_version().unwrap_or_default(),
+            }));
+            actions.push(Action::RecreateConfiguration(Box::new(copy(configuration))));
+        }
+    }
+    actions
+}
+
+/// Whether an attempt or an update is in progress. The replacement takes several writes, and an operator
+/// that stops between them must not lose the record of an update that may still fail.
+fn is_in_use(configuration: &NixosConfiguration, rollout: &State) -> bool {
+    let status = configuration.status.as_ref();
+    let status = status.filter(|it| it.observed_generation == configuration.metadata.generation);
+    let ready = status.and_then(|it| condition::find(&it.conditions, READY));
+    let is_updating = configuration
+        .annotations()
+        .contains_key(labels::CHANGING_SINCE);
+    ready.is_none_or(|it| it.reason == InProgress.as_str())
+        || is_updating && !matches!(rollout, State::Failed { .. })
+}
+
+fn copy(deleted: &NixosConfiguration) -> NixosConfiguration {
+    let ObjectMeta {
+        name,
+        namespace,
+        labels,
+        annotations,
+        owner_references,
+        ..
+    } = deleted.metadata.clone();
+    let mut copy = NixosConfiguration {
+        metadata: ObjectMeta {
+            name,
+            namespace,
+            labels,
+            annotations,
+            owner_references,
+            ..ObjectMeta::default()
+        },
+        spec: without_user_fields(&deleted.spec),
+        status: deleted.status.clone(),
+    };
+    // The generations of the new object start at 1.
+    copy.annotations_mut()
+        .remove(labels::NONDISRUPTIVE_GENERATION);
+    if let Some(status) = &mut copy.status {
+        status.observed_generation = Some(1);
+        for condition in &mut status.conditions {
+            condition.observed_generation = Some(1);
+        }
+    }
+    copy
+}

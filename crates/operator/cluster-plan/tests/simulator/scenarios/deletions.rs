@@ -1,0 +1,41 @@
+//! Scripted runs in which a user deletes objects that a cluster owns.
+
+use super::*;
+
+const DELETE_ALL: Event = Event::DeleteConfigurations(None);
+
+#[test]
+fn deleting_every_configuration_restarts_nothing_wherever_the_operator_stops() {
+    for distribution in [K3s, Kubeadm, K0s, Unknown] {
+        for steps in 0..6 {
+            let mut events = vec![DELETE_ALL];
+            events.extend(vec![Event::Operate(0); steps]);
+            events.push(Event::Crash(0));
+            let mut world = world_after(&Setup::one_cluster(distribution, 3, 1), &events);
+            world.converge().unwrap();
+            assert!(world.coverage.has(Situation::ConfigurationRecreated));
+            assert!(!world.coverage.has(Situation::ControlPlaneUpdated));
+            assert!(!world.coverage.has(Situation::WorkerUpdated));
+        }
+    }
+}
+
+#[test]
+fn a_bad_commit_is_rolled_back_whenever_the_configurations_are_deleted() {
+    for rounds in 0..8 {
+        let events = [
+            push_that_breaks(Component::ApiServer, 10),
+            Event::Run { rounds, seconds: 3 },
+            DELETE_ALL,
+            Event::Run {
+                rounds: 50,
+                seconds: 20,
+            },
+        ];
+        let world = world_after(&Setup::one_cluster(Kubeadm, 3, 0), &events);
+        assert!(world.coverage.has(Situation::BadRevisionOnControlPlane));
+        assert!(world.hosts.values().all(|host| host.works(world.now)));
+        let mut configurations = world.clusters[0].configurations.values();
+        assert!(configurations.all(|it| it.metadata.deletion_timestamp.is_none()));
+    }
+}
