@@ -177,11 +177,11 @@ pub struct Published {
 /// The state of the workload cluster, as its API server reports it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Workload {
-    /// The API server was not queried, because there is no kubeconfig.
+    /// The API server was not queried, because there has never been a kubeconfig.
     NotQueried,
     /// The API server responded.
     Reachable(View),
-    /// The request to the API server failed.
+    /// The request to the API server failed, or the kubeconfig was deleted.
     Unreachable {
         /// The time of the first failed request since the last successful one.
         since: Timestamp,
@@ -431,9 +431,10 @@ impl Observed {
         self.workload.is_long_unreachable(now) || is_unreachable && self.was_long_unreachable()
     }
 
-    /// Whether the workload cluster has ever been reachable, which a published kubeconfig proves.
+    /// Whether the workload cluster has ever been reachable.
     pub fn has_responded(&self) -> bool {
         matches!(self.kubeconfig, KubeconfigState::Published(_))
+            || matches!(self.workload, Workload::Unreachable { .. })
     }
 
     /// Whether machines may already use a join token, in which case a new token must not be generated.

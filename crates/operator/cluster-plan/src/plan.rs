@@ -11,6 +11,7 @@
 //! - [`readiness`]: the state of each machine; [`identity`]: matches machines with Nodes;
 //!   [`host`]: the state of a machine's host; `disk`: reinstalled hosts; [`drift`]: hosts that were
 //!   changed by hand
+//! - `facts`: whether a machine serves, is an etcd member, has data, and has joined
 //! - [`join`]: hosts that need credentials to join; `nodeless`: control plane machines without a Node
 //! - [`health_check`]: the evidence that a node is healthy after a change; [`version`]: Kubernetes versions
 //! - [`renewal`]: replaces the published kubeconfig
@@ -33,6 +34,7 @@ pub mod deletion;
 mod disk;
 pub mod drift;
 pub mod etcd;
+mod facts;
 pub mod health_check;
 mod history;
 pub mod host;
@@ -272,7 +274,7 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
         released,
         is_complete: selection.has_all_hosts(),
         workload: &observed.workload,
-        has_lost_kubeconfig: inventory.has_lost_kubeconfig(),
+
         distribution: inventory.distribution,
         etcd: inventory.etcd.as_ref(),
         requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),

@@ -180,6 +180,9 @@ impl Observer {
         };
         if !is_deleted {
             observed.source = self.sources.resolve(&observed.cluster).await;
+            if !observed.has_responded() {
+                observed.workload = queries::without_kubeconfig(&observed, now);
+            }
             if let Some(hosts) = &self.hosts {
                 self.inspections.add_to(&mut observed, hosts.as_ref()).await;
             }

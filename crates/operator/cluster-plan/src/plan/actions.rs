@@ -19,15 +19,14 @@ use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
 use super::configuration::{DesiredState, is_same_revision, owner, without_user_fields};
+use super::facts::Truth;
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::join::is_join;
 use super::readiness::has_run;
 use super::rollout::{Blocker, Move};
 use super::secret_actions;
-use super::{
-    Assessment, adoption, cluster_init, deletion, has_finalizer, nodeless, recreation, renewal,
-};
+use super::{Assessment, adoption, cluster_init, deletion, has_finalizer, recreation, renewal};
 
 /// The next actions for a cluster that is not being deleted. Machines are released and claimed
 /// before any configuration is created.
@@ -43,7 +42,7 @@ pub(super) fn of(
     if !observed.orphans.is_empty() {
         let adopt = |orphan: &ObjectVersion| Action::Adopt {
             orphan: orphan.clone(),
-            ran: has_run_before(inventory, &orphan.name),
+            ran: may_have_joined(inventory, &orphan.name),
         };
         return observed.orphans.iter().map(adopt).collect();
     }
@@ -98,7 +97,7 @@ fn needed_for_joins<'a>(
     let unclaimed = inventory.iter().find(|(name, view)| {
         (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
             && view.configuration.is_some_and(runs_control_plane)
-            && inventory.is_up(name)
+            && !inventory.facts(name).is_down()
     });
     unclaimed.map(|(name, _)| name)
 }
@@ -111,8 +110,10 @@ fn stale_etcd_objects(inventory: &Inventory<'_>) -> Vec<Action> {
         return vec![];
     };
     let is_joining = |it: &MachineOperation| is_join(it) && !it.is_finished();
-    let is_reliable = etcd.is_observed() && etcd.quorum().holds();
-    if !is_reliable || observed.cluster.is_paused() || observed.operations.iter().any(is_joining) {
+    if !etcd.is_reliable()
+        || observed.cluster.is_paused()
+        || observed.operations.iter().any(is_joining)
+    {
         return vec![];
     }
     let objects = view.etcd_objects.iter();
@@ -145,31 +146,12 @@ fn pauses(observed: &Observed) -> Vec<Action> {
         .collect()
 }
 
-/// Whether a machine has run a configuration that was restored without its status. This is not a
+/// Whether the machine of a configuration that was restored without its status may have joined. This is not a
 /// given, because the backup may have been taken while the cluster was still being created.
-fn has_run_before(inventory: &Inventory<'_>, configuration: &str) -> bool {
-    let observed = inventory.observed;
-    let Some(configuration) = observed.configurations.get(configuration) else {
-        return true;
-    };
-    let machine = configuration.spec.machine_ref.name.parse::<MachineName>();
-    let is_control_plane = |it: &NixosConfiguration| deletion::role_of(it) == Role::ControlPlane;
-    match (&observed.workload, machine) {
-        (Workload::Reachable(_), Ok(machine)) => {
-            let control_plane = inventory
-                .iter()
-                .filter(|(_, it)| it.configuration.is_some_and(is_control_plane));
-            let is_nodeless = is_control_plane(configuration)
-                && nodeless::have_no_nodes(inventory, control_plane.map(|(name, _)| name));
-            let was_released = !configuration.spec.hold
-                || RolloutAnnotations::of(configuration).previous.is_some();
-            inventory.get(&machine).node.is_some() || is_nodeless && was_released
-        }
-        // The API server has never been reachable, so a machine with a staged configuration is still
-        // waiting to join and has not run that configuration.
-        (Workload::NotQueried, _) => !configuration.spec.hold,
-        _ => true,
-    }
+fn may_have_joined(inventory: &Inventory<'_>, configuration: &str) -> bool {
+    let configuration = inventory.observed.configurations.get(configuration);
+    let machine = configuration.and_then(|it| it.spec.machine_ref.name.parse().ok());
+    machine.is_none_or(|it| inventory.facts(&it).has_joined != Truth::No)
 }
 
 /// Retries stalled machines that have never joined. The rollout retries all other machines.
@@ -571,11 +553,12 @@ fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
     // A restore can leave a working control plane node without a configuration. Deleting its Node may remove
     // an etcd member that NICO cannot see, so such nodes leave one at a time, while all others work.
     let is_serving = |machine: &&MachineName| {
-        inventory.get(machine).claim == Some(Role::ControlPlane) && inventory.is_up(machine)
+        inventory.get(machine).claim == Some(Role::ControlPlane)
+            && !inventory.facts(machine).is_down()
     };
     let mut members = assessment.members.iter();
     let is_replaced = assessment.selection.control_plane.is_complete()
-        && members.all(|it| it.role == Role::Worker || it.is_alive());
+        && members.all(|it| it.role == Role::Worker || it.facts.is_serving());
     let all = assessment.selection.releases.iter();
     let (serving, others): (Vec<_>, Vec<_>) =
         all.filter(|it| !has_member(it)).partition(is_serving);

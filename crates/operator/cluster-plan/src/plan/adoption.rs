@@ -21,6 +21,7 @@ use crate::naming::short;
 use crate::observed::{KubeconfigState, Observed, Source, Workload};
 use crate::role::Role;
 
+use super::facts::Truth::{No, Yes};
 use super::identity::describe_search;
 use super::inventory::Inventory;
 use super::selection::Selection;
@@ -142,7 +143,7 @@ fn problem(inventory: &Inventory<'_>, name: &MachineName, role: Role) -> Option<
         return Some("cannot be inspected over SSH".to_owned());
     };
     match view.node {
-        _ if view.is_nodeless && !inventory.is_up(name) => {
+        _ if view.is_nodeless && !inventory.facts(name).is_serving() => {
             Some("is not a healthy member of the cluster's etcd".to_owned())
         }
         _ if view.is_nodeless => in_another_etcd(inventory, host),
@@ -164,10 +165,9 @@ fn problem(inventory: &Inventory<'_>, name: &MachineName, role: Role) -> Option<
 }
 
 fn has_lost_data(inventory: &Inventory<'_>, name: &MachineName, host: &Inspection) -> bool {
-    let mut etcd = inventory.etcd.iter();
-    let had_member = etcd.any(|etcd| etcd.peer_of(name).is_some());
+    let facts = inventory.facts(name);
     host.api_server != ApiServer::Ready
-        && (host.is_empty() || host.etcd == LocalEtcd::NoData && had_member)
+        && (host.is_empty() || facts.has_data == No && facts.is_member == Yes)
 }
 
 /// The role matters because only control plane nodes are updated one at a time, with a check of the quorum.

@@ -12,12 +12,11 @@ use kube::ResourceExt;
 use nico_api::names::MachineName;
 use nico_api::{NixosConfiguration, NixosConfigurationSpec, labels};
 
-use crate::observed::Workload;
 use crate::role::Role;
 
 use super::deletion::role_of;
+use super::facts::Truth;
 use super::inventory::Inventory;
-use super::readiness;
 use super::topology::{MachineEntry as Server, server_name};
 
 /// The path of the file that lists the cluster's members, relative to the flake.
@@ -34,7 +33,7 @@ pub fn choose_join_target(
     machine: &MachineName,
 ) -> Option<Server> {
     let has_data = |name: &&MachineName| has_joined(inventory, name);
-    let is_healthy = |name: &&MachineName| !inventory.is_down(name);
+    let is_healthy = |name: &&MachineName| !inventory.facts(name).is_down();
     let leaving = leaving(inventory, control_plane);
     let others = || {
         control_plane
@@ -54,6 +53,11 @@ pub fn choose_join_target(
             // The API server has never responded, so the cluster may not exist although the
             // configuration was applied. The machine remains the init node.
             true => control_plane.iter().find(|it| *it == machine),
+            // No machine initializes a second cluster while another one may have the data of the first.
+            false if has_ever_responded(inventory) => others().find(|it| {
+                inventory.facts(it).has_joined == Truth::Unknown
+                    && inventory.facts(it).has_data != Truth::No
+            }),
             false => None,
         })
         .or_else(|| control_plane.first())
@@ -108,19 +112,8 @@ pub fn join_target_in_spec(spec: &NixosConfigurationSpec) -> Option<&str> {
     server_name(topology.inline.as_deref()?)
 }
 
-/// Whether the machine has ever run a configuration of the cluster, and so has the cluster's data.
 fn has_joined(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
-    let view = inventory.get(machine);
-    match view.configuration {
-        Some(configuration) => {
-            !inventory.observed.is_being_removed(configuration) && readiness::has_run(configuration)
-        }
-        // A running machine may have lost its NixosConfiguration, for example in a restore.
-        None => {
-            matches!(inventory.observed.workload, Workload::Reachable(_))
-                && inventory.is_up(machine)
-        }
-    }
+    inventory.facts(machine).has_joined == Truth::Yes
 }
 
 #[cfg(test)]

@@ -61,6 +61,11 @@ impl Membership {
         self.peers.iter().any(|peer| peer.id.is_some())
     }
 
+    /// Whether the list is current: it came from an etcd that has a quorum.
+    pub(super) fn is_reliable(&self) -> bool {
+        self.is_observed() && self.quorum().holds()
+    }
+
     /// The member of a machine.
     pub fn peer_of(&self, machine: &MachineName) -> Option<&Peer> {
         self.peers.iter().find(|peer| peer.is_of(machine))

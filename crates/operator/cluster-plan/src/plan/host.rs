@@ -2,6 +2,7 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::machine::OperatingSystem;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, labels};
 use nico_distribution::{ApiServer, LocalEtcd, Service};
@@ -16,6 +17,8 @@ pub struct Host {
     /// Whether NICO can change the host: it is reachable over SSH, is not in maintenance, and is not
     /// the host of another Machine.
     pub is_available: bool,
+    /// Whether the host has booted an installer.
+    pub is_installer: bool,
     /// The host's own API server.
     pub api_server: ApiServer,
     /// Whether the API server began to fail so recently that it may only be slow or restarting.
@@ -39,6 +42,9 @@ impl Host {
         Self {
             is_available: view.machine.is_some_and(|it| {
                 it.is_discoverable() && !it.is_in_maintenance() && it.duplicate().is_none()
+            }),
+            is_installer: view.machine.is_some_and(|it| {
+                it.facts().operating_system() == Some(OperatingSystem::Installer)
             }),
             api_server: inventory.api_server(name),
             has_just_failed: inventory.observed.just_failed.contains(name),

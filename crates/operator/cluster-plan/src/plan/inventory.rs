@@ -1,6 +1,7 @@
 //! Indexes the observed state by machine, so that each lookup is done once.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use nico_api::names::MachineName;
 use nico_api::{Machine, MachineOperation, NixosConfiguration};
@@ -9,11 +10,13 @@ use nico_distribution::{ApiServer, Distribution, Inspection};
 use crate::observed::{Claim, Node, Observed, Workload};
 use crate::role::Role;
 
+use super::deletion::role_of;
 use super::drift;
 use super::etcd::Membership;
+use super::facts::Facts;
 use super::identity::node_of;
 use super::nodeless;
-use super::readiness::NodeState;
+use super::readiness::{MachineState, machine_state};
 
 /// The machines that a cluster has claimed or configured.
 #[derive(Debug)]
@@ -27,6 +30,8 @@ pub struct Inventory<'a> {
     /// The etcd members, if any are visible.
     pub etcd: Option<Membership>,
     views: BTreeMap<MachineName, MachineView<'a>>,
+    /// Derived on first use, because the queries need only the views.
+    facts: BTreeMap<MachineName, OnceLock<Facts>>,
 }
 
 /// The objects and observations that belong to one machine.
@@ -95,6 +100,10 @@ impl<'a> Inventory<'a> {
             nodes,
             distribution: distribution(observed),
             etcd: None,
+            facts: views
+                .keys()
+                .map(|it| (it.clone(), OnceLock::new()))
+                .collect(),
             views,
         };
         inventory.etcd = Membership::of(&inventory);
@@ -145,26 +154,30 @@ impl<'a> Inventory<'a> {
         self.get(name).inspected().or_else(of_worker)
     }
 
-    /// Whether a machine has a Ready Node or, if it registers none, serves the cluster without one.
-    pub fn is_up(&self, name: &MachineName) -> bool {
-        let view = self.get(name);
-        match view.is_nodeless {
-            true => nodeless::state(self, name) == NodeState::Ready,
-            false => view.node.is_some_and(|node| node.ready),
-        }
+    /// The facts about a machine.
+    pub(crate) fn facts(&self, name: &MachineName) -> Facts {
+        let known = self.facts.get(name).and_then(OnceLock::get).copied();
+        known.unwrap_or_else(|| {
+            let view = self.get(name);
+            let role = view.claim.or(view.configuration.map(role_of));
+            machine_state(self, name, role.unwrap_or(Role::Worker), None).facts
+        })
     }
 
-    /// Whether a machine is not [up](Self::is_up). False while no list of Nodes is known.
-    pub fn is_down(&self, name: &MachineName) -> bool {
-        self.nodes.is_some() && !self.is_up(name)
-    }
-
-    /// Whether an established cluster cannot be queried, because its kubeconfig Secret was deleted.
-    pub fn has_lost_kubeconfig(&self) -> bool {
-        let status = self.observed.cluster.status.as_ref();
-        self.distribution.is_some()
-            && !self.observed.has_responded()
-            && status.is_some_and(|status| status.revision.is_some())
+    /// Derives the facts from a machine's observations, unless that has been done.
+    pub(super) fn derive_facts(&self, machine: &MachineState) -> Facts {
+        let derive = || {
+            let configuration = self.get(&machine.machine).configuration;
+            let name = configuration.and_then(|it| it.metadata.name.as_ref());
+            let is_orphan = self
+                .observed
+                .orphans
+                .iter()
+                .any(|it| Some(&it.name) == name);
+            Facts::of(machine, self.etcd.as_ref(), is_orphan)
+        };
+        let known = self.facts.get(&machine.machine);
+        known.map_or_else(derive, |known| *known.get_or_init(derive))
     }
 }
 

@@ -15,6 +15,7 @@ use crate::naming;
 
 use super::health_check::has_elapsed;
 use super::inventory::Inventory;
+use super::readiness::NodeState;
 
 /// The delay after the first failed attempt. It doubles with each further one.
 const FIRST_DELAY: Duration = Duration::from_secs(10);
@@ -49,7 +50,7 @@ pub struct FailedJoin {
 }
 
 impl JoinState {
-    pub(super) fn of(inventory: &Inventory<'_>, name: &MachineName) -> Self {
+    pub(super) fn of(inventory: &Inventory<'_>, name: &MachineName, node: &NodeState) -> Self {
         let operations = inventory.get(name).operations.iter().copied();
         let joins = || operations.clone().filter(|it| is_join(it));
         let cluster = || naming::label_value(&inventory.observed.name());
@@ -58,7 +59,8 @@ impl JoinState {
             Some(host) => host.needs_join,
             // The host gives no answer, or `nico plan` has inspected none.
             None => {
-                joins().any(|it| it.phase() != OperationPhase::Succeeded) && !inventory.is_up(name)
+                joins().any(|it| it.phase() != OperationPhase::Succeeded)
+                    && *node != NodeState::Ready
             }
         };
         let own = joins().filter(|it| it.labels().get(labels::CLUSTER) == Some(&cluster()));

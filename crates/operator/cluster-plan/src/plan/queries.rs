@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::BlockerStatus;
+use nico_api::kubernetes_cluster::conditions::{KUBECONFIG_AVAILABLE, NODES_HEALTHY};
 use nico_api::names::MachineName;
-use nico_api::reason::BlockerReason;
-use nico_api::{Machine, MachineOperation, NixosConfiguration};
+use nico_api::reason::{BlockerReason, ClusterReason};
+use nico_api::{Machine, MachineOperation, NixosConfiguration, condition};
 use nico_distribution::Distribution;
 
 use crate::kubeconfig::Contents;
-use crate::observed::{Claim, Observed, Published};
+use crate::observed::{Claim, Observed, Published, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
@@ -145,6 +146,28 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
             || members.any(|member| member.learner || !member.healthy)
     });
     Duration::from_secs(if is_awaited { 3 } else { 20 })
+}
+
+/// The state of a workload cluster that has no kubeconfig Secret. If the last status shows that the cluster has
+/// responded before, the Secret was deleted, and the rules for an outage apply until it is published again.
+pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
+    let Some(status) = &observed.cluster.status else {
+        return Workload::NotQueried;
+    };
+    let nodes = condition::find(&status.conditions, NODES_HEALTHY);
+    let was_queried =
+        nodes.is_some_and(|it| it.reason != ClusterReason::WaitingForControlPlane.as_str());
+    if !was_queried && status.revision.is_none() {
+        return Workload::NotQueried;
+    }
+    let lost =
+        condition::find(&status.conditions, KUBECONFIG_AVAILABLE).filter(|it| it.status != "True");
+    Workload::Unreachable {
+        since: lost.map_or(now, |it| it.last_transition_time.0),
+        last_nodes: None,
+        is_rejected: false,
+        message: "the workload cluster cannot be queried without its kubeconfig".to_owned(),
+    }
 }
 
 /// The machines from which to read the first kubeconfig, in order.

@@ -8,7 +8,7 @@ use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::nixos_configuration::{Outcome, RebootPolicy, Step};
 use nico_api::reason::ConfigurationReason as Reason;
-use nico_distribution::{Inspection, LocalEtcd, Service};
+use nico_distribution::{Inspection, Service};
 
 use crate::naming;
 use crate::observed::{Node, Observed, Workload};
@@ -19,6 +19,7 @@ use super::annotations::RolloutAnnotations;
 use super::configuration::{is_same_revision, references_secret_directly};
 use super::disk;
 use super::drift;
+use super::facts::{Facts, Truth};
 use super::host::{Host, Operation};
 use super::identity::describe_search;
 use super::inventory::Inventory;
@@ -34,6 +35,8 @@ pub struct MachineState {
     pub machine: MachineName,
     /// The machine's role in the cluster.
     pub role: Role,
+    /// The conclusions from the observations below.
+    pub(crate) facts: Facts,
     /// The state of the machine's NixosConfiguration.
     pub configuration: ConfigurationState,
     /// Whether the configuration specifies the desired revision. Also true while the desired
@@ -51,7 +54,7 @@ pub struct MachineState {
     pub runs_unknown_commit: bool,
     /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
-    /// Whether `node` is current: false if the workload cluster is unreachable or its kubeconfig is lost.
+    /// Whether `node` is current: false if the workload cluster is unreachable.
     pub is_fresh: bool,
     /// The machine's Node, as last observed.
     pub observed_node: Option<Node>,
@@ -166,8 +169,14 @@ impl MachineState {
             Applied | Staging(_) | Staged(_) => true,
             Absent | Removing | New(_) | Behind(_) => false,
         };
+        // The status keeps the last known state during an outage. Rules read the facts instead.
+        let appears_ready = matches!(
+            self.node,
+            NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { was_ready: true }
+        );
         runs_something
-            && self.runs_pods()
+            && appears_ready
+            && self.is_verified()
             && self.host.api_problem().is_none()
             && !self.join.is_needed
     }
@@ -203,31 +212,9 @@ impl MachineState {
         self.updated && self.configuration == ConfigurationState::Applied && !self.has_drifted
     }
 
-    /// Whether the machine serves the cluster, whatever the state of its configuration.
-    pub fn is_alive(&self) -> bool {
-        match self.node {
-            NodeState::NotQueried => self.is_ready(),
-            _ => self.runs_pods() && self.host.api_problem().is_none(),
-        }
-    }
-
-    /// Whether the Node is Ready and the machine has passed the health check of its last change.
-    /// Without that check, the Node's `Ready` condition could be left over from before the change.
-    pub fn runs_pods(&self) -> bool {
-        self.is_verified() && self.node_is_ready()
-    }
-
-    /// Whether the Node is Ready, or is assumed to be while the workload cluster cannot be queried.
-    pub fn node_is_ready(&self) -> bool {
-        matches!(
-            self.node,
-            NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { was_ready: true }
-        )
-    }
-
     /// Whether the machine has passed the health check of its last change. Until the workload cluster
     /// is first reachable, an applied configuration is the only evidence.
-    fn is_verified(&self) -> bool {
+    pub(super) fn is_verified(&self) -> bool {
         self.annotations.changing_since.is_none()
             || match self.node {
                 NodeState::NotQueried => self.configuration == ConfigurationState::Applied,
@@ -332,29 +319,14 @@ pub fn machine_state(
     let applied = status.and_then(|status| status.applied_commit.as_ref());
     let node = node_state(inventory, machine);
     let host = Host::of(inventory, machine);
-    let configuration = existing.map_or(ConfigurationState::Absent, |existing| {
-        if observed.is_being_removed(existing) {
-            return ConfigurationState::Removing;
-        }
-        let state = configuration_state(existing);
-        let is_member = inventory
-            .etcd
-            .iter()
-            .any(|etcd| etcd.peer_of(machine).is_some());
-        let has_data = matches!(host.etcd, LocalEtcd::Down(_) | LocalEtcd::Running(_));
-        // If the first activation of a control plane node fails after the node has joined etcd, the node
-        // keeps running and its member counts toward the quorum. Applying the next revision to it is
-        // therefore treated as an update, not as a join.
-        let has_joined = matches!(&state, ConfigurationState::New(progress)
-            if annotations.previous.is_some() && host.etcd != LocalEtcd::NoData
-                || has_data && progress.error.is_failure()
-                || has_data && is_member && (!updated || existing.spec.hold));
-        match has_joined && role == Role::ControlPlane && observed.has_responded() {
-            true => state_of(existing, true),
-            false => state,
-        }
-    });
-    MachineState {
+    let configuration = match existing {
+        None => ConfigurationState::Absent,
+        Some(existing) if observed.is_being_removed(existing) => ConfigurationState::Removing,
+        Some(existing) => configuration_state(existing),
+    };
+    let mut state = MachineState {
+        facts: Facts::default(),
+        join: JoinState::of(inventory, machine, &node),
         disk: disk::of(inventory, machine, desired, &node),
         machine: machine.clone(),
         role,
@@ -369,13 +341,12 @@ pub fn machine_state(
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
         runs_unknown_commit: applied.is_none(),
         node,
-        is_fresh: !matches!(observed.workload, Workload::Unreachable { .. })
-            && !inventory.has_lost_kubeconfig(),
+        is_fresh: !matches!(observed.workload, Workload::Unreachable { .. }),
         is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
         observed_node: view.node.cloned(),
         awaits_reboot: status.is_some_and(|status| status.running_system_path.is_some()),
         host,
-        join: JoinState::of(inventory, machine),
+
         operations: view
             .operations
             .iter()
@@ -383,7 +354,19 @@ pub fn machine_state(
             .filter_map(Operation::of)
             .collect(),
         annotations,
+    };
+    state.facts = inventory.derive_facts(&state);
+    // Once a machine has joined, any activation after its first one is an update.
+    if let (Some(existing), ConfigurationState::New(progress)) = (existing, &state.configuration) {
+        let is_first = updated
+            && !existing.spec.hold
+            && !progress.error.is_failure()
+            && state.annotations.previous.is_none();
+        if state.facts.has_joined == Truth::Yes && !is_first {
+            state.configuration = state_of(existing, true);
+        }
     }
+    state
 }
 
 fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
@@ -393,26 +376,24 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
 }
 
-/// The control plane nodes that may have a kubeconfig, in the order in which to try them: all that
-/// have ever run a configuration, regardless of their state in a rollout.
+/// The control plane nodes that may have a kubeconfig, in the order in which to try them: those that have
+/// joined or, if their configurations were lost as well, those that may have.
 pub fn kubeconfig_sources(
     inventory: &Inventory<'_>,
     control_plane: &[MachineName],
 ) -> Vec<MachineName> {
-    let has_kubeconfig = |existing: &NixosConfiguration| {
-        !inventory.observed.is_being_removed(existing)
-            && (has_run(existing) || is_applied(existing))
+    let with = |truth| {
+        let all = control_plane.iter();
+        Vec::from_iter(
+            all.filter(|it| inventory.facts(it).has_joined == truth)
+                .cloned(),
+        )
     };
-    control_plane
-        .iter()
-        .filter(|machine| {
-            inventory
-                .get(machine)
-                .configuration
-                .is_some_and(has_kubeconfig)
-        })
-        .cloned()
-        .collect()
+    let joined = with(Truth::Yes);
+    match joined.is_empty() && inventory.observed.has_responded() {
+        true => with(Truth::Unknown),
+        false => joined,
+    }
 }
 
 /// Whether the machine runs the current spec of `existing`.
@@ -500,14 +481,13 @@ fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
     {
         return NodeState::NotReady("Kubernetes is not running on the host".to_owned());
     }
-    let is_new =
-        matches!(observed.workload, Workload::NotQueried) && !inventory.has_lost_kubeconfig();
+    let is_new = matches!(observed.workload, Workload::NotQueried);
     if inventory.get(name).is_nodeless && !is_new {
         return nodeless::state(inventory, name);
     }
     let Some(nodes) = inventory.nodes else {
         return match observed.workload {
-            Workload::NotQueried if !inventory.has_lost_kubeconfig() => NodeState::NotQueried,
+            Workload::NotQueried => NodeState::NotQueried,
             _ => NodeState::Unknown {
                 // A status from a long outage counts no Node as ready, which is no evidence that it is down.
                 was_ready: was_ready(observed, name)

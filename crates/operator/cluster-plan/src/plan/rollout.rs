@@ -196,4 +196,4 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

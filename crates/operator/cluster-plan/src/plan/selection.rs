@@ -27,8 +27,8 @@ use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
 use crate::observed::Observed;
+use crate::plan::deletion;
 use crate::plan::inventory::Inventory;
-use crate::plan::{deletion, readiness};
 use crate::role::Role;
 
 use candidates::{Availability, Skipped, check_availability, matching, names};
@@ -218,7 +218,7 @@ impl PlaneCandidates {
         let is_first = |place: usize| role == Role::ControlPlane && place == 0;
         let priority = |(place, name): &(usize, MachineName)| {
             let was_selected = selected.iter().any(|selected| selected == name.as_str());
-            let works = readiness::machine_state(inventory, name, role, None).is_alive();
+            let works = !inventory.facts(name).needs_repair();
             (
                 is_first(*place),
                 !self.mismatched.contains(name),

@@ -7,13 +7,13 @@ use nico_api::MachineOperation;
 use nico_api::kubernetes_cluster::{Change, Rollback, RolloutOrder, RolloutStrategy};
 use nico_api::machine_operation::OperationType;
 use nico_api::names::MachineName;
-use nico_distribution::{Distribution, LocalEtcd};
+use nico_distribution::Distribution;
 
 use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::health_check::has_elapsed;
 use crate::plan::host::Operation;
-use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState, NodeState};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::blocker::Blocker;
@@ -35,8 +35,7 @@ pub struct RolloutInput<'a> {
     pub is_complete: bool,
     /// The observed state of the workload cluster.
     pub workload: &'a Workload,
-    /// Whether an established cluster cannot be queried, because its kubeconfig Secret was deleted.
-    pub has_lost_kubeconfig: bool,
+
     /// The distribution, if NICO knows it.
     pub distribution: Option<Distribution>,
     /// The etcd members, if any are visible.
@@ -62,10 +61,9 @@ pub struct RolloutInput<'a> {
 impl<'a> RolloutInput<'a> {
     /// Blocks disruptions while the state of the workload cluster is unknown or stale.
     pub(super) fn uncertainty(&self) -> Option<Blocker> {
-        let lost = || "the workload cluster cannot be queried without its kubeconfig".to_owned();
-        let cause = self.has_lost_kubeconfig.then(lost);
-        let cause = cause.or_else(|| self.workload.uncertainty(self.now));
-        cause.map(Blocker::StateUnknown)
+        self.workload
+            .uncertainty(self.now)
+            .map(Blocker::StateUnknown)
     }
 
     /// Blocks while the workload cluster's `/readyz` fails.
@@ -84,24 +82,6 @@ impl<'a> RolloutInput<'a> {
     /// The etcd member of a machine.
     pub(super) fn peer_of(&self, machine: &MachineState) -> Option<&'a Peer> {
         self.etcd?.peer_of(&machine.machine)
-    }
-
-    /// Whether the host has the data of an etcd member that has been removed.
-    pub(super) fn has_left_etcd(&self, machine: &MachineState) -> bool {
-        let is_reliable = |etcd: &Membership| etcd.is_observed() && etcd.quorum().holds();
-        matches!(
-            machine.host.etcd,
-            LocalEtcd::Down(_) | LocalEtcd::Running(_)
-        ) && self.etcd.is_some_and(is_reliable)
-            && self.peer_of(machine).is_none()
-    }
-
-    /// Whether etcd lists a member for the machine, and the host has etcd data.
-    pub(super) fn has_member_with_data(&self, machine: &MachineState) -> bool {
-        matches!(
-            machine.host.etcd,
-            LocalEtcd::Down(_) | LocalEtcd::Running(_)
-        ) && self.peer_of(machine).is_some()
     }
 
     /// The operation that was requested to remove an etcd member.
@@ -136,19 +116,6 @@ pub struct Leaving {
 }
 
 impl Leaving {
-    /// Whether the Node is Ready.
-    pub(super) fn is_up(&self) -> bool {
-        self.machine.node == NodeState::Ready
-    }
-
-    /// Whether the workload cluster currently reports the Node as missing or not Ready.
-    pub(super) fn is_down(&self) -> bool {
-        match self.machine.node {
-            NodeState::Missing(_) | NodeState::NotReady(_) => self.machine.is_fresh,
-            NodeState::NotQueried | NodeState::Ready | NodeState::Unknown { .. } => false,
-        }
-    }
-
     /// Whether NICO has started to drain the Node.
     pub(super) fn is_draining(&self) -> bool {
         let node = self.machine.observed_node.as_ref();
@@ -187,7 +154,7 @@ impl RolloutNode<'_> {
         self.stage == Stage::Current
             && is_applying
             && machine.host.is_available
-            && machine.is_alive()
+            && !machine.facts.needs_repair()
     }
 
     /// Whether all updates have to wait until the revision is staged on this machine. Updates do not wait
@@ -198,8 +165,7 @@ impl RolloutNode<'_> {
             self.machine.host.is_available && error != Some(ApplyError::Unreachable);
         match self.stage {
             Stage::Outdated => true,
-            // During an outage, a machine that has lost power still has the Ready Node of the last response.
-            Stage::Staging => self.machine.is_alive() && self.machine.is_fresh || can_be_staged,
+            Stage::Staging => self.machine.facts.is_serving() || can_be_staged,
             _ => false,
         }
     }
@@ -209,7 +175,8 @@ impl RolloutNode<'_> {
     pub(super) fn has_yet_to_join(&self) -> bool {
         let machine = self.machine;
         let is_absent = machine.configuration == ConfigurationState::Absent;
-        let is_outside = machine.awaits_join() && self.active.is_none() && !machine.is_alive();
+        let is_outside =
+            machine.awaits_join() && self.active.is_none() && machine.facts.needs_repair();
         self.stage == Stage::Joining
             && (is_absent || machine.is_on_hold || !machine.updated || is_outside)
     }
@@ -229,31 +196,11 @@ pub(super) struct ClusterState<'a> {
 impl<'a> ClusterState<'a> {
     pub(super) fn new(input: &'a RolloutInput<'a>) -> Self {
         let node = |machine: &'a MachineState| {
-            let votes = input
-                .peer_of(machine)
-                .is_some_and(|it| it.is_up && !it.is_learner);
-            // A stopped member is recognized by its data, so that a fix can reach it. In a long outage, etcd
-            // cannot confirm the membership.
-            let has_data = matches!(
-                machine.host.etcd,
-                LocalEtcd::Down(_) | LocalEtcd::Running(_)
-            );
-            let is_listed = input.peer_of(machine).is_some_and(|it| !it.is_learner);
-            // Without a Node, nothing shows that the member of an unreachable host is down.
-            let may_work = machine.host.error.is_some() && machine.observed_node.is_none();
-            let is_member = votes
-                || is_listed && may_work
-                || has_data && (is_listed || input.workload.is_long_unreachable(input.now));
-            let stage = match machine.configuration {
-                // A healthy etcd voter that has lost its configuration is not treated as a new machine: a first
-                // configuration is activated at once, which would restart etcd without the disruption check.
-                ConfigurationState::Absent if is_member => Stage::Outdated,
-                _ => stage::of(machine, input.attempt),
-            };
+            let stage = stage::of(machine, input.attempt);
             // A node that stays down after its reboot no longer counts as rebooting, so it can be repaired.
             let is_rebooting = machine.operations.iter().any(|operation| {
                 input.is_unfinished(operation)
-                    && (operation.finished_at.is_none() || machine.is_alive())
+                    && (operation.finished_at.is_none() || !machine.facts.needs_repair())
             });
             let update = stage.is_in_progress().then_some(Change::Update);
             let join = machine.join.is_running.then_some(Change::Join);
@@ -315,7 +262,7 @@ impl<'a> ClusterState<'a> {
             .filter(move |it| counts_all || !it.machine.host.is_available || !it.has_yet_to_join());
         (counted.map(|it| it.machine).chain(self.input.excluded))
             .filter(move |it| it.role == role)
-            .filter(|it| matches!(it.node, NodeState::NotReady(_)) || it.awaits_join())
+            .filter(|it| it.is_registered() && it.facts.is_down() || it.awaits_join())
     }
 
     /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew
@@ -334,11 +281,8 @@ impl<'a> ClusterState<'a> {
     /// Whether the machine's removal is in progress: it has started while the Node is still up, the
     /// machine's etcd member is being removed, or the current plan advances the removal.
     pub(super) fn is_departing(&self, leaving: &Leaving) -> bool {
-        let has_started = match leaving.machine.node {
-            NodeState::NotQueried => leaving.is_being_removed(),
-            _ => leaving.is_up() && (leaving.is_being_removed() || leaving.is_draining()),
-        };
-        has_started
+        let has_started = leaving.is_being_removed() || leaving.is_draining();
+        has_started && !leaving.machine.facts.is_down()
             || self.is_leaving_etcd(leaving)
             || self.removals.contains(&leaving.machine.machine)
     }

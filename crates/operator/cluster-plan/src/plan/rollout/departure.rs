@@ -47,7 +47,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 /// Advances the drain, which has no timeout. Returns whether it is complete.
 fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
     let (input, machine) = (planner.cluster.input, &leaving.machine);
-    if !leaving.is_up() || !input.strategy.drain.enabled || !input.is_reachable() {
+    if machine.facts.is_down() || !input.strategy.drain.enabled || !input.is_reachable() {
         return true;
     }
     if !leaving.is_draining() {

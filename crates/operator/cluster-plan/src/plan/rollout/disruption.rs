@@ -8,12 +8,13 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::Step;
-use nico_distribution::{ApiServer, LocalEtcd, Service};
+use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{Effect, Quorum};
 
 use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
-use crate::plan::readiness::{ConfigurationState, MachineState, NodeState};
+use crate::plan::facts::Truth::{No, Unknown, Yes};
+use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::blocker::Blocker;
@@ -48,7 +49,9 @@ pub(super) fn blockers(cluster: &ClusterState<'_>, disruption: Disruption<'_>) -
                 .chain(earlier_installation(cluster, machine))
                 .chain(outage::nothing_to_join(cluster.input, machine))
                 .chain(outage::unverified_commit(cluster.input, machine))
-                .chain(other_reconfigurations(cluster, machine).filter(|_| machine.is_alive()))
+                .chain(
+                    other_reconfigurations(cluster, machine).filter(|_| machine.facts.is_serving()),
+                )
                 .chain(restart(cluster, machine, Change::Update))
                 .collect()
         }
@@ -90,7 +93,7 @@ fn reconfiguration(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bl
             node.machine.machine == *name
                 && node.stage == Stage::Joining
                 && (node.machine.is_on_hold || !node.machine.is_registered())
-                && cluster.input.peer_of(node.machine).is_none()
+                && node.machine.facts.is_member != Yes
         })
     };
     let mut blockers = restart(cluster, machine, Change::Update);
@@ -115,8 +118,15 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -
     if let Some(running @ (Change::Reboot | Change::Join)) = own.and_then(|node| node.active) {
         blockers.push(after(running)(vec![machine.machine.clone()]));
     }
-    if machine.is_alive() || has_recovered_unseen(machine) || is_unknown_worker(machine) {
+    if !machine.facts.needs_repair() {
         blockers.extend(cluster.input.uncertainty());
+        if !machine.facts.is_serving() {
+            let cause = format!(
+                "the API server of {} has just started failing and may recover",
+                machine.machine
+            );
+            return vec![blockers.pop().unwrap_or(Blocker::StateUnknown(cause))];
+        }
     }
     if machine.role == Role::Worker {
         blockers.extend(worker_budget(cluster, machine, change));
@@ -128,33 +138,17 @@ fn restart(cluster: &ClusterState<'_>, machine: &MachineState, change: Change) -
     // - `machine` is unhealthy. The other node's update waits for its repair, so blocking would deadlock.
     // - Both nodes are healthy and being drained. The one whose drain completes first is updated.
     let yields = |node: &RolloutNode<'_>| {
-        node.is_draining() && (!machine.is_alive() || (is_draining && node.machine.is_alive()))
+        node.is_draining()
+            && (!machine.facts.is_serving() || (is_draining && node.machine.facts.is_serving()))
     };
     let is_blocking =
         |node: &&RolloutNode<'_>| !yields(node) && !needs_other_control_planes(cluster, node);
     blockers.extend(others().filter(is_blocking).find_map(active_change));
-    match machine.is_alive() {
+    match machine.facts.is_serving() {
         true => blockers.extend(healthy_control_plane(cluster, machine, change)),
         false => blockers.extend(unhealthy_control_plane(cluster, machine)),
     }
     blockers
-}
-
-/// Whether the host reports that Kubernetes runs, although the last response before an outage showed
-/// the machine as down. The outage may then be a partition between the operator and the endpoint.
-fn has_recovered_unseen(machine: &MachineState) -> bool {
-    let runs = match machine.role {
-        Role::ControlPlane => machine.host.api_server == ApiServer::Ready,
-        Role::Worker => machine.host.service == Service::Running,
-    };
-    runs && !machine.is_fresh && machine.annotations.changing_since.is_none()
-}
-
-/// Whether a worker only appears to be down, because a restore during an outage has lost every record of it.
-fn is_unknown_worker(machine: &MachineState) -> bool {
-    machine.role == Role::Worker
-        && machine.configuration == ConfigurationState::Absent
-        && matches!(machine.node, NodeState::Unknown { .. })
 }
 
 /// Blocks the activation on a reinstalled host while its old Node or etcd member exists. The cluster
@@ -174,7 +168,7 @@ pub(super) fn earlier_installation(
         return Some(Blocker::NodeRemains);
     }
     let own = input.peer_of(machine).filter(|own| own.id.is_some());
-    let has_lost_data = machine.has_drifted && machine.host.etcd == LocalEtcd::NoData;
+    let has_lost_data = machine.has_drifted && machine.facts.has_data == No;
     (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains(None))
 }
 
@@ -194,14 +188,14 @@ fn worker_budget(
         &cluster.input.strategy.max_unavailable_workers,
         others().count() + 1,
     );
-    let is_unavailable = |node: &&RolloutNode<'_>| match machine.is_alive() {
-        true => node.active.is_some() || !node.machine.is_alive(),
+    let is_unavailable = |node: &&RolloutNode<'_>| match machine.facts.is_serving() {
+        true => node.active.is_some() || !node.machine.facts.is_serving(),
         false => node.active.is_some() && !node.is_draining(),
     };
     let mut down = names(others().filter(is_unavailable));
     let down_and_unconfigured = cluster
         .down_and_unconfigured(Role::Worker, change)
-        .filter(|_| machine.is_alive());
+        .filter(|_| machine.facts.is_serving());
     down.extend(down_and_unconfigured.map(|it| it.machine.clone()));
     (down.len() >= limit).then_some(Blocker::MaxUnavailable { down, limit })
 }
@@ -239,7 +233,7 @@ fn needs_other_control_planes(cluster: &ClusterState<'_>, node: &RolloutNode<'_>
         (LocalEtcd::Unknown, _) => {
             // If a majority was healthy when last seen, repairing the others cannot end the outage.
             let all = || cluster.of_role(Role::ControlPlane);
-            let healthy = all().filter(|it| it.machine.is_alive()).count();
+            let healthy = all().filter(|it| !it.machine.facts.needs_repair()).count();
             is_applied
                 && node.machine.host.api_server == ApiServer::Unknown
                 && healthy <= all().count() / 2
@@ -259,7 +253,7 @@ fn healthy_control_plane(
     let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .others(Role::ControlPlane, machine)
         .filter(|node| node.active.is_none() && (waits_for_joins || !node.has_yet_to_join()))
-        .partition(|node| node.machine.is_alive());
+        .partition(|node| node.machine.facts.is_serving());
     let mut unhealthy = names(down);
     for down_and_unconfigured in cluster.down_and_unconfigured(Role::ControlPlane, change) {
         if !unhealthy.contains(&down_and_unconfigured.machine) {
@@ -295,19 +289,7 @@ fn healthy_control_plane(
 /// still need the node's etcd member, or the node may have to wait until it can join the cluster again.
 fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let input = cluster.input;
-    let was_working = match machine.host.is_nodeless {
-        true => machine.annotations.changing_since.is_none() && !machine.join.is_needed,
-        false => machine.runs_pods(),
-    };
-    if machine.host.has_just_failed && was_working && machine.is_registered() {
-        // Fewer checks apply to the restart of a node that is down, so one slow response from its API server
-        // must not make a working node count as down.
-        let cause = format!(
-            "the API server of {} has just started failing and may recover",
-            machine.machine
-        );
-        return Some(Blocker::StateUnknown(cause));
-    }
+
     if let Some(blocker) = quorum_at_risk(cluster, machine) {
         return Some(blocker);
     }
@@ -318,12 +300,12 @@ fn unhealthy_control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -
         // `earlier_installation` blocks an update, and a reboot of an empty host disrupts nothing.
         return None;
     }
-    let rejoins = match machine.host.etcd {
+    let rejoins = match machine.facts.has_data {
         // The host joins later, with a MachineOperation.
         _ if machine.join.is_needed => false,
-        LocalEtcd::NoData => input.etcd.is_some() || !machine.is_registered(),
-        LocalEtcd::Unknown => !machine.is_registered(),
-        LocalEtcd::Down(_) | LocalEtcd::Running(_) => false,
+        No => input.etcd.is_some() || !machine.is_registered(),
+        Unknown => !machine.is_registered(),
+        Yes => false,
     };
     if !rejoins {
         return None;
@@ -358,9 +340,9 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
                 .filter(|it| it.role == Role::ControlPlane && it.is_registered());
             let quorum = Quorum {
                 voters: nodes.clone().count(),
-                healthy: nodes.filter(|it| it.node == NodeState::Ready).count(),
+                healthy: nodes.filter(|it| !it.facts.is_down()).count(),
             };
-            let is_up = input.is_reachable() && machine.node == NodeState::Ready;
+            let is_up = input.is_reachable() && !machine.facts.is_down();
             (quorum, is_up && machine.role == Role::ControlPlane)
         }
     };
@@ -375,7 +357,10 @@ fn quorum_at_risk(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<
 /// are updated and ready. A worker that is down does not wait for other machines.
 fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     let (input, machine) = (cluster.input, &leaving.machine);
-    if input.has_left_etcd(machine) {
+    if machine.facts.has_data == Yes
+        && machine.facts.is_member == No
+        && machine.role == Role::ControlPlane
+    {
         // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.
         return vec![];
     }
@@ -386,15 +371,17 @@ fn removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
     if machine.join.is_running {
         blockers.push(after(Change::Join)(vec![machine.machine.clone()]));
     }
-    let is_in_service = !leaving.is_forced && !leaving.is_down();
+    let is_in_service = !leaving.is_forced && !machine.facts.is_down();
     let is_control_plane = machine.role == Role::ControlPlane;
     if (is_in_service || is_control_plane) && !cluster.is_departing(leaving) {
         let others = cluster.departing(machine);
         blockers.extend(unless_empty(others, after(Change::Remove)));
     }
     blockers.extend(input.uncertainty());
-    let has_run = !matches!(machine.configuration, ConfigurationState::New(_));
-    if machine.node == NodeState::NotQueried && has_run && !leaving.is_claimed {
+    if *input.workload == Workload::NotQueried
+        && machine.facts.has_joined == Yes
+        && !leaving.is_claimed
+    {
         let cause = "the workload cluster cannot be queried for the machine's Node yet";
         blockers.push(Blocker::StateUnknown(cause.to_owned()));
     }
@@ -424,14 +411,18 @@ fn control_plane_removal(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<B
         .partition(|node| node.stage == Stage::Joining);
     let voter = input.peer_of(machine).filter(|own| !own.is_learner);
     // The learner of a machine that has failed to join keeps etcd from accepting any other machine.
-    let never_joined = machine.join.is_needed && voter.is_none() && !leaving.is_up();
-    if !never_joined && !others.iter().any(|node| node.machine.is_alive()) {
+    let never_joined = machine.join.is_needed && voter.is_none() && machine.facts.is_down();
+    if !never_joined && !others.iter().any(|node| node.machine.facts.is_serving()) {
         return vec![Blocker::NoOtherControlPlane];
     }
     let mut blockers = Vec::from_iter(others.iter().copied().find_map(active_change));
     blockers.extend(input.api_not_ready());
-    if leaving.is_up() {
-        let unhealthy = names(others.into_iter().filter(|node| !node.machine.is_alive()));
+    if !machine.facts.is_down() {
+        let unhealthy = names(
+            others
+                .into_iter()
+                .filter(|node| !node.machine.facts.is_serving()),
+        );
         blockers.extend(unless_empty(unhealthy, Blocker::ControlPlaneUnhealthy));
         let lost = lost_control_planes(cluster, machine);
         blockers.extend(unless_empty(lost, after(Change::Remove)));
@@ -468,7 +459,7 @@ fn lost_control_planes(cluster: &ClusterState<'_>, machine: &MachineState) -> Ve
     leaving
         .filter(|it| it.machine.role == Role::ControlPlane && it.machine.is_registered())
         .filter(|it| !(it.machine.host.is_nodeless && it.is_being_removed()))
-        .filter(|it| !it.is_up() && it.machine.machine != machine.machine)
+        .filter(|it| it.machine.facts.is_down() && it.machine.machine != machine.machine)
         .map(|it| it.machine.machine.clone())
         .collect()
 }

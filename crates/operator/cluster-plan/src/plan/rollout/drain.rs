@@ -33,10 +33,9 @@ pub(super) fn begin(
         other.name != node.name && other.ready && !other.unschedulable && is_tolerated
     };
     let has_destination = machine.role == Role::Worker || view.nodes.iter().any(takes_pods);
-    let is_disturbed = match change {
-        Change::Update => machine.runs_pods() && !machine.keeps_its_system(),
-        _ => machine.node_is_ready(),
-    };
+    let is_spared =
+        change == Change::Update && (machine.keeps_its_system() || !machine.is_verified());
+    let is_disturbed = !machine.facts.is_down() && !is_spared;
     // If NICO cordoned the Node in an earlier rollout, NICO must still uncordon it afterwards.
     let is_ours = node.drain.as_ref().is_some_and(|drain| drain.cordoned);
     (input.strategy.drain.enabled && is_disturbed && has_destination).then(|| Action::DrainNode {

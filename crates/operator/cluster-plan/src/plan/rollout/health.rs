@@ -24,7 +24,7 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         }
         _ => None,
     };
-    match machine.keeps_its_system() && machine.is_alive() {
+    match machine.keeps_its_system() && machine.facts.is_serving() {
         true => HealthCheck {
             kubelet_version: None,
             phase: Phase::Passed,
@@ -116,7 +116,7 @@ pub(super) fn problem(
     if let Workload::Unreachable { message, .. } = input.workload {
         return Some(message.clone());
     }
-    if !machine.node_is_ready() {
+    if machine.facts.is_down() {
         return machine.waits_for();
     }
     // The hooks of a flake can make the API servers of any distribution checkable.

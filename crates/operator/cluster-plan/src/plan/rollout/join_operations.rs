@@ -11,6 +11,7 @@ use nico_api::names::MachineName;
 use nico_distribution::ApiServer;
 
 use crate::observed::Workload;
+use crate::plan::facts::Truth::Yes;
 use crate::plan::join::is_join;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -84,7 +85,8 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
         return Some(first(change, machine));
     }
     // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
-    let skew = joining::version_skew(cluster).filter(|_| !input.has_member_with_data(machine));
+    let resumes = machine.facts.is_member == Yes && machine.facts.has_data == Yes;
+    let skew = joining::version_skew(cluster).filter(|_| !resumes);
     skew.or_else(|| disruption::earlier_installation(cluster, machine))
 }
 
@@ -133,11 +135,11 @@ fn through(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Machine
     let serves = |other: &&MachineState| {
         let is_ready = match other.host.api_server {
             ApiServer::Ready => true,
-            ApiServer::Unknown => other.is_alive() && other.host.error.is_none(),
+            ApiServer::Unknown => other.facts.is_serving() && other.host.error.is_none(),
             ApiServer::NotReady(_) => false,
         };
         // A host that is not a member may run another cluster.
-        let is_member = input.etcd.is_none() || input.peer_of(other).is_some();
+        let is_member = input.etcd.is_none() || other.facts.is_member == Yes;
         other.role == Role::ControlPlane
             && is_ready
             && is_member

@@ -11,13 +11,14 @@
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
-use nico_distribution::{Distribution, LocalEtcd};
+use nico_distribution::{ApiServer, Distribution};
 use nico_etcd::Effect;
 
 use crate::action::{Action, NodeRemoval};
 use crate::observed::{Etcd, EtcdMember, View, Workload};
 use crate::plan::etcd::Peer;
-use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState, NodeState};
+use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::plan::version::Version;
 use crate::role::Role;
 
@@ -104,7 +105,7 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
         true => Some(NodeRemoval::Reinstalled),
         false => was_rolled_back.then_some(NodeRemoval::JoinFailed),
     };
-    if let Some(cause) = cause.filter(|_| !machine.node_is_ready() && may_forget(input, machine)) {
+    if let Some(cause) = cause.filter(|_| machine.facts.is_down() && may_forget(input, machine)) {
         departure::delete_node(planner, machine, cause);
     }
     let suffix = input
@@ -132,11 +133,8 @@ fn may_forget(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     let Some((own, etcd)) = input.peer_of(machine).zip(input.etcd) else {
         return true;
     };
-    let has_data = matches!(
-        machine.host.etcd,
-        LocalEtcd::Down(_) | LocalEtcd::Running(_)
-    );
-    own.is_learner || !has_data && etcd.quorum().removing(own.is_up) == Effect::Kept
+    own.is_learner
+        || machine.facts.has_data != Yes && etcd.quorum().removing(own.is_up) == Effect::Kept
 }
 
 /// The next machine whose configuration stops referencing Secrets directly, and references their immutable
@@ -156,12 +154,11 @@ pub(super) fn version_skew(cluster: &ClusterState<'_>) -> Option<Blocker> {
     let (alive, down): (Vec<&RolloutNode<'_>>, Vec<_>) = cluster
         .of_role(Role::ControlPlane)
         .filter(|node| node.stage != Stage::Joining)
-        .partition(|node| node.machine.is_alive() || node.machine.node == NodeState::Ready);
+        .partition(|node| !node.machine.facts.is_down());
     // A control plane node that is down blocks no join, unless all of them are down.
     let present = if alive.is_empty() { down } else { alive };
     let excluded = cluster.input.excluded.iter();
-    let excluded =
-        excluded.filter(|it| it.role == Role::ControlPlane && it.node == NodeState::Ready);
+    let excluded = excluded.filter(|it| it.role == Role::ControlPlane && !it.facts.is_down());
     let mut present = present.into_iter().map(|it| it.machine).chain(excluded);
     let older = present.find(|machine| may_be_older(machine))?;
     Some(Blocker::VersionSkew(older.machine.clone()))
@@ -272,7 +269,7 @@ pub(super) fn admission(
             .filter(|node| node.stage != Stage::Joining)
             .find(|node| {
                 node.machine.is_registered()
-                    && !node.machine.node_is_ready()
+                    && node.machine.facts.is_down()
                     && !node.machine.join.is_needed
             })
             .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
@@ -305,8 +302,8 @@ pub(super) fn admission(
 }
 
 /// Blocks the join of a machine that has no configuration in an existing cluster. During an outage, NICO
-/// cannot tell a new machine from a working node that has lost its configuration. After a long outage,
-/// the configuration of the init node is recreated anyway, because the cluster may need it to recover.
+/// cannot tell a new machine from a working node that has lost its configuration. The repair rule for a
+/// long outage readopts a stopped control plane node that may have data, because the cluster may need it.
 fn without_configuration(
     input: &RolloutInput<'_>,
     machine: &MachineState,
@@ -320,7 +317,13 @@ fn without_configuration(
             (None, Blocker::StateUnknown(cause.to_owned()))
         }),
         Workload::Unreachable { message, .. } => {
-            let is_needed = initializes && input.workload.is_long_unreachable(input.now);
+            let host = &machine.host;
+            let is_stopped =
+                machine.role == Role::ControlPlane && host.api_server != ApiServer::Ready;
+            let may_have_data = machine.facts.has_data != No && host.error.is_none();
+            let is_needed = is_stopped
+                && (initializes || may_have_data)
+                && input.workload.is_long_unreachable(input.now);
             let blocker = Blocker::StateUnknown(message.clone());
             Some((is_needed.then_some(Move::Readopt), blocker))
         }

@@ -8,11 +8,12 @@ use kube::ResourceExt;
 use nico_api::MachineOperation;
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::names::MachineName;
-use nico_distribution::LocalEtcd;
+
 use nico_etcd::Effect;
 
 use crate::action::Action;
 use crate::plan::etcd::Peer;
+use crate::plan::facts::Truth::No;
 use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
@@ -104,8 +105,8 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     let mut machines = input.machines.iter();
     machines.any(|machine| {
         machine.machine == *name
-            && machine.host.etcd == LocalEtcd::NoData
-            && (machine.role == Role::Worker || !machine.node_is_ready() || machine.join.is_needed)
+            && machine.facts.has_data == No
+            && (machine.role == Role::Worker || machine.facts.is_down() || machine.join.is_needed)
             && !may_be_joining(machine, peer)
     })
 }

@@ -10,6 +10,7 @@ use nico_etcd::Quorum;
 
 use crate::observed::Workload;
 use crate::plan::etcd::Membership;
+use crate::plan::facts::Truth::{No, Yes};
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -28,21 +29,17 @@ fn is_down(input: &RolloutInput<'_>) -> bool {
 /// updated last. It is not blocked, because it may have been promoted since etcd last listed its members.
 pub(super) fn goes_last(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
     let votes = input.etcd.is_none() || input.peer_of(machine).is_some_and(|it| !it.is_learner);
-    machine.role == Role::ControlPlane
-        && (!votes || machine.host.etcd == LocalEtcd::NoData)
-        && is_down(input)
+    machine.role == Role::ControlPlane && (!votes || machine.facts.has_data == No) && is_down(input)
 }
 
 /// Blocks the update of a control plane node without etcd data while the cluster is down, provided that
 /// another node may have the data.
 pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) -> Option<Blocker> {
-    let may_have_data = |other: &MachineState| match other.host.etcd {
-        LocalEtcd::Down(_) | LocalEtcd::Running(_) => true,
-        LocalEtcd::Unknown => input.peer_of(other).is_some(),
-        LocalEtcd::NoData => false,
+    let may_have_data = |other: &MachineState| {
+        other.facts.has_data == Yes || other.facts.has_data != No && other.facts.is_member == Yes
     };
     let has_to_join = machine.role == Role::ControlPlane
-        && machine.host.etcd == LocalEtcd::NoData
+        && machine.facts.has_data == No
         && !machine.disk.initializes
         && input.machines.iter().any(may_have_data);
     (has_to_join && is_down(input)).then_some(Blocker::NothingToJoin)

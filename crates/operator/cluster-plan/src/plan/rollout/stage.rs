@@ -5,7 +5,8 @@
 
 use k8s_openapi::jiff::Timestamp;
 
-use super::super::readiness::{ConfigurationState, MachineState, NodeState};
+use super::super::readiness::{ConfigurationState, MachineState};
+use crate::plan::facts::Truth::Yes;
 
 /// The stage of a machine in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +17,7 @@ pub enum Stage {
     /// The machine's configuration is being deleted.
     Leaving,
     /// The machine's NixosConfiguration does not specify the desired revision, or is missing
-    /// although the machine's Node is Ready, or the host does not run it and has to activate it again.
+    /// although the machine has joined, or the host does not run it and has to activate it again.
     Outdated,
     /// The desired revision is being staged; the machine still runs the previous one.
     Staging,
@@ -76,8 +77,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
     let annotations = &member.annotations;
     let has_turn = annotations.changing_since.is_some() && annotations.failure.is_none();
     match &member.configuration {
-        // The machine has lost its configuration but is still a working node.
-        ConfigurationState::Absent if member.node == NodeState::Ready => Stage::Outdated,
+        ConfigurationState::Absent if member.facts.has_joined == Yes => Stage::Outdated,
         ConfigurationState::Absent | ConfigurationState::New(_) => Stage::Joining,
         ConfigurationState::Removing => Stage::Leaving,
         _ if is_failed => Stage::Failed {
@@ -86,9 +86,7 @@ pub fn of(member: &MachineState, attempt: &str) -> Stage {
         _ if !member.updated => Stage::Outdated,
         ConfigurationState::Applied if member.has_drifted => Stage::Outdated,
         // A Ready Node is part of the cluster, so its update still needs the health check.
-        _ if member.awaits_join() && !(has_turn && member.node == NodeState::Ready) => {
-            Stage::Joining
-        }
+        _ if member.awaits_join() && !(has_turn && !member.facts.is_down()) => Stage::Joining,
         // A failed activation is not retried on the machine. It needs a turn of this rollout.
         ConfigurationState::Behind(progress) if progress.error.is_failure() && !has_turn => {
             Stage::Outdated

@@ -29,6 +29,7 @@ use super::*;
 use crate::fixtures::at;
 use crate::observed::{Drain, DrainedPod, EtcdMember, Node, View, Workload};
 use crate::plan::etcd::{Membership, Peer};
+use crate::plan::facts::Facts;
 use crate::plan::health_check::Phase;
 use crate::plan::host::{Host, Operation};
 use crate::plan::join::JoinState;
@@ -39,8 +40,8 @@ const ATTEMPT: &str = "this";
 const NOW: i64 = 10_000;
 
 /// Builds a machine from three words: its name, which implies the role; its state in the rollout, such
-/// as `old`, `staged` or `current`; and the state of its Node, `ready` or `down`.
-pub(super) fn member(line: &str) -> MachineState {
+/// as `old`, `staged` or `current`; and the state of its Node, `ready`, `down` or `missing`.
+pub(in crate::plan) fn member(line: &str) -> MachineState {
     let words: Vec<&str> = line.split(' ').collect();
     let [name, state, health] = words[..] else {
         panic!("{line}");
@@ -83,6 +84,7 @@ pub(super) fn member(line: &str) -> MachineState {
     };
     MachineState {
         machine: name.parse().unwrap(),
+        facts: Facts::default(),
         role: match name.starts_with("cp") {
             true => Role::ControlPlane,
             false => Role::Worker,
@@ -97,6 +99,7 @@ pub(super) fn member(line: &str) -> MachineState {
         runs_unknown_commit: false,
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
+            "missing" => NodeState::Missing(String::new()),
             _ => NodeState::Ready,
         },
         is_fresh: true,
@@ -105,7 +108,7 @@ pub(super) fn member(line: &str) -> MachineState {
             "new-staged" | "staging" | "stalled" | "staged" | "staged-same" | "draining"
         ),
         disk: EmptyDisk::default(),
-        observed_node: Some(Node {
+        observed_node: (health != "missing").then(|| Node {
             name: name.to_owned(),
             ready: health == "ready",
             is_tainted: name.starts_with("cp"),
@@ -268,15 +271,26 @@ impl Case {
     }
 
     fn step(&self) -> RolloutPlan {
+        let (mut members, mut excluded, mut leaving) = (
+            self.members.clone(),
+            self.excluded.clone(),
+            self.leaving.clone(),
+        );
+        let others = excluded
+            .iter_mut()
+            .chain(leaving.iter_mut().map(|it| &mut it.machine));
+        for machine in members.iter_mut().chain(others) {
+            machine.facts = Facts::of(machine, self.etcd.as_ref(), false);
+        }
         plan(&RolloutInput {
-            machines: &self.members,
-            excluded: &self.excluded,
+            machines: &members,
+            excluded: &excluded,
             released: &[],
-            has_lost_kubeconfig: false,
+
             distribution: self.distribution,
             etcd: self.etcd.as_ref(),
             requested: &Vec::from_iter(&self.requested),
-            leaving: &self.leaving,
+            leaving: &leaving,
             is_complete: true,
             workload: &self.workload,
             strategy: &self.strategy,

@@ -85,7 +85,7 @@ fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     }
     if let Some(observed_node) = &machine.observed_node
         && let Some(drain) = &observed_node.drain
-        && machine.is_alive()
+        && machine.facts.is_serving()
         && planner.cluster.input.is_reachable()
     {
         let restore = Action::RestoreNode {
@@ -171,14 +171,15 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         .of_role(role)
         .filter(|node| node.stage == Stage::Staged)
         .map(|node| node.machine)
-        .filter(|machine| is_turn || (role == Role::ControlPlane && !machine.is_alive()))
+        .filter(|machine| is_turn || (role == Role::ControlPlane && machine.facts.needs_repair()))
         .collect();
     queue.sort_by_key(|machine| {
         let peer = input.peer_of(machine);
         (
-            machine.is_alive(),
+            machine.facts.is_serving(),
+            !machine.facts.needs_repair(),
             outage::goes_last(input, machine),
-            machine.node_is_ready(),
+            !machine.facts.is_down(),
             !matches!(machine.host.etcd, LocalEtcd::Down(_)),
             peer.is_none_or(|peer| peer.problem.is_none()),
             peer.is_some_and(|peer| peer.is_leader),
@@ -189,7 +190,8 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         if !blockers.is_empty() {
             // Waiting for another update is normal during a rollout, so it is not reported.
             let is_updating = |node: &RolloutNode<'_>| {
-                node.active == Some(Change::Update) && (machine.is_alive() || !node.is_draining())
+                node.active == Some(Change::Update)
+                    && (!machine.facts.needs_repair() || !node.is_draining())
             };
             if !planner.cluster.of_role(role).any(is_updating) {
                 planner.block(machine, Change::Update, blockers);

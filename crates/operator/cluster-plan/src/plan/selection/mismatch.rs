@@ -10,7 +10,6 @@
 use nico_api::names::MachineName;
 
 use crate::plan::inventory::Inventory;
-use crate::plan::readiness;
 use crate::role::Role;
 
 use super::PlaneCandidates;
@@ -53,7 +52,7 @@ impl PlaneCandidates {
     pub(super) fn replacements(&self, inventory: &Inventory<'_>, role: Role) -> usize {
         let mismatched = self.replaceable(role).len();
         match role {
-            _ if mismatched == 0 || self.replacement_blocker(inventory, role).is_some() => 0,
+            _ if mismatched == 0 || self.replacement_blocker(inventory).is_some() => 0,
             Role::ControlPlane => 1,
             Role::Worker => mismatched,
         }
@@ -75,7 +74,7 @@ impl PlaneCandidates {
         let machines = Some(self.replaceable(role)).filter(|machines| !machines.is_empty());
         let others = machines.and_then(|machines| {
             let why = self
-                .replacement_blocker(inventory, role)
+                .replacement_blocker(inventory)
                 .or_else(|| self.free.is_empty().then(|| self.no_replacement_message()))?;
             Some(Kept {
                 role,
@@ -111,7 +110,7 @@ impl PlaneCandidates {
     }
 
     /// The reason why no member can be replaced now.
-    fn replacement_blocker(&self, inventory: &Inventory<'_>, role: Role) -> Option<String> {
+    fn replacement_blocker(&self, inventory: &Inventory<'_>) -> Option<String> {
         if inventory.observed.cluster.is_paused() {
             return Some("the cluster is paused".to_owned());
         }
@@ -122,8 +121,7 @@ impl PlaneCandidates {
             return Some(format!("{name} must leave first"));
         }
         let is_unhealthy = |name: &&MachineName| {
-            !self.mismatched.contains(*name)
-                && !readiness::machine_state(inventory, name, role, None).is_alive()
+            !self.mismatched.contains(*name) && inventory.facts(name).needs_repair()
         };
         let unhealthy = self.members.iter().find(is_unhealthy)?;
         Some(format!("{unhealthy} is unhealthy"))

@@ -3,11 +3,12 @@
 use nico_api::condition::ConditionStatus;
 use nico_api::kubernetes_cluster::{ApiServerStatus, EtcdClusterStatus};
 use nico_api::reason::ClusterReason as Reason;
-use nico_distribution::{ApiServer, LocalEtcd};
+use nico_distribution::ApiServer;
 
 use super::{ConditionState, Report};
 use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
+use crate::plan::facts::Truth;
 use crate::plan::history::last_status;
 use crate::role::Role;
 
@@ -55,9 +56,8 @@ impl Report<'_> {
             return None;
         }
         let has_data = |peer: &Peer| {
-            let view = peer.machine.as_ref().map(|name| self.inventory.get(name));
-            let etcd = view.and_then(|view| Some(&view.inspected()?.etcd));
-            matches!(etcd, Some(LocalEtcd::Down(_) | LocalEtcd::Running(_)))
+            let facts = peer.machine.as_ref().map(|name| self.inventory.facts(name));
+            facts.is_some_and(|it| it.has_data == Truth::Yes)
         };
         let voters = || etcd.peers.iter().filter(|peer| !peer.is_learner);
         let name = |peer: &Peer| {

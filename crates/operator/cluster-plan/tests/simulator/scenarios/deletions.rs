@@ -39,3 +39,30 @@ fn a_bad_commit_is_rolled_back_whenever_the_configurations_are_deleted() {
         assert!(configurations.all(|it| it.metadata.deletion_timestamp.is_none()));
     }
 }
+
+#[test]
+fn a_host_that_still_runs_a_deleted_cluster_is_not_readopted_during_an_outage() {
+    let mut setup = Setup::one_cluster(K3s, 3, 0);
+    setup
+        .clusters
+        .extend(Setup::one_cluster(K0s, 1, 0).clusters);
+    let run = Event::Run {
+        rounds: 10,
+        seconds: 17,
+    };
+    let events = [
+        Event::Restore { with_owners: true },
+        Event::Operate(1),
+        Event::DeleteCluster(1),
+        run,
+        Event::TogglePartition(0),
+        run,
+        Event::ToggleMachine(0),
+        run,
+    ];
+    let mut world = world_after(&setup, &events);
+    let (cluster, foreign) = (&world.clusters[0], "m-003".parse().unwrap());
+    assert!(cluster.selects(&foreign) && world.api_server_works(1, &foreign));
+    assert_eq!(cluster.configuration_of(&foreign), None);
+    world.recover_and_converge().unwrap();
+}

@@ -143,7 +143,8 @@ fn a_node_that_is_down_blocks_updates_even_if_its_configuration_was_lost() {
     ] {
         let mut case = Case::of(&["cp-01 current ready", staged, lost]);
         case.members[2].host.is_available = lost.contains("new");
-        assert!(case.reasons().contains(&reason), "{lost}");
+        let moves = case.moves();
+        assert!(!moves.iter().any(|it| it.starts_with("activate")), "{lost}");
         case.excluded = case.members.split_off(2);
         assert_eq!(case.reasons(), [reason], "{lost}");
     }
@@ -165,7 +166,7 @@ fn an_etcd_leader_is_not_restarted_while_the_other_members_appear_unhealthy() {
 
 #[test]
 fn a_voter_that_lost_its_configuration_is_readopted_without_a_restart() {
-    for (third, step) in [(Healthy, "readopt cp-03"), (Unhealthy, "create cp-03")] {
+    for third in [Healthy, Unhealthy] {
         let lines = [
             "cp-01 current ready",
             "cp-02 current ready",
@@ -173,14 +174,14 @@ fn a_voter_that_lost_its_configuration_is_readopted_without_a_restart() {
         ];
         let members = [THREE[0], THREE[1], ("cp-03", third)];
         let case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
-        assert_eq!(case.moves(), [step]);
+        assert_eq!(case.moves(), ["readopt cp-03"]);
     }
 }
 
 #[test]
-fn a_worker_whose_node_is_down_uses_the_budget_while_its_configuration_is_recreated() {
+fn a_worker_that_is_down_and_has_lost_its_configuration_is_not_activated_like_a_new_one() {
     let case = Case::of(&["cp-01 current ready", "w-01 staged ready", "w-02 none down"]);
-    assert_eq!(case.moves(), ["create w-02"]);
+    assert_eq!(case.moves(), ["readopt w-02"]);
 }
 
 #[test]

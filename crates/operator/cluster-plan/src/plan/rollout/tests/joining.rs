@@ -12,10 +12,10 @@ fn with_init_node(lines: &[&str]) -> Case {
 #[test]
 fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
     let mut case = with_init_node(&[
-        "cp-01 none down",
-        "cp-02 none down",
+        "cp-01 none missing",
+        "cp-02 none missing",
         "cp-03 new-old down",
-        "w-01 none down",
+        "w-01 none missing",
     ]);
     case.workload = Workload::NotQueried;
     let all = [
@@ -34,7 +34,7 @@ fn the_init_node_starts_while_the_other_control_plane_nodes_are_staged() {
 
 #[test]
 fn nothing_is_staged_on_an_installer() {
-    let mut case = with_init_node(&["cp-01 new down", "cp-02 none down"]);
+    let mut case = with_init_node(&["cp-01 new down", "cp-02 none missing"]);
     case.workload = Workload::NotQueried;
     case.members[1].disk.is_wiped = true;
     assert_eq!(case.moves(), NOTHING);
@@ -167,7 +167,7 @@ fn a_join_waits_until_the_last_control_plane_runs_the_desired_commit() {
         ("cp-02 changing ready", false),
         ("cp-02 current ready", true),
     ] {
-        let moves = moves(&["cp-01 current ready", second, "w-01 none down"]);
+        let moves = moves(&["cp-01 current ready", second, "w-01 none missing"]);
         assert_eq!(moves.contains(&"create w-01".to_owned()), joins, "{second}");
     }
 }
@@ -195,7 +195,7 @@ fn a_failed_join_keeps_its_node_while_the_host_cannot_be_inspected() {
 
 #[test]
 fn a_join_waits_for_a_running_control_plane_that_has_no_configuration_yet() {
-    let mut case = Case::of(&["cp-01 current ready", "w-01 none down"]);
+    let mut case = Case::of(&["cp-01 current ready", "w-01 none missing"]);
     case.excluded.push(member("cp-02 none ready"));
     assert_eq!(case.reasons(), [BlockerReason::VersionSkew]);
 }
@@ -203,7 +203,11 @@ fn a_join_waits_for_a_running_control_plane_that_has_no_configuration_yet() {
 #[test]
 fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
     let with_versions = |runs: Option<&str>, desired: Option<&str>| {
-        let mut case = Case::of(&["cp-01 staged ready", "cp-02 none down", "w-01 none down"]);
+        let mut case = Case::of(&[
+            "cp-01 staged ready",
+            "cp-02 none missing",
+            "w-01 none missing",
+        ]);
         case.members[0].configuration = ConfigurationState::Staged(StagedRevision {
             kubernetes_version: desired.map(ToOwned::to_owned),
             is_running: false,
@@ -223,7 +227,11 @@ fn no_machine_joins_with_a_newer_kubernetes_than_the_control_plane() {
     assert_eq!(same[..2], all_join);
     assert_eq!(with_versions(None, Some("1.32.0")), ["activate cp-01"]);
     assert_eq!(with_versions(Some("v1.31.4"), None), ["activate cp-01"]);
-    let current = ["cp-01 current ready", "cp-02 none down", "w-01 none down"];
+    let current = [
+        "cp-01 current ready",
+        "cp-02 none missing",
+        "w-01 none missing",
+    ];
     assert_eq!(moves(&current), all_join);
 }
 
