@@ -225,6 +225,52 @@ reasons! {
     }
 }
 
+/// What a blocker says about its cluster. The state of a rollout, Events, metrics, polling and `nico health`
+/// depend on the class, and keep no lists of reasons.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BlockerClass {
+    /// The change waits for its turn, its drain or a user.
+    Waiting,
+    /// The change waits until the cluster is healthy again.
+    Unhealthy,
+    /// The machine's own restart has begun, so it is expected to be down.
+    Restarting,
+    /// The machine is joining the cluster or leaving etcd.
+    ChangingMembership,
+}
+
+impl BlockerReason {
+    /// Classifies the blocker.
+    pub const fn class(self) -> BlockerClass {
+        match self {
+            Self::Paused
+            | Self::SourceUnresolved
+            | Self::NotStaged
+            | Self::AnotherChangeFirst
+            | Self::MachinesMissing
+            | Self::VersionSkew
+            | Self::Draining
+            | Self::DrainBlocked => BlockerClass::Waiting,
+            Self::StateUnknown
+            | Self::ControlPlaneUnhealthy
+            | Self::ApiNotReady
+            | Self::EtcdMemberUnhealthy
+            | Self::EtcdQuorumAtRisk
+            | Self::MaxUnavailable
+            | Self::JoinFailed => BlockerClass::Unhealthy,
+            Self::Activating | Self::NodeUnhealthy | Self::HealthCheck => BlockerClass::Restarting,
+            Self::Joining | Self::EtcdMemberRemains => BlockerClass::ChangingMembership,
+        }
+    }
+}
+
+impl BlockerClass {
+    /// Classifies the `reason` of an entry in `status.blockers`. One from a later version of NICO counts as waiting.
+    pub fn of(reason: &str) -> Self {
+        BlockerReason::parse(reason).map_or(Self::Waiting, BlockerReason::class)
+    }
+}
+
 reasons! {
     /// The reason of a GitSync's condition.
     SyncReason {

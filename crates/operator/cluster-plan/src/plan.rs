@@ -62,6 +62,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::{Change, KubernetesClusterStatus};
 use nico_api::names::MachineName;
+use nico_api::reason::BlockerClass;
 use nico_api::{MachineOperation, NixosConfiguration, labels};
 
 use crate::action::Action;
@@ -389,8 +390,7 @@ fn requeue_after(
         nico_api::kubernetes_cluster::conditions::READY,
     );
     let is_waited_for = |blocked: &rollout::Blocked| {
-        use rollout::Blocker::{EtcdMemberRemains, Joining};
-        matches!(blocked.blocker, EtcdMemberRemains(_) | Joining(_))
+        blocked.blocker.reason().class() == BlockerClass::ChangingMembership
             || blocked.change == Change::Reboot
     };
     if assessment.rollout.blocked.iter().any(is_waited_for) {

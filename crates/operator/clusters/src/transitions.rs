@@ -7,7 +7,7 @@ use nico_api::condition;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, Change, KubernetesClusterStatus, conditions as kind,
 };
-use nico_api::reason::{BlockerReason, ClusterReason};
+use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
 use crate::action::{Action, NodeRemoval};
@@ -256,15 +256,6 @@ pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus
 /// Returns a Warning for each new blocker that is caused by an unhealthy cluster. Other blockers
 /// are a normal part of a rollout, and `DrainBlocked` has its own Event.
 fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
-    const ALARMING: [BlockerReason; 7] = [
-        BlockerReason::StateUnknown,
-        BlockerReason::ControlPlaneUnhealthy,
-        BlockerReason::ApiNotReady,
-        BlockerReason::EtcdMemberUnhealthy,
-        BlockerReason::EtcdQuorumAtRisk,
-        BlockerReason::MaxUnavailable,
-        BlockerReason::JoinFailed,
-    ];
     let is_new = |new: &&BlockerStatus| {
         let mut old = before.blockers.iter();
         !old.any(|old| {
@@ -275,8 +266,8 @@ fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatu
     blockers
         .filter(|it| it.change != Change::Join || it.reason == BlockerReason::JoinFailed.as_str())
         .filter_map(|blocker| {
-            let reason =
-                BlockerReason::parse(&blocker.reason).filter(|it| ALARMING.contains(it))?;
+            let reason = BlockerReason::parse(&blocker.reason)
+                .filter(|it| it.class() == BlockerClass::Unhealthy)?;
             Some(warning(reason.as_str(), blocker.message.clone()))
         })
         .collect()

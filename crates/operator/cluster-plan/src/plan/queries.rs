@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::BlockerStatus;
 use nico_api::kubernetes_cluster::conditions::{KUBECONFIG_AVAILABLE, NODES_HEALTHY};
+use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
-use nico_api::reason::{BlockerReason, ClusterReason};
+use nico_api::reason::{BlockerClass, ClusterReason};
 use nico_api::{Machine, MachineOperation, NixosConfiguration, condition};
 use nico_distribution::Distribution;
 
@@ -124,16 +124,11 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
 /// The time for which an inspection is reused. Inspecting costs an SSH session per control plane node,
 /// so the interval is short only while a change waits for the result or a control plane node is unhealthy.
 pub fn inspection_interval(observed: &Observed) -> Duration {
-    const AWAITED: [BlockerReason; 8] = [
-        BlockerReason::ControlPlaneUnhealthy,
-        BlockerReason::EtcdMemberRemains,
-        BlockerReason::EtcdMemberUnhealthy,
-        BlockerReason::EtcdQuorumAtRisk,
-        BlockerReason::HealthCheck,
-        BlockerReason::Joining,
-        BlockerReason::NodeUnhealthy,
-        BlockerReason::StateUnknown,
-    ];
+    let needs_inspection = |blocker: &BlockerStatus| match BlockerClass::of(&blocker.reason) {
+        BlockerClass::Unhealthy | BlockerClass::ChangingMembership => true,
+        BlockerClass::Restarting => blocker.change != Change::Remove,
+        BlockerClass::Waiting => false,
+    };
     let is_awaited = observed.cluster.status.as_ref().is_some_and(|status| {
         let is_worker = |blocker: &BlockerStatus| {
             let mut workers = status.selected_data_plane_machines.iter();
@@ -141,7 +136,7 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
         };
         let mut blockers = status.blockers.iter().filter(|it| !is_worker(it));
         let mut members = status.etcd.iter().flat_map(|etcd| &etcd.members);
-        blockers.any(|it| AWAITED.iter().any(|reason| reason.as_str() == it.reason))
+        blockers.any(needs_inspection)
             || status.api_servers.iter().any(|server| !server.ready)
             || members.any(|member| member.learner || !member.healthy)
     });

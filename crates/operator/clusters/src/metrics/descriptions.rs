@@ -31,6 +31,11 @@ pub const DESCRIPTIONS: &[Metric] = &[
         "entries in `status.blockers`, which delay updates, reboots, removals and joins",
     ),
     Metric::gauge(
+        "nico_cluster_blockers_by_class",
+        &["namespace", "cluster", "class"],
+        "the same entries as `Waiting`, `Unhealthy`, `Restarting` or `ChangingMembership`",
+    ),
+    Metric::gauge(
         "nico_machines_selected",
         &["namespace", "cluster", "role"],
         "machines that the cluster has claimed",

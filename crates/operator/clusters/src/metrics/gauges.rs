@@ -9,6 +9,7 @@ use kube::runtime::reflector::Store;
 use nico_api::kubernetes_cluster::{
     KubernetesClusterStatus, Phase, PlaneStatus, conditions::ROLLING_OUT,
 };
+use nico_api::reason::BlockerClass;
 use nico_api::reason::ClusterReason;
 use nico_api::{KubernetesCluster, condition};
 use prometheus_client::collector::Collector;
@@ -120,6 +121,7 @@ impl Collector for Clusters {
             &nodes,
         )?;
         let blockers: Family<Vec<(String, String)>, Gauge> = Family::default();
+        let classes: Family<Vec<(String, String)>, Gauge> = Family::default();
         let members: Family<Vec<(String, String)>, Gauge> = Family::default();
         for cluster in &clusters {
             let Some(status) = cluster.0.as_ref().ok().and_then(|it| it.status.as_ref()) else {
@@ -138,6 +140,8 @@ impl Collector for Clusters {
                 )
             };
             for blocker in &status.blockers {
+                let class = format!("{:?}", BlockerClass::of(&blocker.reason));
+                classes.get_or_create(&labels(&[("class", &class)])).inc();
                 let change = format!("{:?}", blocker.change);
                 let labels = labels(&[("change", &change), ("reason", &blocker.reason)]);
                 blockers.get_or_create(&labels).inc();
@@ -150,6 +154,12 @@ impl Collector for Clusters {
         }
         let help = "Number of blockers that delay changes to a cluster";
         encode(&mut encoder, "nico_cluster_blockers", help, &blockers)?;
+        encode(
+            &mut encoder,
+            "nico_cluster_blockers_by_class",
+            help,
+            &classes,
+        )?;
         let help = "Number of etcd members in a cluster";
         encode(&mut encoder, "nico_cluster_etcd_members", help, &members)?;
         let version = ConstGauge::new(1_i64);

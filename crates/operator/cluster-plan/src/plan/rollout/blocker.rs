@@ -5,7 +5,7 @@ use std::fmt;
 use k8s_openapi::jiff::Timestamp;
 use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
-use nico_api::reason::BlockerReason;
+use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_drain::Remaining;
 use nico_etcd::Quorum;
 
@@ -121,20 +121,6 @@ impl Blocker {
             }
         }
     }
-
-    /// Whether the change has already started and is waiting for one of its own steps.
-    fn is_step(&self) -> bool {
-        matches!(
-            self,
-            Self::NotStaged(_)
-                | Self::Draining(_)
-                | Self::Activating(_)
-                | Self::NodeUnhealthy(_)
-                | Self::AwaitingLease
-                | Self::AwaitingInspection
-                | Self::HealthySince(_)
-        )
-    }
 }
 
 impl fmt::Display for Blocker {
@@ -240,7 +226,8 @@ impl fmt::Display for Blocked {
         let Some(machine) = &self.machine else {
             return write!(out, "no further updates can start: {blocker}");
         };
-        match (self.change, blocker, blocker.is_step()) {
+        let has_begun = blocker.reason().class() == BlockerClass::Restarting;
+        match (self.change, blocker, has_begun) {
             (_, Blocker::NotStaged(_), _) => write!(out, "{machine} is not staged"),
             (_, Blocker::Draining(_), _) => write!(out, "draining {machine}"),
             (_, Blocker::Joining(_) | Blocker::JoinFailed(..), _) => {

@@ -2,7 +2,7 @@
 
 use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
-use nico_api::reason::BlockerReason;
+use nico_api::reason::{BlockerClass, BlockerReason};
 
 use crate::plan::annotations::Failure;
 
@@ -10,14 +10,6 @@ use super::blocker::Blocked;
 use super::cluster::{ClusterState, RolloutNode};
 use super::order::Order;
 use super::stage::Stage;
-
-/// The blockers that clear only when the health of the cluster improves.
-const UNHEALTHY: [BlockerReason; 4] = [
-    BlockerReason::ControlPlaneUnhealthy,
-    BlockerReason::EtcdMemberUnhealthy,
-    BlockerReason::EtcdQuorumAtRisk,
-    BlockerReason::MaxUnavailable,
-];
 
 /// The state of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,11 +72,12 @@ pub(super) fn of(
             State::Finished
         };
     }
+    let is_unhealthy = reasons(Change::Update).any(|it| it.class() == BlockerClass::Unhealthy);
     // A drained node cannot be updated because another node failed during the drain, and no change that
     // could repair the failed node is in progress.
     let waits_after_drain = cluster.nodes.iter().any(RolloutNode::is_draining)
         && !any(|node| node.active.is_some() && !node.is_draining())
-        && reasons(Change::Update).any(|reason| UNHEALTHY.contains(&reason));
+        && is_unhealthy;
     if let Some(Err(refusal)) = order {
         State::Refused(refusal.clone())
     } else if is_drain_blocked(Change::Update) {
@@ -97,7 +90,11 @@ pub(super) fn of(
         State::Paused
     } else if input.is_resolved && cluster.nodes.iter().any(RolloutNode::blocks_staging) {
         State::Staging
-    } else if order.is_some() && !any(|node| node.active.is_some()) {
+    } else if order.is_some()
+        && !any(|node| node.active.is_some())
+        && (is_unhealthy || any(|node| node.stage == Stage::Staging))
+    {
+        // A machine that is still being staged at this point is down.
         State::Unhealthy
     } else {
         State::Changing

@@ -2,7 +2,7 @@
 //! pause never hides an outage.
 
 use nico_api::kubernetes_cluster::conditions::{CONTROL_PLANE_READY, ETCD_HEALTHY};
-use nico_api::reason::{BlockerReason, ClusterReason as Reason};
+use nico_api::reason::{BlockerClass, ClusterReason as Reason};
 
 use super::clusters::Problem;
 use super::machines::is_changed;
@@ -14,14 +14,6 @@ use crate::thresholds::Span;
 
 /// After a short interruption, the operator keeps the reason `ClusterUnreachable` for 90 seconds.
 const OUTAGE: Span = Span::minutes(2);
-
-/// These blockers mean that the machine's own change has begun.
-const CHANGING: &[BlockerReason] = &[
-    BlockerReason::Activating,
-    BlockerReason::NodeUnhealthy,
-    BlockerReason::HealthCheck,
-    BlockerReason::EtcdMemberRemains,
-];
 
 /// The API of the workload cluster does not answer.
 pub(super) fn unreachable<'a>(context: &Context<'_>, cluster: &'a Cluster) -> Option<Problem<'a>> {
@@ -105,7 +97,10 @@ fn is_changing(context: &Context<'_>, cluster: &Cluster, machine: &str) -> bool 
     let blockers = cluster.status.blockers.iter();
     let mut own = blockers.filter(|it| it.machine.as_deref() == Some(machine));
     is_changed(context, &cluster.metadata.namespace, machine)
-        || own.any(|it| CHANGING.iter().any(|reason| reason.as_str() == it.reason))
+        || own.any(|it| match BlockerClass::of(&it.reason) {
+            BlockerClass::Restarting | BlockerClass::ChangingMembership => true,
+            BlockerClass::Waiting | BlockerClass::Unhealthy => false,
+        })
 }
 
 /// The Machines that may be the cause, and their configurations. A machine that is being changed is
