@@ -94,8 +94,8 @@ spec:
                 type: object
               type:
                 description: |-
-                  Type of the operation. If the Machine belongs to a cluster, `Reboot` and `RestartKubernetes`
-                  wait until the node can be disrupted safely.
+                  Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until
+                  it has passed the disruption check.
                 enum:
                 - Reboot
                 - RestartKubernetes

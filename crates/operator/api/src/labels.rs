@@ -1,5 +1,8 @@
 //! Names of NICO's labels, annotations, finalizers and field managers.
 
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+
 /// Label with the cluster's name, on claimed Machines and on every object that a cluster owns.
 pub const CLUSTER: &str = "nico.homystack.com/cluster";
 
@@ -44,6 +47,10 @@ pub const SKIP_BOOT_CHECK: &str = "nio.homystack.com/skip-boot-check";
 /// Annotation with the value `true` on a MachineOperation: the node can be disrupted safely. The
 /// cluster controller sets it. A user can set it to skip the disruption check.
 pub const APPROVED: &str = "nico.homystack.com/approved";
+
+/// Annotation on a cluster's NixosConfiguration or on an approved MachineOperation: the time (RFC 3339) until
+/// which the result of the disruption check holds. No disruption starts later.
+pub const PERMIT_EXPIRES: &str = "nico.homystack.com/permit-expires";
 
 /// Annotation on a MachineOperation: the UID that the operation had when the operator first saw it.
 /// An operation that is restored from a backup gets a new UID that no longer matches, and is not run.
@@ -160,3 +167,9 @@ pub const OPERATION_CONTROLLER: &str = "nio-operation-controller";
 
 /// Field manager of the KubernetesCluster controller.
 pub const CLUSTER_CONTROLLER: &str = "nico-cluster-controller";
+
+/// Reads [`PERMIT_EXPIRES`]. A value that is not a time has expired.
+pub fn permit_expiry(object: &impl ResourceExt) -> Option<Timestamp> {
+    let text = object.annotations().get(PERMIT_EXPIRES)?;
+    Some(text.parse().unwrap_or(Timestamp::UNIX_EPOCH))
+}

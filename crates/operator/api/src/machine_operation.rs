@@ -1,6 +1,7 @@
 //! `MachineOperation`: a one-time operation on a Machine.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use kube::{CustomResource, KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -67,8 +68,8 @@ use crate::references::LocalReference;
 pub struct MachineOperationSpec {
     /// The Machine on which the operation runs, in the same namespace.
     pub machine_ref: LocalReference,
-    /// Type of the operation. If the Machine belongs to a cluster, `Reboot` and `RestartKubernetes`
-    /// wait until the node can be disrupted safely.
+    /// Type of the operation. If the Machine belongs to a cluster, every type but `Join` waits until
+    /// it has passed the disruption check.
     #[serde(rename = "type")]
     pub type_: OperationType,
     /// For `RemoveEtcdMember`: the hexadecimal ID of the member, as shown in the cluster's
@@ -177,7 +178,12 @@ impl MachineOperation {
         )
     }
 
-    /// Whether the operation may take a cluster's node down: see [`labels::APPROVED`].
+    /// Whether the cluster's approval is too old to act on. A user's own approval does not expire.
+    pub fn has_expired_permit(&self, now: Timestamp) -> bool {
+        labels::permit_expiry(self).is_some_and(|expiry| expiry <= now)
+    }
+
+    /// Whether the operation has been approved, possibly with a permit that has expired: see [`labels::APPROVED`].
     pub fn is_approved(&self) -> bool {
         self.annotations().get(labels::APPROVED).map(String::as_str) == Some("true")
     }

@@ -95,6 +95,7 @@ reasons! {
         MachineInUse = "The Machine is in use by another NixosConfiguration.",
         MachineInMaintenance = "The Machine is in maintenance mode, so NICO does not change it.",
         ClusterPaused = "The machine's cluster is paused, so its first installation or activation does not start.",
+        PermitExpired = "The host is not changed until its cluster has repeated the disruption check.",
         DuplicateHost = "Another Machine refers to the same host, so NICO does not change this one.",
         MachineNotReachable = "NICO cannot open an SSH session to the machine.",
         SecretNotFound = "A referenced Secret or Secret key does not exist.",
@@ -213,6 +214,7 @@ reasons! {
         EtcdMemberUnhealthy = "An etcd member is unhealthy, has an alarm, or is still a learner.",
         EtcdQuorumAtRisk = "etcd would lose its quorum.",
         EtcdMemberRemains = "The machine's etcd member has not been removed yet.",
+        EtcdMemberInUse = "A MachineOperation would remove the etcd member of a machine that is still part of the cluster.",
         MaxUnavailable = "The number of unavailable workers has reached `rollout.maxUnavailableWorkers`.",
         VersionSkew = "A control plane node must be upgraded before a machine with a newer Kubernetes version can join.",
         Draining = "Pods are being evicted from the node.",
@@ -248,6 +250,7 @@ impl BlockerReason {
             | Self::NotStaged
             | Self::AnotherChangeFirst
             | Self::MachinesMissing
+            | Self::EtcdMemberInUse
             | Self::VersionSkew
             | Self::Draining
             | Self::DrainBlocked => BlockerClass::Waiting,

@@ -77,6 +77,8 @@ pub enum Action {
     StageConfiguration(Box<NixosConfiguration>),
     /// Updates a machine's join target: the control plane node that it joins after a reinstall.
     UpdateJoinTarget(Box<NixosConfiguration>),
+    /// Gives a NixosConfiguration that has not been activated yet a new permit.
+    RenewPermit(Box<NixosConfiguration>),
     /// Stores the progress of a machine's health check on its NixosConfiguration.
     RecordHealth(Box<NixosConfiguration>),
     /// Removes the rollout annotations once the machine is healthy again.
@@ -158,6 +160,8 @@ pub enum Action {
         uid: String,
         /// The reason for the deletion.
         cause: NodeRemoval,
+        /// The expiry of the permit.
+        expires: Timestamp,
     },
     /// Deletes the node password that k3s or RKE2 still stores for a machine without a Node.
     DeleteNodePassword {
@@ -191,7 +195,7 @@ pub enum Action {
         /// The operation.
         operation: Box<MachineOperation>,
     },
-    /// Allows a MachineOperation to take its node down.
+    /// Allows a MachineOperation to start.
     ApproveOperation {
         /// The machine.
         machine: MachineName,
@@ -199,7 +203,11 @@ pub enum Action {
         name: String,
         /// The operation's uid.
         uid: String,
+        /// The expiry of the permit.
+        expires: Timestamp,
     },
+    /// Withdraws an approval whose permit has expired, unless the operation has changed since it was read.
+    WithdrawApproval(ObjectVersion),
     /// Stores the progress of the health check that follows a MachineOperation.
     RecordOperationHealth {
         /// The machine.
@@ -409,7 +417,7 @@ impl Action {
             Self::ApproveOperation { machine, name, .. } => step(
                 Some(machine),
                 format!("approve MachineOperation {name}"),
-                format!("the cluster can tolerate {machine} going down"),
+                "it has passed the disruption check".to_owned(),
             ),
             Self::RecordOperationHealth { machine, name, .. } => step(
                 Some(machine),
@@ -421,6 +429,17 @@ impl Action {
                 format!("delete MachineOperation {name}"),
                 format!("the operation on {machine} has finished or is no longer needed"),
             ),
+            Self::WithdrawApproval(operation) => step(
+                None,
+                format!("withdraw the approval of MachineOperation {}", operation.name),
+                "its permit has expired".to_owned(),
+            ),
+            Self::RenewPermit(configuration) => Description::of(configuration, |machine, _| {
+                (
+                    format!("renew the permit to change {machine}"),
+                    "the change has passed the disruption check again".to_owned(),
+                )
+            }),
             Self::RecordHealth(configuration) => {
                 Description::of(configuration, |machine, revision| {
                     (

@@ -304,6 +304,7 @@ impl World {
                 | Action::UpdateConfiguration(configuration)
                 | Action::StageConfiguration(configuration)
                 | Action::UpdateJoinTarget(configuration)
+                | Action::RenewPermit(configuration)
                 | Action::RecordHealth(configuration)
                 | Action::CompleteUpdate(configuration)
                 | Action::RollBackConfiguration { configuration, .. }

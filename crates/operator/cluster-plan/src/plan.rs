@@ -103,6 +103,7 @@ impl Plan {
         self.actions.iter().any(|action| match action {
             Action::CreateConfiguration(configuration)
             | Action::UpdateConfiguration(configuration)
+            | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::RollBackConfiguration { configuration, .. } => {
                 is_inspected(&configuration.spec.machine_ref.name)
@@ -244,7 +245,9 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     }
     let members: Vec<MachineState> = roles
         .iter()
-        .map(|(name, role)| readiness::machine_state(inventory, name, *role, desired.get(name)))
+        .map(|(name, role)| {
+            readiness::machine_state(inventory, name, *role, desired.get(name)).at(now)
+        })
         .collect();
     let (excluded, touchable): (Vec<_>, Vec<_>) = members
         .iter()
@@ -265,15 +268,19 @@ pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
     };
     // The machines of an adopted cluster do not leave it; see `adoption::releases`.
     let (leaving, released) = match is_adopted {
-        true => (vec![], &[][..]),
-        false => (leaving(inventory, &selection), &*selection.releases),
+        true => (vec![], vec![]),
+        false => (
+            leaving(inventory, &selection),
+            released(inventory, &selection, &members),
+        ),
     };
     let rollout = rollout::plan(&RolloutInput {
         machines: &touchable,
         excluded: &excluded,
         leaving: &leaving,
-        released,
+        released: &released,
         is_complete: selection.has_all_hosts(),
+        has_all_control_planes: selection.control_plane.is_complete(),
         workload: &observed.workload,
 
         distribution: inventory.distribution,
@@ -365,6 +372,25 @@ fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
             })
         })
         .collect()
+}
+
+/// The machines that have only their claim left. A Node that also matches a member belongs to that member.
+fn released(
+    inventory: &Inventory<'_>,
+    selection: &Selection,
+    members: &[MachineState],
+) -> Vec<MachineState> {
+    let state = |name| {
+        let role = inventory.get(name).claim.unwrap_or(Role::Worker);
+        let mut state = readiness::machine_state(inventory, name, role, None);
+        state.observed_node.take_if(|node| {
+            members
+                .iter()
+                .any(|it| it.observed_node.as_ref() == Some(node))
+        });
+        state
+    };
+    selection.releases.iter().map(state).collect()
 }
 
 fn has_finalizer(observed: &Observed) -> bool {

@@ -50,6 +50,9 @@ pub enum ExecuteError {
         /// Name of the Secret.
         name: String,
     },
+    /// Too much time has passed since the disruption check.
+    #[error("the permit has expired; repeating the disruption check")]
+    PermitExpired,
     /// There is no client for the workload cluster yet.
     #[error("cannot reach the workload cluster without its kubeconfig")]
     NoWorkloadClient,
@@ -69,7 +72,9 @@ impl Categorized for ExecuteError {
     fn category(&self) -> Category {
         match self {
             Self::Write { source, .. } => source.category(),
-            Self::ClaimLost { .. } | Self::SecretChanged { .. } => Category::Conflict,
+            Self::ClaimLost { .. } | Self::SecretChanged { .. } | Self::PermitExpired => {
+                Category::Conflict
+            }
             Self::NoWorkloadClient => Category::Waiting,
             Self::NameTaken { .. } => Category::InvalidInput,
         }
@@ -128,6 +133,7 @@ impl<'a> Executor<'a> {
             Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::UpdateJoinTarget(configuration)
+            | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::CompleteUpdate(configuration)
             | Action::RollBackConfiguration { configuration, .. }
@@ -154,6 +160,9 @@ impl<'a> Executor<'a> {
                 ..
             } => self.evict(namespace, name, uid).await,
             Action::RestoreNode { node, uncordon, .. } => self.restore(node, *uncordon).await,
+            Action::DeleteNode { expires, .. } if *expires <= Timestamp::now() => {
+                Err(ExecuteError::PermitExpired)
+            }
             Action::DeleteNode { node, uid, .. } => {
                 let nodes: Api<Node> = Api::all(self.workload_cluster()?);
                 delete(&nodes, node, uid).await
@@ -170,9 +179,21 @@ impl<'a> Executor<'a> {
                     .await
                     .map_err(failed_to(format!("delete EtcdMember {name}")))
             }
-            Action::ApproveOperation { name, uid, .. } => {
-                let approval = json!({"uid": uid, "annotations": {labels::APPROVED: "true"}});
-                self.patch_operation(name, approval).await
+            Action::ApproveOperation {
+                name, uid, expires, ..
+            } => {
+                let approval =
+                    json!({labels::APPROVED: "true", labels::PERMIT_EXPIRES: expires.to_string()});
+                self.patch_operation(name, json!({"uid": uid, "annotations": approval}))
+                    .await
+            }
+            Action::WithdrawApproval(ObjectVersion { name, version }) => {
+                let none = json!({labels::APPROVED: null, labels::PERMIT_EXPIRES: null});
+                self.patch_operation(
+                    name,
+                    json!({"resourceVersion": version, "annotations": none}),
+                )
+                .await
             }
             Action::RecordOperationHealth {
                 name, health_check, ..

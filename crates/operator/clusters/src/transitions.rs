@@ -104,7 +104,9 @@ pub fn of_action(action: &Action) -> Option<Event> {
         Action::ApproveOperation { machine, name, .. } => normal(
             "OperationApproved",
             "Approve",
-            format!("approved MachineOperation {name}: Machine {machine} can be disrupted safely"),
+            format!(
+                "approved MachineOperation {name} on Machine {machine}: it has passed the disruption check"
+            ),
         ),
         Action::RestoreJoinToken { copy } => Some(warning(
             "JoinTokenRestored",

@@ -10,11 +10,9 @@ use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, NixosConfiguration, NixosConfigurationSpec, labels};
 use nico_etcd::MemberId;
 
-use crate::action::{Action, NodeRemoval};
+use crate::action::Action;
 use crate::naming;
-use crate::observed::{
-    Claim, KubeconfigState, Node, ObjectVersion, Observed, OwnedSecret, Workload,
-};
+use crate::observed::{Claim, KubeconfigState, ObjectVersion, Observed, OwnedSecret, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
@@ -24,7 +22,7 @@ use super::health_check::HealthCheck;
 use super::inventory::Inventory;
 use super::join::is_join;
 use super::readiness::has_run;
-use super::rollout::{Blocker, Move};
+use super::rollout::{Blocker, Move, Permit};
 use super::secret_actions;
 use super::{Assessment, adoption, cluster_init, deletion, has_finalizer, recreation, renewal};
 
@@ -63,7 +61,7 @@ pub(super) fn of(
     });
     let mut actions = pauses(observed);
     actions.extend(secret_actions::set_owners(observed));
-    actions.extend(releases(inventory, assessment));
+    actions.extend(releases(inventory, assessment, now));
     actions.extend(claims);
     let may_start = selection.control_plane.is_complete() || observed.has_started();
     if !selection.claims.is_empty() || !may_start {
@@ -229,6 +227,7 @@ fn changes(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -
     let moves = &assessment.rollout.moves;
     let changes = moves
         .iter()
+        .filter(|(name, step)| !is_release(assessment, name, step))
         .filter_map(|(name, step)| change(inventory, assessment, name, step, now));
     let (secrets, delivered) = (
         &observed.secrets,
@@ -263,6 +262,9 @@ fn change(
         let mut configuration = assessment.desired.get(machine)?.clone();
         configuration.spec.hold = hold;
         annotations.write_to(&mut configuration);
+        configuration
+            .annotations_mut()
+            .extend(step.permit().map(Permit::annotation));
         if existing.is_some_and(|it| it.annotations().contains_key(labels::RESTORED)) {
             mark_as_restored(&mut configuration);
         }
@@ -292,7 +294,7 @@ fn change(
         configuration
     };
     match step {
-        Move::Create => {
+        Move::Create(_) => {
             desired(false, &RolloutAnnotations::default()).map(Action::CreateConfiguration)
         }
         Move::Readopt => desired(true, &RolloutAnnotations::default()).map(|mut configuration| {
@@ -311,14 +313,14 @@ fn change(
                 desired(true, &annotations).map(Action::StageConfiguration)
             }
         },
-        Move::Join => {
+        Move::Join(_) => {
             desired(false, &RolloutAnnotations::default()).map(Action::UpdateConfiguration)
         }
         // The desired spec may have another join target, which has to pass the disruption check.
         Move::Unstage => with_spec(annotations.previous()?, &RolloutAnnotations::default())
             .map(nondisruptive)
             .map(Action::UpdateConfiguration),
-        Move::UpdateJoinTarget => desired(false, &annotations)
+        Move::UpdateJoinTarget(_) => desired(false, &annotations)
             .map(|it| match annotations.changing_since {
                 None => nondisruptive(it),
                 Some(_) => it,
@@ -326,7 +328,7 @@ fn change(
             .map(Action::UpdateJoinTarget),
         // The machine may have applied the earlier spec since the snapshot was taken, so it is marked
         // as being changed.
-        Move::ReplaceFirstRevision => {
+        Move::ReplaceFirstRevision(_) => {
             let annotations = RolloutAnnotations {
                 changing_since: Some(now),
                 ..RolloutAnnotations::default()
@@ -340,7 +342,7 @@ fn change(
             };
             desired(true, &annotations).map(Action::StageConfiguration)
         }
-        Move::Activate(health_check) => {
+        Move::Activate(health_check, _) => {
             let annotations = RolloutAnnotations {
                 changing_since: Some(now),
                 health_check: health_check.clone(),
@@ -367,7 +369,7 @@ fn change(
             };
             with_spec(current_spec()?, &annotations).map(Action::CompleteUpdate)
         }
-        Move::RollBack(failure) => {
+        Move::RollBack(failure, _) => {
             let previous = annotations.previous()?;
             // The repair of drift activates the same revision again, so there is nothing to return to.
             if is_same_revision(&previous, &existing?.spec) {
@@ -384,8 +386,8 @@ fn change(
                 failure: failure.clone(),
             })
         }
-        Move::RemoveEtcdMember { id, name } => Some(Action::RemoveEtcdMember {
-            operation: Box::new(member_removal(inventory.observed, machine, *id)),
+        Move::RemoveEtcdMember { id, name, permit } => Some(Action::RemoveEtcdMember {
+            operation: Box::new(member_removal(inventory.observed, machine, *id, *permit)),
             member: name.clone(),
         }),
         Move::RequestJoin { through, attempt } => Some(Action::RequestJoin {
@@ -403,13 +405,47 @@ fn change(
                 failure: failure.clone(),
             })
         }),
-        Move::Remove => existing.and_then(deletion::delete),
+        Move::Renew(_) => {
+            let mut configuration = with_spec(current_spec()?, &annotations)?;
+            let kept = existing?
+                .annotations()
+                .get_key_value(labels::NONDISRUPTIVE_GENERATION);
+            configuration
+                .annotations_mut()
+                .extend(kept.map(|(key, value)| (key.clone(), value.clone())));
+            Some(Action::RenewPermit(configuration))
+        }
+        Move::Approve(operation, permit) => Some(Action::ApproveOperation {
+            machine: machine.clone(),
+            name: operation.name.clone(),
+            uid: operation.uid.clone(),
+            expires: permit.expires(),
+        }),
+        Move::DeleteNode(cause, permit) => {
+            inventory.get(machine).node.map(|node| Action::DeleteNode {
+                machine: machine.clone(),
+                node: node.name.clone(),
+                uid: node.uid.clone(),
+                cause: *cause,
+                expires: permit.expires(),
+            })
+        }
+        Move::Release => inventory.get(machine).machine.map(|it| Action::Release {
+            machine: machine.clone(),
+            version: it.resource_version().unwrap_or_default(),
+        }),
+        Move::Remove(_) => existing.and_then(deletion::delete),
         Move::Act(action) => Some(action.clone()),
     }
 }
 
 /// The operation with which `host` removes an etcd member.
-fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> MachineOperation {
+fn member_removal(
+    observed: &Observed,
+    host: &MachineName,
+    id: MemberId,
+    permit: Permit,
+) -> MachineOperation {
     let spec = MachineOperationSpec {
         machine_ref: LocalReference {
             name: host.to_string(),
@@ -419,7 +455,12 @@ fn member_removal(observed: &Observed, host: &MachineName, id: MemberId) -> Mach
         join: None,
     };
     let name = naming::etcd_member_removal(&observed.name(), id);
-    owned_operation(observed, &name, spec)
+    let mut operation = owned_operation(observed, &name, spec);
+    let approval = (labels::APPROVED.to_owned(), "true".to_owned());
+    operation
+        .annotations_mut()
+        .extend([approval, permit.annotation()]);
+    operation
 }
 
 /// The operation for one attempt to join a machine.
@@ -509,61 +550,24 @@ fn installed(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> 
         .collect()
 }
 
-/// Releases the machines that no longer have a configuration. A machine's etcd member and Node are
-/// removed first, because after the release nothing links them to a machine of the cluster.
-fn releases(inventory: &Inventory<'_>, assessment: &Assessment) -> Vec<Action> {
-    let observed = inventory.observed;
-    if observed.cluster.spec.adopted {
+/// Releases the machines that no longer have a configuration. This does not wait for claims or Secrets.
+fn releases(inventory: &Inventory<'_>, assessment: &Assessment, now: Timestamp) -> Vec<Action> {
+    if inventory.observed.cluster.spec.adopted {
         return adoption::releases(inventory, &assessment.selection);
     }
-    if may_have_unlisted_nodes(observed) {
+    if may_have_unlisted_nodes(inventory.observed) {
         return vec![];
     }
-    let is_of_a_member = |node: &&Node| {
-        let members = assessment.members.iter();
-        let mut observed_node = members.filter_map(|member| member.observed_node.as_ref());
-        observed_node.any(|observed_node| observed_node.name == node.name)
-    };
-    let release = |machine: &MachineName| {
-        let deletion = inventory
-            .get(machine)
-            .node
-            .filter(|node| !is_of_a_member(node))
-            .map(|node| Action::DeleteNode {
-                machine: machine.clone(),
-                node: node.name.clone(),
-                uid: node.uid.clone(),
-                cause: NodeRemoval::Leaving,
-            });
-        let release = Action::Release {
-            machine: machine.clone(),
-            version: observed.machines[machine]
-                .resource_version()
-                .unwrap_or_default(),
-        };
-        deletion.into_iter().chain([release])
-    };
-    let has_member = |machine: &MachineName| {
-        let peer = inventory
-            .etcd
-            .as_ref()
-            .and_then(|etcd| etcd.peer_of(machine));
-        peer.is_some_and(|peer| peer.id.is_some())
-    };
-    // A restore can leave a working control plane node without a configuration. Deleting its Node may remove
-    // an etcd member that NICO cannot see, so such nodes leave one at a time, while all others work.
-    let is_serving = |machine: &&MachineName| {
-        inventory.get(machine).claim == Some(Role::ControlPlane)
-            && !inventory.facts(machine).is_down()
-    };
-    let mut members = assessment.members.iter();
-    let is_replaced = assessment.selection.control_plane.is_complete()
-        && members.all(|it| it.role == Role::Worker || it.facts.is_serving());
-    let all = assessment.selection.releases.iter();
-    let (serving, others): (Vec<_>, Vec<_>) =
-        all.filter(|it| !has_member(it)).partition(is_serving);
-    let next = serving.into_iter().take(usize::from(is_replaced));
-    others.into_iter().chain(next).flat_map(release).collect()
+    let moves = assessment.rollout.moves.iter();
+    moves
+        .filter(|(name, step)| is_release(assessment, name, step))
+        .filter_map(|(name, step)| change(inventory, assessment, name, step, now))
+        .collect()
+}
+
+fn is_release(assessment: &Assessment, machine: &MachineName, step: &Move) -> bool {
+    matches!(step, Move::DeleteNode(..) | Move::Release)
+        && assessment.selection.releases.contains(machine)
 }
 
 /// Whether the workload cluster may have Nodes although they cannot be listed right now. Claims are

@@ -76,6 +76,18 @@ impl Facts {
         facts
     }
 
+    /// The facts for a change that has not reached the host yet. That it is unverified is then no excuse.
+    pub(crate) fn before_change(self) -> Self {
+        match self.repair == Some(Repair::UnverifiedChange) {
+            true => Self {
+                serves: Yes,
+                repair: None,
+                ..self
+            },
+            false => self,
+        }
+    }
+
     /// Whether the cluster can rely on the machine while another one goes down.
     pub(crate) fn is_serving(self) -> bool {
         self.serves == Yes || self.repair == Some(Repair::NeverReached)

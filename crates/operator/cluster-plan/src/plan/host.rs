@@ -2,10 +2,13 @@
 
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use nico_api::kubernetes_cluster::Change;
 use nico_api::machine::OperatingSystem;
+use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 use nico_api::{MachineOperation, labels};
 use nico_distribution::{ApiServer, LocalEtcd, Service};
+use nico_etcd::MemberId;
 
 use super::health_check::HealthCheck;
 use super::inventory::Inventory;
@@ -68,15 +71,23 @@ impl Host {
     }
 }
 
-/// A MachineOperation that takes its node down.
+/// A MachineOperation that has to pass the disruption check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Operation {
     /// The operation's name.
     pub name: String,
     /// The operation's uid.
     pub uid: String,
-    /// Whether the operation may run.
+    /// The operation's resourceVersion.
+    pub version: String,
+    /// The etcd member that the operation removes; `None` for a reboot or a restart.
+    pub etcd_member: Option<MemberId>,
+    /// Whether the operation has been approved.
     pub is_approved: bool,
+    /// The expiry of the approval's permit; `None` for a user's own approval.
+    pub permit_expires: Option<Timestamp>,
+    /// Whether the operation has started.
+    pub has_started: bool,
     /// The time at which the operation succeeded or failed.
     pub finished_at: Option<Timestamp>,
     /// The evidence that the node is healthy afterwards.
@@ -84,10 +95,29 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// Converts a MachineOperation that takes its node down. Returns `None` for any other operation.
+    /// The kind of change that the operation makes.
+    pub(super) fn change(&self) -> Change {
+        match self.etcd_member {
+            Some(_) => Change::Remove,
+            None => Change::Reboot,
+        }
+    }
+
+    /// Converts a reboot, a restart, or a user's removal of an etcd member. Returns `None` for any other operation.
     pub(super) fn of(operation: &MachineOperation) -> Option<Self> {
         let status = operation.status.as_ref();
-        operation.spec.type_.is_disruptive().then(|| Self {
+        let is_users = !operation.labels().contains_key(labels::CLUSTER);
+        let member = operation
+            .spec
+            .etcd_member
+            .as_ref()
+            .filter(|_| is_users && !operation.is_finished());
+        let etcd_member = member.and_then(|id| id.parse().ok());
+        (operation.spec.type_.is_disruptive() || etcd_member.is_some()).then(|| Self {
+            version: operation.resource_version().unwrap_or_default(),
+            etcd_member,
+            permit_expires: labels::permit_expiry(operation),
+            has_started: operation.phase() != OperationPhase::Pending,
             name: operation.name_any(),
             uid: operation.uid().unwrap_or_default(),
             is_approved: operation.is_approved(),

@@ -1,9 +1,10 @@
 //! Determines the state and readiness of each machine of a cluster.
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
 use nico_api::condition;
-use nico_api::labels::RESTORED;
+use nico_api::labels::{RESTORED, permit_expiry};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::conditions::{READY, STALLED};
 use nico_api::nixos_configuration::{Outcome, RebootPolicy, Step};
@@ -50,8 +51,7 @@ pub struct MachineState {
     pub runs_desired: bool,
     /// Whether the last applied commit is the desired one, regardless of other changes to the spec.
     pub runs_commit: bool,
-    /// Whether the status names no applied commit, as after a restore.
-    pub runs_unknown_commit: bool,
+
     /// The state of the machine's Node in the workload cluster.
     pub node: NodeState,
     /// Whether `node` is current: false if the workload cluster is unreachable.
@@ -73,8 +73,10 @@ pub struct MachineState {
     pub host: Host,
     /// The progress of the join, if the host needs credentials for it.
     pub join: JoinState,
-    /// The reboots and restarts that were requested for the machine, oldest first.
+    /// The operations on the machine that need approval, oldest first.
     pub operations: Vec<Operation>,
+    /// The expiry of the permit on the machine's configuration.
+    pub permit_expires: Option<Timestamp>,
     /// The rollout annotations on the machine's configuration.
     pub annotations: RolloutAnnotations,
 }
@@ -127,6 +129,8 @@ pub enum ApplyError {
     None,
     /// The machine is unreachable over SSH.
     Unreachable,
+    /// The attempt is suspended until it gets a new permit.
+    NotPermitted,
     /// The activation failed, or the host rolled back. The activation is retried automatically.
     NotActivated,
     /// The configuration is not retried until something changes.
@@ -281,6 +285,24 @@ impl MachineState {
         }
     }
 
+    /// Counts a suspended attempt as running if it has a valid permit, which its status does not show yet.
+    pub(super) fn at(mut self, now: Timestamp) -> Self {
+        if let ConfigurationState::New(progress) | ConfigurationState::Behind(progress) =
+            &mut self.configuration
+            && progress.error == ApplyError::NotPermitted
+            && self.permit_expires > Some(now)
+        {
+            progress.error = ApplyError::None;
+        }
+        self
+    }
+
+    /// Whether an attempt to apply the configuration is suspended for lack of a permit.
+    pub(super) fn awaits_permit(&self) -> bool {
+        self.progress()
+            .is_some_and(|it| it.error == ApplyError::NotPermitted)
+    }
+
     /// Whether activating the staged system would leave the running system unchanged. A new join token
     /// restarts Kubernetes even if the token is not part of the system.
     pub fn keeps_its_system(&self) -> bool {
@@ -326,6 +348,7 @@ pub fn machine_state(
     };
     let mut state = MachineState {
         facts: Facts::default(),
+        permit_expires: existing.and_then(permit_expiry),
         join: JoinState::of(inventory, machine, &node),
         disk: disk::of(inventory, machine, desired, &node),
         machine: machine.clone(),
@@ -339,7 +362,7 @@ pub fn machine_state(
         has_old_token: existing.is_some_and(|existing| has_old_token(observed, existing)),
         runs_desired,
         runs_commit: desired.is_some_and(|desired| Some(&desired.spec.reference) == applied),
-        runs_unknown_commit: applied.is_none(),
+
         node,
         is_fresh: !matches!(observed.workload, Workload::Unreachable { .. }),
         is_on_hold: existing.is_some_and(|existing| existing.spec.hold),
@@ -449,6 +472,8 @@ fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState
         step: attempt.and_then(|attempt| attempt.step),
         error: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {
             ApplyError::Stalled
+        } else if has_reason(Reason::PermitExpired) {
+            ApplyError::NotPermitted
         } else if has_reason(Reason::MachineNotReachable) {
             ApplyError::Unreachable
         } else if [

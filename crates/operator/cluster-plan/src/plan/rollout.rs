@@ -9,8 +9,9 @@
 //! planner keeps no state in memory.
 //!
 //! - [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
-//! - [`disruption`]: the single check that allows a node to go down; [`blocker`]: the reasons to wait
-//! - [`update`], [`reboot`], [`joining`], [`departure`]: the four kinds of change
+//! - [`disruption`]: the single check, with its [`restart_rules`], [`join_rules`] and [`removal_rules`]
+//! - [`blocker`]: the reasons to wait; [`skew`]: joins that wait for an upgrade
+//! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
 //! - [`join_operations`]: the joins of hosts that need credentials
 //! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
@@ -25,11 +26,15 @@ mod drain;
 mod failure;
 mod health;
 mod join_operations;
+mod join_rules;
 mod joining;
 mod membership;
 mod order;
 mod outage;
-mod reboot;
+mod permits;
+mod removal_rules;
+mod restart_rules;
+mod skew;
 mod stage;
 mod state;
 mod update;
@@ -38,19 +43,22 @@ use nico_api::kubernetes_cluster::Change;
 use nico_api::names::MachineName;
 use nico_etcd::MemberId;
 
-use crate::action::Action;
+use crate::action::{Action, NodeRemoval};
 
 use super::annotations::Failure;
 use super::health_check::HealthCheck;
+use super::host::Operation;
 use super::readiness::MachineState;
 
 pub use blocker::{Blocked, Blocker, describe_drift};
 pub use cluster::{Leaving, RolloutInput};
+pub use disruption::Permit;
 pub use order::Order;
 pub use stage::Stage;
 pub use state::State;
 
 use cluster::ClusterState;
+use disruption::Disruption;
 
 /// The changes that retry a failed rollout, worded to follow "waiting for".
 pub const RETRY_HINT: &str =
@@ -73,18 +81,18 @@ pub struct RolloutPlan {
     pub order: Option<Order>,
 }
 
-/// One step for one machine.
+/// One step for one machine. A step that may disrupt the cluster carries a [`Permit`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Move {
     /// Creates the first configuration, which is activated at once.
-    Create,
+    Create(Permit),
     /// Recreates the lost configuration of a running machine, without activating it. This happens after a
     /// restore from backup: Kubernetes garbage-collects objects that still reference their owner's old uid.
     Readopt,
     /// Stages the first configuration until it is the machine's turn to join.
     StageJoin,
     /// Activates the staged first configuration.
-    Join,
+    Join(Permit),
     /// Creates a MachineOperation that gives the host credentials, with which it joins.
     RequestJoin {
         /// The control plane node that creates the credentials.
@@ -93,34 +101,60 @@ pub enum Move {
         attempt: u32,
     },
     /// Replaces a first configuration that has never worked with the desired revision.
-    ReplaceFirstRevision,
+    ReplaceFirstRevision(Permit),
     /// Updates the join target, or the references to copies of Secrets. Neither changes the running system.
-    UpdateJoinTarget,
+    UpdateJoinTarget(Option<Permit>),
     /// Discards a staged revision, because the machine already runs the desired one.
     Unstage,
     /// Stages the desired revision.
     Stage,
     /// Activates the desired revision, with the health check that follows.
-    Activate(HealthCheck),
+    Activate(HealthCheck, Permit),
+    /// Lets a change continue that has outlasted its permit.
+    Renew(Permit),
+    /// Approves an operation.
+    Approve(Operation, Permit),
     /// Stores the progress of the health check.
     RecordHealth(HealthCheck),
     /// Completes the update, and removes its annotations.
     Complete,
     /// Records a failure, and rolls back to the previous revision.
-    RollBack(Failure),
+    /// Without a permit, a host that has to restart for it waits.
+    RollBack(Failure, Option<Permit>),
     /// Records a failure, and leaves the machine as it is.
     RecordFailure(Failure),
     /// Deletes the configuration of a leaving machine.
-    Remove,
+    Remove(Permit),
+    /// Deletes the machine's Node.
+    DeleteNode(NodeRemoval, Permit),
+    /// Releases the claim on the Machine.
+    Release,
     /// Removes another machine's etcd member through this machine.
     RemoveEtcdMember {
         /// The member's ID.
         id: MemberId,
         /// The member's name.
         name: String,
+        /// The permit.
+        permit: Permit,
     },
-    /// Performs an action that needs no configuration.
+    /// Performs an action that needs neither a configuration nor a permit.
     Act(Action),
+}
+
+impl Move {
+    /// The permit to write to the machine's configuration. Every other write removes an earlier one.
+    pub(super) fn permit(&self) -> Option<Permit> {
+        match *self {
+            Self::Create(permit)
+            | Self::Join(permit)
+            | Self::ReplaceFirstRevision(permit)
+            | Self::Activate(_, permit)
+            | Self::Renew(permit) => Some(permit),
+            Self::UpdateJoinTarget(permit) | Self::RollBack(_, permit) => permit,
+            _ => None,
+        }
+    }
 }
 
 /// Collects the steps and blockers of one plan.
@@ -137,14 +171,30 @@ impl Planner<'_> {
         self.moves.push((machine.machine.clone(), step));
     }
 
+    /// Runs the disruption check, and reports its blockers.
+    fn permit(
+        &mut self,
+        machine: &MachineState,
+        change: Change,
+        what: Disruption<'_>,
+    ) -> Option<Permit> {
+        let checked = disruption::check(&self.cluster, what);
+        checked
+            .map_err(|blockers| self.block(machine, change, blockers))
+            .ok()
+    }
+
     fn block(
         &mut self,
         machine: &MachineState,
         change: Change,
         blockers: impl IntoIterator<Item = Blocker>,
     ) {
+        // A machine that stays is not removed itself: it runs a user's removal of an etcd member.
+        let is_subject =
+            change != Change::Remove || !self.cluster.nodes.iter().any(|it| it.is(machine));
         let blocked = blockers.into_iter().map(|blocker| Blocked {
-            machine: Some(machine.machine.clone()),
+            machine: is_subject.then(|| machine.machine.clone()),
             change,
             blocker,
         });
@@ -165,12 +215,13 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
         let failure = failure::of(input, node)?;
         Some((node.machine.machine.clone(), failure))
     });
-    // Health is recorded first. Its moves write back a configuration's current spec, and would otherwise
+    // These two come first. Their moves write back a configuration's current spec, and would otherwise
     // overwrite a new spec from another move of this plan.
     health::record(&mut planner);
+    permits::renew(&mut planner);
     joining::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());
-    reboot::approve(&mut planner);
+    permits::approve(&mut planner);
     let order = match failure {
         None => update::start(&mut planner),
         Some(_) => None,

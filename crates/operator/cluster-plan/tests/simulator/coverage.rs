@@ -30,10 +30,12 @@ pub(crate) enum Situation {
     NodelessUpdated,
     EtcdObjectDeleted,
     ConfigurationRecreated,
+    ActivationSuspended,
+    ApprovalWithdrawn,
 }
 
 impl Situation {
-    const ALL: [Self; 24] = [
+    const ALL: [Self; 26] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -58,6 +60,8 @@ impl Situation {
         Self::JoinLeftMemberBehind,
         Self::NodelessUpdated,
         Self::EtcdObjectDeleted,
+        Self::ActivationSuspended,
+        Self::ApprovalWithdrawn,
     ];
 }
 

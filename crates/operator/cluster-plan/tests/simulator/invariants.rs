@@ -41,7 +41,8 @@ pub(crate) use final_state::of_final_state;
 pub(crate) use history::has_finished_rollback;
 pub(crate) use hosts::situations;
 pub(crate) use safety::{
-    Decision, Disruption, of_bad_revision, of_budget, of_member_removal, of_quorum, of_reset,
+    Decision, Disruption, of_bad_revision, of_budget, of_delay, of_member_removal, of_quorum,
+    of_reset,
 };
 
 /// Seconds for which a cluster may be unreachable before its state counts as unknown.

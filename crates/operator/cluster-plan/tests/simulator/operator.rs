@@ -193,6 +193,7 @@ impl World {
             | Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::UpdateJoinTarget(configuration)
+            | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::CompleteUpdate(configuration)
             | Action::RollBackConfiguration { configuration, .. }
@@ -229,6 +230,7 @@ impl World {
                     };
                 }
             }
+            Action::DeleteNode { expires, .. } if *expires <= at(self.now) => return Ok(false),
             Action::DeleteNode { machine, .. } => {
                 let cluster = &mut self.clusters[number];
                 let node = cluster.nodes.remove(machine);
@@ -289,7 +291,16 @@ impl World {
                 objects.retain(|machine, _| machine.as_str() != name);
                 self.coverage.record(Situation::EtcdObjectDeleted);
             }
-            Action::ApproveOperation { name, .. } => {
+            Action::WithdrawApproval(operation) => {
+                let found = self.operation(&operation.name);
+                let Some(pending) = found.filter(|it| it.status.is_none()) else {
+                    return Ok(false);
+                };
+                pending.annotations_mut().clear();
+                self.coverage.record(Situation::ApprovalWithdrawn);
+            }
+            Action::ApproveOperation { name, expires, .. } => {
+                self.annotate(name, labels::PERMIT_EXPIRES, &expires.to_string());
                 self.approvals.insert(name.clone(), decision);
                 return Ok(self.annotate(name, labels::APPROVED, "true"));
             }
@@ -368,6 +379,7 @@ fn is_for_workload_cluster(action: &Action) -> bool {
 fn disrupted_by(action: &Action) -> Option<MachineName> {
     match action {
         Action::CreateConfiguration(configuration)
+        | Action::RenewPermit(configuration)
         | Action::UpdateConfiguration(configuration)
         | Action::RollBackConfiguration { configuration, .. } => Some(machine_of(configuration)),
         Action::DeleteConfiguration { machine, .. } | Action::DeleteNode { machine, .. } => {
@@ -413,6 +425,7 @@ fn short(action: &Action) -> String {
             machine, through, ..
         } => format!("join {machine} through {through}"),
         Action::UpdateJoinTarget(it) => format!("update join target of {}", it.name_any()),
+        Action::RenewPermit(it) => format!("renew permit of {}", it.name_any()),
         Action::CompleteUpdate(it) => format!("complete update of {}", it.name_any()),
         Action::RollBackConfiguration {
             configuration,

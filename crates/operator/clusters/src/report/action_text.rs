@@ -123,11 +123,11 @@ impl Explainer<'_> {
                 format!("discard the revision that is staged on {machine}"),
                 format!("it already runs {revision}, which is the desired revision again"),
             ),
-            Move::Join => (
+            Move::Join(_) => (
                 format!("activate the staged {revision} on {machine} to join the cluster"),
                 "the machines before it have joined".to_owned(),
             ),
-            Move::ReplaceFirstRevision => (
+            Move::ReplaceFirstRevision(_) => (
                 format!(
                     "update NixosConfiguration {} to {revision}",
                     desired.name_any()

@@ -42,7 +42,7 @@ use super::execute::verify_owner;
 use super::exposure::exposure_warning;
 use super::host_errors;
 use super::install::Installation;
-use super::plan::Apply;
+use super::plan::{Apply, lacks_permit};
 use super::progress::{Applied, Failure, Progress};
 use super::step_error::StepError;
 use crate::claim;
@@ -247,6 +247,10 @@ impl Run<'_> {
                     let (machine, session) = (&self.attempt.machine, &copied.session);
                     verify_owner(self.reconciler, self.configuration, machine, session).await?;
                 }
+                // A host that has just been installed is already in the middle of its disruption.
+                if installation != Installation::Start {
+                    self.check_permit().await?;
+                }
                 self.enter(Step::Activate).await?;
                 if copied.is_booting {
                     self.progress.booting(Timestamp::now());
@@ -256,6 +260,24 @@ impl Run<'_> {
             }
         }
         Ok(Delivery::Active(built.system))
+    }
+
+    /// Suspends the attempt unless the host may be disrupted now. The object is read again, because the
+    /// cluster renews the permit during a long build.
+    async fn check_permit(&mut self) -> Result<(), StepError> {
+        if !lacks_permit(self.configuration, Timestamp::now()) {
+            return Ok(());
+        }
+        let namespace = self.configuration.namespace().unwrap_or_default();
+        let api: Api<NixosConfiguration> =
+            Api::namespaced(self.reconciler.context.client.clone(), &namespace);
+        let current = api.get(&self.configuration.name_any()).await?;
+        if current.spec == self.configuration.spec && !lacks_permit(&current, Timestamp::now()) {
+            return Ok(());
+        }
+        self.progress.await_permit(Timestamp::now());
+        self.write().await?;
+        Err(StepError::Interrupted("the permit has expired"))
     }
 
     /// Runs a step that can be canceled. Canceling kills its child processes.

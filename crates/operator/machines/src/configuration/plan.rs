@@ -23,6 +23,7 @@ use super::observe::{Observed, has_finalizer};
 use super::progress::{Progress, touched_the_host};
 use crate::claim::Holder;
 use turn::Permission;
+pub(super) use turn::lacks_permit;
 
 /// A rollback lengthens the backoff by as much as this many additional failures.
 const ROLLBACK_PENALTY: u32 = 4;
@@ -321,6 +322,13 @@ fn attempt(
             retry_in: None,
         };
         return blocked(observed, Purpose::Install, &blocker, policy, now);
+    }
+    if resumed_from.is_some()
+        && !desired.request.hold
+        && progress.awaits_permit()
+        && lacks_permit(&observed.configuration, now)
+    {
+        return wait(observed, progress, jittered_interval(policy));
     }
     let mut actions = Vec::new();
     if observed.holder != Holder::This {

@@ -175,6 +175,19 @@ impl Progress {
         self.set(READY, ConditionStatus::False, reason, message, now);
     }
 
+    /// Suspends the attempt until the machine's cluster issues a new permit.
+    pub(super) fn await_permit(&mut self, now: Timestamp) {
+        let reason = ConfigurationReason::PermitExpired;
+        let message = "waiting for the cluster to repeat its disruption check";
+        self.set(READY, ConditionStatus::False, reason, message, now);
+    }
+
+    /// Returns whether the attempt is suspended for lack of a permit.
+    pub(super) fn awaits_permit(&self) -> bool {
+        let ready = condition::find(&self.status.conditions, READY);
+        ready.is_some_and(|it| it.reason == ConfigurationReason::PermitExpired.as_str())
+    }
+
     /// Records that the attempt is waiting for a MachineOperation to finish.
     pub(super) fn waiting_for_operation(&mut self, operation: &str, now: Timestamp) {
         let message = format!("waiting for MachineOperation {operation} to finish");

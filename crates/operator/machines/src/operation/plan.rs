@@ -149,10 +149,9 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
     }
     let message = match &observed.conflict {
         _ if machine.is_in_maintenance() => in_maintenance(machine),
-        _ if lacks_approval(operation, machine) => format!(
-            "Waiting for cluster {} to approve the disruption; see its status.blockers",
-            machine.label(labels::CLUSTER).unwrap_or_default()
-        ),
+        _ if lacks_approval(operation, machine) || operation.has_expired_permit(now) => {
+            awaits_approval(machine)
+        }
         Some(Conflict::Activation) => ACTIVATING.to_owned(),
         Some(Conflict::Operation(other)) => format!("Waiting for operation {other} to finish"),
         Some(Conflict::Starting) => return Plan::Step(Step::Wait(INTERVAL)),
@@ -182,9 +181,9 @@ fn stopped_join(
     is_unavailable.then(|| unreachable(operation, &in_maintenance(through), now))
 }
 
-/// Returns whether the operation would disrupt a cluster's node without that cluster's approval.
+/// Returns whether the operation would disrupt a cluster without its approval.
 pub(super) fn lacks_approval(operation: &MachineOperation, machine: &Machine) -> bool {
-    operation.spec.type_.is_disruptive()
+    operation.spec.type_ != OperationType::Join
         && machine.label(labels::CLUSTER).is_some()
         && !operation.is_approved()
 }
@@ -214,6 +213,9 @@ pub(super) fn plan_for_host(
     }
     if machine.is_in_maintenance() {
         return Step::Report(waiting(operation, &in_maintenance(machine), now));
+    }
+    if operation.has_expired_permit(now) {
+        return Step::Report(waiting(operation, &awaits_approval(machine), now));
     }
     // An activation may replace the hooks of a join, or be rolled back to a system without them.
     let is_join = operation.spec.type_ == OperationType::Join;
@@ -304,6 +306,11 @@ fn describe(command: &Command) -> String {
 
 fn does_not_exist(machine: &str) -> String {
     format!("Machine {machine} does not exist in this namespace")
+}
+
+fn awaits_approval(machine: &Machine) -> String {
+    let cluster = machine.label(labels::CLUSTER).unwrap_or_default();
+    format!("Waiting for cluster {cluster} to approve the disruption; see its status.blockers")
 }
 
 fn in_maintenance(machine: &Machine) -> String {

@@ -21,6 +21,7 @@ mod logins;
 mod machines;
 mod operations;
 mod other_distribution;
+mod permits;
 mod real_installer;
 mod reference_defects;
 mod refusals;

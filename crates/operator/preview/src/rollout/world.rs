@@ -212,6 +212,7 @@ impl<'a> World<'a> {
             | Action::UpdateConfiguration(configuration)
             | Action::StageConfiguration(configuration)
             | Action::UpdateJoinTarget(configuration)
+            | Action::RenewPermit(configuration)
             | Action::RecordHealth(configuration)
             | Action::RollBackConfiguration { configuration, .. }
             | Action::RecordFailure { configuration, .. } => self.store(*configuration),

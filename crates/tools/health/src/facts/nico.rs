@@ -198,6 +198,7 @@ impl Configuration {
             Reason::Removing,
             Reason::MachineInMaintenance,
             Reason::ClusterPaused,
+            Reason::PermitExpired,
         ];
         let ready = condition(&self.status.conditions, "Ready");
         !self.is_given_up() && ready.is_some_and(|ready| ready.has_reason(REASONS))

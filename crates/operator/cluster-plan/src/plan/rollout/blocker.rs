@@ -9,6 +9,8 @@ use nico_api::reason::{BlockerClass, BlockerReason};
 use nico_drain::Remaining;
 use nico_etcd::Quorum;
 
+use crate::plan::readiness::MachineState;
+
 /// The maximum number of machines that a message lists.
 const SHOWN: usize = 5;
 
@@ -28,6 +30,8 @@ pub enum Blocker {
     OthersNotStaged(Vec<MachineName>),
     /// These machines have to finish a change first.
     AnotherChangeFirst(Change, Vec<MachineName>),
+    /// A user's removal of an etcd member is running.
+    MemberRemovalFirst,
     /// The cluster does not have all the machines that its spec requests.
     MachinesMissing,
     /// These other control plane nodes are unhealthy.
@@ -48,6 +52,8 @@ pub enum Blocker {
     EtcdQuorumAtRisk(Quorum),
     /// The machine's etcd member has not been removed yet, with the error of the last attempt.
     EtcdMemberRemains(Option<String>),
+    /// The etcd member belongs to this machine of the cluster, which may have its data.
+    EtcdMemberInUse(MachineName),
     /// The Node of the machine's previous installation has not been deleted yet.
     NodeRemains,
     /// The limit `rollout.maxUnavailableWorkers` has been reached.
@@ -80,7 +86,7 @@ pub enum Blocker {
 /// A blocked change, and one of its blockers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocked {
-    /// The machine; `None` for the rollout as a whole.
+    /// The machine; `None` for the rollout as a whole, and for a user's removal of an etcd member.
     pub machine: Option<MachineName>,
     /// The blocked change.
     pub change: Change,
@@ -97,7 +103,9 @@ impl Blocker {
             Self::SourceUnresolved => Reason::SourceUnresolved,
             Self::StateUnknown(_) => Reason::StateUnknown,
             Self::NotStaged(_) | Self::OthersNotStaged(_) => Reason::NotStaged,
-            Self::AnotherChangeFirst(..) | Self::NodeRemains => Reason::AnotherChangeFirst,
+            Self::AnotherChangeFirst(..) | Self::MemberRemovalFirst | Self::NodeRemains => {
+                Reason::AnotherChangeFirst
+            }
             Self::MachinesMissing => Reason::MachinesMissing,
             Self::ControlPlaneUnhealthy(_) | Self::NoOtherControlPlane => {
                 Reason::ControlPlaneUnhealthy
@@ -108,6 +116,7 @@ impl Blocker {
             Self::EtcdMemberUnhealthy(_) | Self::EtcdSettling => Reason::EtcdMemberUnhealthy,
             Self::EtcdQuorumAtRisk(_) => Reason::EtcdQuorumAtRisk,
             Self::EtcdMemberRemains(_) => Reason::EtcdMemberRemains,
+            Self::EtcdMemberInUse(_) => Reason::EtcdMemberInUse,
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
             Self::Draining(Some(pods)) if pods.is_blocked => Reason::DrainBlocked,
@@ -151,6 +160,7 @@ impl fmt::Display for Blocker {
             Self::ControlPlaneUnhealthy(names) => {
                 write!(out, "{} {} not healthy", list(names), is_or_are(names))
             }
+            Self::MemberRemovalFirst => write!(out, "an etcd member is being removed"),
             Self::NoOtherControlPlane => write!(out, "no other control plane node is healthy"),
             Self::ApiNotReady(cause) => {
                 write!(
@@ -175,6 +185,10 @@ impl fmt::Display for Blocker {
             Self::EtcdMemberRemains(Some(error)) => {
                 write!(out, "its etcd member could not be removed: {error}")
             }
+            Self::EtcdMemberInUse(name) => write!(
+                out,
+                "it belongs to {name}; remove that machine from the cluster instead"
+            ),
             Self::NodeRemains => write!(
                 out,
                 "the Node of its previous installation has to be deleted first"
@@ -224,7 +238,13 @@ impl fmt::Display for Blocked {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let blocker = &self.blocker;
         let Some(machine) = &self.machine else {
-            return write!(out, "no further updates can start: {blocker}");
+            return match self.change {
+                Change::Remove => write!(
+                    out,
+                    "an etcd member cannot be removed as requested: {blocker}"
+                ),
+                _ => write!(out, "no further updates can start: {blocker}"),
+            };
         };
         let has_begun = blocker.reason().class() == BlockerClass::Restarting;
         match (self.change, blocker, has_begun) {
@@ -261,4 +281,20 @@ fn list(names: &[MachineName]) -> String {
 
 fn is_or_are(names: &[MachineName]) -> &'static str {
     if names.len() == 1 { "is" } else { "are" }
+}
+
+/// Blocks until the machines have finished a change; `None` if there are none.
+pub(super) fn after<'a>(
+    change: Change,
+    machines: impl IntoIterator<Item = &'a MachineState>,
+) -> Option<Blocker> {
+    names(machines).map(|names| Blocker::AnotherChangeFirst(change, names))
+}
+
+/// The names of the machines, unless there are none.
+pub(super) fn names<'a>(
+    machines: impl IntoIterator<Item = &'a MachineState>,
+) -> Option<Vec<MachineName>> {
+    let names = Vec::from_iter(machines.into_iter().map(|it| it.machine.clone()));
+    (!names.is_empty()).then_some(names)
 }

@@ -16,8 +16,8 @@ use crate::plan::host::Operation;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::blocker::Blocker;
-use super::joining;
+use super::blocker::{Blocker, after};
+use super::skew;
 use super::stage::{self, Stage};
 
 /// The input from which the next steps of a rollout are planned.
@@ -30,9 +30,11 @@ pub struct RolloutInput<'a> {
     /// The machines that have a configuration and are no longer selected.
     pub leaving: &'a [Leaving],
     /// The machines that are about to be released: they have a claim but no configuration.
-    pub released: &'a [MachineName],
+    pub released: &'a [MachineState],
     /// Whether all machines that the spec requests are claimed.
     pub is_complete: bool,
+    /// Whether at least the control plane is complete.
+    pub has_all_control_planes: bool,
     /// The observed state of the workload cluster.
     pub workload: &'a Workload,
 
@@ -142,6 +144,19 @@ impl RolloutNode<'_> {
         self.machine.machine == machine.machine
     }
 
+    /// Whether this is another node with the role of `machine`.
+    pub(super) fn is_beside(&self, machine: &MachineState) -> bool {
+        self.machine.role == machine.role && !self.is(machine)
+    }
+
+    /// Blocks while a disruption is in progress on the node.
+    pub(super) fn busy(&self) -> Option<Blocker> {
+        match self.active? {
+            Change::Remove => Some(Blocker::MemberRemovalFirst),
+            change => after(change, [self.machine]),
+        }
+    }
+
     /// Whether the node is being drained for its update, and still runs its previous revision.
     pub(super) fn is_draining(&self) -> bool {
         self.stage == Stage::Draining && self.active == Some(Change::Update)
@@ -178,7 +193,11 @@ impl RolloutNode<'_> {
         let is_outside =
             machine.awaits_join() && self.active.is_none() && machine.facts.needs_repair();
         self.stage == Stage::Joining
-            && (is_absent || machine.is_on_hold || !machine.updated || is_outside)
+            && (is_absent
+                || machine.is_on_hold
+                || machine.awaits_permit()
+                || !machine.updated
+                || is_outside)
     }
 }
 
@@ -188,7 +207,7 @@ pub(super) struct ClusterState<'a> {
     pub(super) input: &'a RolloutInput<'a>,
     pub(super) nodes: Vec<RolloutNode<'a>>,
     /// The machines whose removal this plan advances.
-    removals: Vec<MachineName>,
+    pub(super) removals: Vec<MachineName>,
     /// The machines whose first activation this plan starts.
     pub(super) admitted: Vec<MachineName>,
 }
@@ -198,7 +217,7 @@ impl<'a> ClusterState<'a> {
         let node = |machine: &'a MachineState| {
             let stage = stage::of(machine, input.attempt);
             // A node that stays down after its reboot no longer counts as rebooting, so it can be repaired.
-            let is_rebooting = machine.operations.iter().any(|operation| {
+            let operation = machine.operations.iter().find(|operation| {
                 input.is_unfinished(operation)
                     && (operation.finished_at.is_none() || !machine.facts.needs_repair())
             });
@@ -207,7 +226,7 @@ impl<'a> ClusterState<'a> {
             RolloutNode {
                 machine,
                 stage,
-                active: join.or(is_rebooting.then_some(Change::Reboot)).or(update),
+                active: join.or(operation.map(Operation::change)).or(update),
             }
         };
         Self {
@@ -232,6 +251,12 @@ impl<'a> ClusterState<'a> {
         for node in self.nodes.iter_mut().filter(|node| node.is(machine)) {
             node.stage = Stage::Changing { since };
         }
+    }
+
+    /// The machines that stay and meet a condition.
+    pub(super) fn that(&self, holds: impl Fn(&RolloutNode<'a>) -> bool) -> Vec<&'a MachineState> {
+        let nodes = self.nodes.iter().filter(|it| holds(it));
+        nodes.map(|it| it.machine).collect()
     }
 
     /// The machines of a role that stay.
@@ -268,7 +293,7 @@ impl<'a> ClusterState<'a> {
     /// Whether machines that have yet to join can block `change`. A join that is blocked by version skew
     /// waits for the updates of the other nodes, so blocking those updates would cause a deadlock.
     pub(super) fn waits_for_joins(&self, change: Change) -> bool {
-        change != Change::Update || joining::version_skew(self).is_none()
+        change == Change::Reboot || skew::blocker(self).is_none()
     }
 
     /// Whether the machine's etcd member is being removed.
@@ -287,12 +312,34 @@ impl<'a> ClusterState<'a> {
             || self.removals.contains(&leaving.machine.machine)
     }
 
-    /// The departing machines, except `machine`.
-    pub(super) fn departing(&self, machine: &MachineState) -> Vec<MachineName> {
+    /// Blocks while a machine other than `machine` is departing.
+    pub(super) fn other_departures(&self, machine: &MachineState) -> Option<Blocker> {
+        let departing = self.input.leaving.iter().filter(|it| self.is_departing(it));
+        let departing = departing.map(|it| &it.machine);
+        after(
+            Change::Remove,
+            departing.filter(|it| it.machine != machine.machine),
+        )
+    }
+
+    /// The other leaving control plane nodes that are down and still have a Node.
+    pub(super) fn lost_control_planes(&self, machine: &MachineState) -> Vec<&'a MachineState> {
         let leaving = self.input.leaving.iter();
         leaving
-            .filter(|it| it.machine.machine != machine.machine && self.is_departing(it))
-            .map(|it| it.machine.machine.clone())
+            .filter(|it| !(it.machine.host.is_nodeless && it.is_being_removed()))
+            .map(|it| &it.machine)
+            .filter(|it| it.role == Role::ControlPlane && it.is_registered())
+            .filter(|it| it.facts.is_down() && it.machine != machine.machine)
+            .collect()
+    }
+
+    /// The etcd members that are unhealthy or do not vote, except those of `ignored`.
+    pub(super) fn unhealthy_peers(&self, ignored: &[&MachineState]) -> Vec<Blocker> {
+        let peers = self.input.etcd.iter().flat_map(|etcd| &etcd.peers);
+        peers
+            .filter(|peer| !ignored.iter().any(|it| peer.is_of(&it.machine)))
+            .filter_map(Peer::describe_problem)
+            .map(Blocker::EtcdMemberUnhealthy)
             .collect()
     }
 }

@@ -11,35 +11,46 @@
 use nico_api::kubernetes_cluster::Change;
 use nico_distribution::Distribution;
 
-use crate::action::{Action, NodeRemoval};
+use crate::action::NodeRemoval;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
 use super::blocker::Blocker;
-use super::cluster::Leaving;
-use super::disruption::{self, Disruption};
+use super::cluster::{Leaving, RolloutInput};
+use super::disruption::{self, Disruption, Permit};
 use super::{Move, Planner, drain, membership};
 
-/// Advances the removal of every leaving machine.
+/// Advances the removal of every leaving machine, and releases those that have nothing left in the cluster.
 pub(super) fn plan(planner: &mut Planner<'_>) {
-    for leaving in planner.cluster.input.leaving {
+    let input = planner.cluster.input;
+    for leaving in input.leaving {
         let machine = &leaving.machine;
+        let loses_node =
+            has_node(input, machine) && (machine.role == Role::ControlPlane || !leaving.is_claimed);
         if leaving.is_being_removed() {
             // If a control plane node restarts before the removal stops it, it registers its Node again.
-            delete_node_early(planner, leaving);
+            if loses_node {
+                forget_node(planner, machine, NodeRemoval::Leaving);
+            }
             let step = Blocker::Activating("its configuration is being removed".to_owned());
             planner.block(machine, Change::Remove, [step]);
-            continue;
+        } else if let Some(permit) =
+            planner.permit(machine, Change::Remove, Disruption::Remove(leaving))
+        {
+            planner.cluster.start(machine, Change::Remove);
+            if drain(planner, leaving) && leave_etcd(planner, machine, permit) {
+                if loses_node {
+                    planner.push(machine, Move::DeleteNode(NodeRemoval::Leaving, permit));
+                }
+                planner.push(machine, Move::Remove(permit));
+            }
         }
-        let blockers = disruption::blockers(&planner.cluster, Disruption::Remove(leaving));
-        if !blockers.is_empty() {
-            planner.block(machine, Change::Remove, blockers);
-            continue;
-        }
-        planner.cluster.start(machine, Change::Remove);
-        if drain(planner, leaving) && leave_etcd(planner, machine) {
-            delete_node_early(planner, leaving);
-            planner.push(machine, Move::Remove);
+    }
+    for machine in input.released {
+        let has_member = input.peer_of(machine).is_some_and(|it| it.id.is_some());
+        if !has_member && forget_node(planner, machine, NodeRemoval::Leaving) {
+            planner.cluster.start(machine, Change::Remove);
+            planner.push(machine, Move::Release);
         }
     }
 }
@@ -66,47 +77,37 @@ fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
 }
 
 /// Advances the removal of the machine's etcd member. Returns true if there is no member to wait for.
-fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
+fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState, permit: Permit) -> bool {
     let input = planner.cluster.input;
     let Some(peer) = input.peer_of(machine).filter(|peer| peer.id.is_some()) else {
         return true;
     };
-    let has_node = machine
-        .observed_node
-        .as_ref()
-        .is_some_and(|node| !node.is_deleted);
     let leaves_with_node = input
         .distribution
         .is_some_and(Distribution::removes_member_with_node);
-    let error = if has_node && leaves_with_node {
-        delete_node(planner, machine, NodeRemoval::Leaving);
+    let error = if has_node(input, machine) && leaves_with_node {
+        planner.push(machine, Move::DeleteNode(NodeRemoval::Leaving, permit));
         None
     } else {
-        membership::remove(planner, peer)
+        membership::remove(planner, peer, permit)
     };
     planner.block(machine, Change::Remove, [Blocker::EtcdMemberRemains(error)]);
     false
 }
 
-fn delete_node_early(planner: &mut Planner<'_>, leaving: &Leaving) {
-    if leaving.machine.role == Role::ControlPlane || !leaving.is_claimed {
-        delete_node(planner, &leaving.machine, NodeRemoval::Leaving);
-    }
+/// Deletes a Node that a machine has left behind. Returns false if the disruption check does not allow it.
+pub(super) fn forget_node(
+    planner: &mut Planner<'_>,
+    machine: &MachineState,
+    cause: NodeRemoval,
+) -> bool {
+    !has_node(planner.cluster.input, machine)
+        || disruption::check(&planner.cluster, Disruption::DeleteNode(machine))
+            .map(|permit| planner.push(machine, Move::DeleteNode(cause, permit)))
+            .is_ok()
 }
 
-/// Deletes the Node of a machine, if it has one and the workload cluster is reachable.
-pub(super) fn delete_node(planner: &mut Planner<'_>, machine: &MachineState, cause: NodeRemoval) {
-    let node = machine
-        .observed_node
-        .as_ref()
-        .filter(|node| !node.is_deleted);
-    if let Some(node) = node.filter(|_| planner.cluster.input.is_reachable()) {
-        let deletion = Action::DeleteNode {
-            machine: machine.machine.clone(),
-            node: node.name.clone(),
-            uid: node.uid.clone(),
-            cause,
-        };
-        planner.push(machine, Move::Act(deletion));
-    }
+/// Whether the machine has a Node that can be deleted now.
+fn has_node(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    input.is_reachable() && machine.observed_node.iter().any(|it| !it.is_deleted)
 }

@@ -1,8 +1,6 @@
 //! Joins the machines whose hosts need credentials, with a MachineOperation for each attempt.
 //!
-//! The activation of such a host joins nothing, so the rules of [`joining`] apply to the operation.
-//! Control plane nodes join strictly one at a time: etcd accepts one new member, and the
-//! credentials for one kubeadm control plane invalidate those of the previous one.
+//! The activation of such a host joins nothing, so the [`join_rules`] apply to the operation.
 
 use kube::ResourceExt;
 use nico_api::kubernetes_cluster::Change;
@@ -10,15 +8,14 @@ use nico_api::machine_operation::OperationPhase;
 use nico_api::names::MachineName;
 use nico_distribution::ApiServer;
 
-use crate::observed::Workload;
 use crate::plan::facts::Truth::Yes;
 use crate::plan::join::is_join;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
-use super::blocker::Blocker;
+use super::blocker::{Blocker, after};
 use super::cluster::{ClusterState, RolloutNode};
-use super::{Move, Planner, Stage, disruption, joining, membership};
+use super::{Move, Planner, Stage, join_rules, membership, skew};
 
 /// The number of workers that join at once. Each needs an SSH session on a control plane node, whose
 /// `sshd` drops connections while ten others are logging in.
@@ -50,21 +47,19 @@ fn next(cluster: &ClusterState<'_>, machine: &MachineState) -> Result<MachineNam
     if let Some(failure) = failure.filter(|it| !it.may_retry(input.now)) {
         return Err(Blocker::JoinFailed(failure.number, failure.message.clone()));
     }
-    if let Some(blocker) = own_blocker(cluster, machine).or_else(|| turn(cluster, machine)) {
+    let joining = cluster.that(|it| it.is_beside(machine) && it.active == Some(Change::Join));
+    let crowd = (joining.len() >= MAX_WORKERS).then(|| after(Change::Join, joining));
+    let blocker = own_blocker(cluster, machine).or_else(|| join_rules::turn(cluster, machine));
+    if let Some(blocker) = blocker.or(crowd.flatten()) {
         return Err(blocker);
     }
     through(cluster, machine).ok_or_else(|| {
-        let mut others = cluster.others(Role::ControlPlane, machine);
-        let busy = others.find_map(|node| {
-            let change = node.active.filter(|it| *it != Change::Join)?;
-            Some(first(change, node.machine))
-        });
+        let others = cluster.others(Role::ControlPlane, machine);
+        let busy = others
+            .filter(|it| it.active != Some(Change::Join))
+            .find_map(RolloutNode::busy);
         busy.unwrap_or(Blocker::NoOtherControlPlane)
     })
-}
-
-fn first(change: Change, machine: &MachineState) -> Blocker {
-    Blocker::AnotherChangeFirst(change, vec![machine.machine.clone()])
 }
 
 /// Blocks a machine that is not ready for an attempt, whatever the other joins are doing.
@@ -82,50 +77,12 @@ fn own_blocker(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blo
     let is_checked =
         |change: &Change| *change == Change::Update && matches!(own.stage, Stage::Changing { .. });
     if let Some(change) = own.active.filter(|it| !is_checked(it)) {
-        return Some(first(change, machine));
+        return after(change, [machine]);
     }
     // A member that a failed attempt has added blocks all updates, so its join cannot wait for them.
     let resumes = machine.facts.is_member == Yes && machine.facts.has_data == Yes;
-    let skew = joining::version_skew(cluster).filter(|_| !resumes);
-    skew.or_else(|| disruption::earlier_installation(cluster, machine))
-}
-
-/// Blocks a machine while other joins or changes of the control plane are in its way.
-fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
-    let input = cluster.input;
-    let view = match input.workload {
-        Workload::Reachable(view) => view,
-        Workload::Unreachable { message, .. } => {
-            return Some(Blocker::StateUnknown(message.clone()));
-        }
-        Workload::NotQueried => return Some(Blocker::ApiNotStarted(None)),
-    };
-    let mut others = cluster.others(machine.role, machine);
-    if machine.role == Role::Worker {
-        let joining = others.filter(|node| node.active == Some(Change::Join));
-        let joining = Vec::from_iter(joining.map(|node| node.machine.machine.clone()));
-        let is_full = joining.len() >= MAX_WORKERS;
-        return is_full.then_some(Blocker::AnotherChangeFirst(Change::Join, joining));
-    }
-    let change_of = |node: &RolloutNode<'_>| match (node.active, node.stage) {
-        (Some(change @ (Change::Join | Change::Reboot)), _) => Some(change),
-        (_, Stage::Changing { .. }) if !node.machine.awaits_join() => Some(Change::Update),
-        _ if node.is_being_reconfigured() => Some(Change::Update),
-        _ if cluster.admitted.contains(&node.machine.machine) => Some(Change::Join),
-        _ => (joining::is_joining(input, node.machine) && node.machine.host.is_available)
-            .then_some(Change::Join),
-    };
-    let staying = others.find_map(|node| Some(first(change_of(node)?, node.machine)));
-    let mut leaving = input.leaving.iter();
-    let leaving = leaving.find(|it| {
-        it.machine.role == Role::ControlPlane && it.machine.join.is_running
-            || cluster.is_leaving_etcd(it)
-    });
-    input
-        .api_not_ready()
-        .or(staying)
-        .or(leaving.map(|it| first(Change::Remove, &it.machine)))
-        .or_else(|| joining::admission(cluster, view, machine))
+    let skew = skew::blocker(cluster).filter(|_| !resumes);
+    skew.or_else(|| join_rules::earlier_installation(cluster, machine))
 }
 
 /// Chooses a working control plane node that is not about to restart. Each attempt takes the next

@@ -9,8 +9,6 @@ use nico_api::MachineOperation;
 use nico_api::machine_operation::{OperationPhase, OperationType};
 use nico_api::names::MachineName;
 
-use nico_etcd::Effect;
-
 use crate::action::Action;
 use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::No;
@@ -19,13 +17,14 @@ use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::cluster::{ClusterState, RolloutInput};
+use super::disruption::{self, Disruption, Permit};
 use super::{Move, Planner};
 
 /// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Advances the removal of a member. Returns the error of an attempt that has failed.
-pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
+pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> Option<String> {
     let input = planner.cluster.input;
     let id = peer.id.filter(|_| planner.removes.is_none())?;
     planner.removes = Some(id);
@@ -46,7 +45,7 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
     let Some(operation) = input.removal_of(peer) else {
         if let Some(host) = hosts.first() {
             let name = peer.name.clone();
-            planner.push(host, Move::RemoveEtcdMember { id, name });
+            planner.push(host, Move::RemoveEtcdMember { id, name, permit });
         }
         return None;
     };
@@ -55,7 +54,8 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
         Some(end) => has_elapsed(end.0, RETRY_INTERVAL, input.now),
         None => {
             let host = &operation.spec.machine_ref.name;
-            !hosts.iter().any(|it| it.machine.as_str() == host)
+            let is_permitted = operation.is_approved() && !operation.has_expired_permit(input.now);
+            !is_permitted || !hosts.iter().any(|it| it.machine.as_str() == host)
         }
     };
     if is_over {
@@ -69,15 +69,12 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer) -> Option<String> {
 /// Removes members that were left behind, and deletes the operations that are no longer needed.
 pub(super) fn clean_up(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
-    if let Some(etcd) = input.etcd.filter(|_| !input.paused) {
-        let quorum = etcd.quorum();
-        let is_safe = |peer: &Peer| match peer.is_learner {
-            true => quorum.holds(),
-            false => quorum.removing(peer.is_up) == Effect::Kept,
-        };
-        let mut peers = etcd.peers.iter();
-        if let Some(peer) = peers.find(|it| is_left_behind(&planner.cluster, it) && is_safe(it)) {
-            remove(planner, peer);
+    for peer in input.etcd.iter().flat_map(|etcd| &etcd.peers) {
+        if !input.paused
+            && is_left_behind(&planner.cluster, peer)
+            && let Ok(permit) = disruption::check(&planner.cluster, Disruption::RemoveMember(peer))
+        {
+            remove(planner, peer, permit);
         }
     }
     let needed = planner.removes.map(|id| id.to_string());
@@ -97,7 +94,7 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
         return false;
     };
     let mut leaving = input.leaving.iter();
-    if input.released.contains(name)
+    if input.released.iter().any(|it| it.machine == *name)
         || leaving.any(|it| it.machine.machine == *name && it.is_being_removed())
     {
         return true;

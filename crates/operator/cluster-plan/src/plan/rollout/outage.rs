@@ -5,17 +5,18 @@
 //! the voters.
 
 use nico_api::kubernetes_cluster::Change;
+use nico_api::nixos_configuration::Step;
 use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::Quorum;
 
 use crate::observed::Workload;
 use crate::plan::etcd::Membership;
 use crate::plan::facts::Truth::{No, Yes};
-use crate::plan::readiness::MachineState;
+use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::blocker::Blocker;
-use super::cluster::RolloutInput;
+use super::blocker::{Blocker, after};
+use super::cluster::{ClusterState, RolloutInput, RolloutNode};
 
 /// Whether the API is unreachable, and no host reports a ready API server.
 fn is_down(input: &RolloutInput<'_>) -> bool {
@@ -46,7 +47,7 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
 }
 
 /// Whether the voters that NICO can update, together with the others that still run, make a quorum.
-pub(super) fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
+fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
     let reachable = input.machines.iter().filter(|it| it.host.error.is_none());
     let others = input
         .leaving
@@ -78,8 +79,38 @@ pub(super) fn unverified_commit(
             it.annotations.changing_since.is_some() && !it.annotations.health_check.has_passed();
         it.role == Role::ControlPlane && it.runs_commit && is_unverified
     })?;
-    Some(Blocker::AnotherChangeFirst(
-        Change::Update,
-        vec![other.machine.clone()],
-    ))
+    after(Change::Update, [other])
+}
+
+/// Whether an updated control plane node can recover only after other control plane nodes are repaired:
+/// the whole cluster is down, and as far as NICO can tell this machine is not the cause.
+pub(super) fn needs_other_control_planes(
+    cluster: &ClusterState<'_>,
+    node: &RolloutNode<'_>,
+) -> bool {
+    let input = cluster.input;
+    let is_outage = matches!(input.workload, Workload::Unreachable { .. });
+    let is_applied = node.machine.configuration == ConfigurationState::Applied;
+    // A k3s server reports that it has started only once etcd has a quorum, so its activation waits too.
+    let progress = node.machine.progress().filter(|_| !node.machine.is_on_hold);
+    let is_starting = progress.is_some_and(|it| it.step == Some(Step::Activate));
+    if !is_outage || !(is_applied || is_starting) {
+        return false;
+    }
+    match (&node.machine.host.etcd, input.etcd) {
+        (LocalEtcd::Running(_), Some(etcd)) => {
+            can_regain_quorum(input, etcd)
+                && etcd.is_leaderless
+                && input.workload.is_long_unreachable(input.now)
+        }
+        (LocalEtcd::Unknown, _) => {
+            // If a majority was healthy when last seen, repairing the others cannot end the outage.
+            let all = || cluster.of_role(Role::ControlPlane);
+            let healthy = all().filter(|it| !it.machine.facts.needs_repair()).count();
+            is_applied
+                && node.machine.host.api_server == ApiServer::Unknown
+                && healthy <= all().count() / 2
+        }
+        _ => false,
+    }
 }

@@ -10,6 +10,7 @@ mod health;
 mod joining;
 mod order;
 mod outages;
+mod permits;
 mod removal;
 mod staging;
 
@@ -85,6 +86,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
     MachineState {
         machine: name.parse().unwrap(),
         facts: Facts::default(),
+        permit_expires: None,
         role: match name.starts_with("cp") {
             true => Role::ControlPlane,
             false => Role::Worker,
@@ -96,7 +98,7 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
         has_old_token: false,
         runs_desired: false,
         runs_commit: matches!(state, "drifted" | "current" | "activated" | "verified"),
-        runs_unknown_commit: false,
+
         node: match health {
             "down" => NodeState::NotReady("kubelet stopped posting status".to_owned()),
             "missing" => NodeState::Missing(String::new()),
@@ -137,9 +139,9 @@ pub(in crate::plan) fn member(line: &str) -> MachineState {
             },
             changing_since: in_progress.then(|| since(10)).flatten(),
             failure: (state == "failed").then(failure),
-            ..RolloutAnnotations::default()
-        }
-        .with_previous(&NixosConfigurationSpec::default()),
+            previous: (!state.starts_with("new"))
+                .then(|| serde_json::to_string(&NixosConfigurationSpec::default()).unwrap()),
+        },
     }
 }
 
@@ -292,6 +294,7 @@ impl Case {
             requested: &Vec::from_iter(&self.requested),
             leaving: &leaving,
             is_complete: true,
+            has_all_control_planes: true,
             workload: &self.workload,
             strategy: &self.strategy,
             attempt: ATTEMPT,
@@ -305,28 +308,33 @@ impl Case {
 
     fn moves(&self) -> Vec<String> {
         let word = |what: &Move| match what {
-            Move::Create => "create",
+            Move::Create(_) => "create",
             Move::StageJoin => "stage join of",
             Move::Readopt => "readopt",
-            Move::Join => "join",
+            Move::Join(_) => "join",
             Move::RequestJoin { .. } => "request join of",
-            Move::UpdateJoinTarget => "retarget",
-            Move::ReplaceFirstRevision => "replace revision of",
+            Move::UpdateJoinTarget(_) => "retarget",
+            Move::ReplaceFirstRevision(_) => "replace revision of",
             Move::Unstage => "unstage",
             Move::Stage => "stage",
             Move::RecordHealth(_) => "record health of",
             Move::RemoveEtcdMember { .. } => "remove a member from",
-            Move::Activate(_) => "activate",
+            Move::Activate(..) => "activate",
             Move::Complete => "complete",
-            Move::RollBack(_) => "roll back",
+            Move::RollBack(_, Some(_)) => "roll back",
+            Move::RollBack(_, None) => "defer rollback of",
+            Move::Renew(_) => "renew permit of",
+            Move::Release => "release",
+            Move::Act(Action::WithdrawApproval(_)) => "withdraw approval of",
             Move::RecordFailure(_) => "record failure of",
-            Move::Remove => "remove",
+            Move::Remove(_) => "remove",
             Move::Act(Action::DrainNode { .. }) => "drain",
             Move::Act(Action::EvictPod { .. }) => "evict",
             Move::Act(Action::RestoreNode { .. }) => "restore",
-            Move::Act(Action::DeleteNode { .. }) => "delete node of",
+            Move::DeleteNode(..) => "delete node of",
             Move::Act(Action::DeleteNodePassword { .. }) => "delete password of",
-            Move::Act(Action::ApproveOperation { .. }) => "reboot",
+            Move::Approve(operation, _) if operation.etcd_member.is_some() => "approve removal by",
+            Move::Approve(..) => "reboot",
             Move::Act(Action::RecordOperationHealth { .. }) => "record health after reboot of",
             Move::Act(Action::DeleteOperation { .. }) => "delete operation of",
             Move::Act(other) => panic!("{other:?}"),

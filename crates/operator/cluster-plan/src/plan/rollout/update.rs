@@ -32,12 +32,13 @@ fn advance_drain(planner: &mut Planner<'_>, machine: &MachineState) {
     };
     if pods.is_empty() {
         // Another node may have gone down during the drain.
-        let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
-        if blockers.is_empty() {
+        if let Some(permit) = planner.permit(machine, Change::Update, Disruption::Update(machine)) {
             planner.cluster.activate(machine);
-            planner.push(machine, Move::Activate(health::check_for(input, machine)));
+            planner.push(
+                machine,
+                Move::Activate(health::check_for(input, machine), permit),
+            );
         }
-        planner.block(machine, Change::Update, blockers);
     } else if let Some(failure) = failure::of_drain(input, machine, &pods) {
         planner.push(machine, Move::RecordFailure(failure));
     } else {
@@ -58,11 +59,8 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
         }
         FailurePolicy::Stop => {}
         FailurePolicy::RollBackNode if machine.annotations.previous().is_some() => {
-            let blockers = disruption::blockers(&planner.cluster, Disruption::RollBack(machine));
-            if blockers.is_empty() {
-                planner.push(machine, Move::RollBack(failure));
-            }
-            planner.block(machine, Change::Update, blockers);
+            let permit = planner.permit(machine, Change::Update, Disruption::RollBack(machine));
+            planner.push(machine, Move::RollBack(failure, permit));
         }
         FailurePolicy::RollBackNode => planner.push(machine, Move::RecordFailure(failure)),
     }
@@ -186,22 +184,20 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
         )
     });
     for machine in queue {
-        let blockers = disruption::blockers(&planner.cluster, Disruption::Update(machine));
-        if !blockers.is_empty() {
+        let is_updating = |node: &RolloutNode<'_>| {
+            node.active == Some(Change::Update)
+                && (!machine.facts.needs_repair() || !node.is_draining())
+        };
+        let permit = match disruption::check(&planner.cluster, Disruption::Update(machine)) {
+            Ok(permit) => permit,
             // Waiting for another update is normal during a rollout, so it is not reported.
-            let is_updating = |node: &RolloutNode<'_>| {
-                node.active == Some(Change::Update)
-                    && (!machine.facts.needs_repair() || !node.is_draining())
-            };
-            if !planner.cluster.of_role(role).any(is_updating) {
-                planner.block(machine, Change::Update, blockers);
-            }
-            return;
-        }
+            Err(_) if planner.cluster.of_role(role).any(is_updating) => return,
+            Err(blockers) => return planner.block(machine, Change::Update, blockers),
+        };
         planner.cluster.start(machine, Change::Update);
         let step = match drain::begin(input, machine, Change::Update) {
             Some(drain) => Move::Act(drain),
-            None => Move::Activate(health::check_for(input, machine)),
+            None => Move::Activate(health::check_for(input, machine), permit),
         };
         planner.push(machine, step);
     }

@@ -37,6 +37,7 @@ pub(crate) struct Decision {
     in_progress: BTreeSet<MachineName>,
     /// The selected control plane nodes.
     staying: Vec<String>,
+    made_at: i64,
     had_quorum: bool,
     /// Whether any API server was reachable.
     responded: bool,
@@ -78,6 +79,7 @@ impl Decision {
         Self {
             in_progress: in_progress.map(machine_of).collect(),
             staying: plan.status.selected_control_plane_machines.clone(),
+            made_at: world.now,
             had_quorum: world.has_quorum(number),
             ready: ready.iter().cloned().collect(),
             responded: world.responds(number),
@@ -91,6 +93,18 @@ impl Decision {
             members: cluster.etcd.members.values().map(|it| it.id).collect(),
             failed_members: failed.cloned().collect(),
         }
+    }
+}
+
+/// No restart or removal of a member rests on a decision that is two minutes old.
+pub(crate) fn of_delay(
+    world: &World,
+    machine: &MachineName,
+    decision: &Decision,
+) -> Result<(), String> {
+    match world.now - decision.made_at {
+        ..120 => Ok(()),
+        age => Err(format!("{machine} is disrupted {age} s after the check")),
     }
 }
 

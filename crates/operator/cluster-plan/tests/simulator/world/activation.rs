@@ -203,9 +203,10 @@ impl World {
         effect: impl FnOnce(&mut Self),
     ) -> Result<(), String> {
         match disruption {
-            Disruption::Restart => {}
+            Disruption::Restart => invariants::of_delay(self, machine, decision)?,
             Disruption::Reset => invariants::of_reset(self, number, machine, decision)?,
             Disruption::RemoveMember => {
+                invariants::of_delay(self, machine, decision)?;
                 invariants::of_member_removal(self, number, machine, decision)?;
             }
         }

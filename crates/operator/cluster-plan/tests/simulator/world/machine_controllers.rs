@@ -2,7 +2,7 @@
 
 use kube::ResourceExt;
 use nico_api::NixosConfiguration;
-use nico_api::labels::{FAILED_ROLLOUT, PAUSED};
+use nico_api::labels::{FAILED_ROLLOUT, PAUSED, permit_expiry};
 use nico_api::names::MachineName;
 use nico_api::nixos_configuration::StagedSystem;
 use nico_api::reason::ConfigurationReason as Reason;
@@ -11,11 +11,12 @@ use nico_cluster_plan::plan::drift;
 use nico_cluster_plan::plan::readiness::has_run;
 use serde_json::json;
 
-use super::World;
+use super::{World, at};
 use crate::cluster::Cluster;
 use crate::configuration::{
     has_reason, has_turn, is_activated, is_stalled, machine_of, report, role_of,
 };
+use crate::coverage::Situation;
 use crate::events::Quality;
 use crate::host::{Cause, Drift, System};
 use crate::invariants::Disruption;
@@ -158,6 +159,10 @@ impl World {
                 Reason::ActivationFailed
             }
             true => Reason::Applied,
+            false if permit_expiry(configuration) <= Some(at(self.now)) => {
+                self.coverage.record(Situation::ActivationSuspended);
+                return Ok(Some((Reason::PermitExpired, false)));
+            }
             false => self.activate(configuration, system)?,
         };
         if reason != Reason::Applied {

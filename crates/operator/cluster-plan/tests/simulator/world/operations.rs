@@ -88,12 +88,18 @@ impl World {
             return failure;
         };
         let is_disruptive = operation.spec.type_.is_disruptive();
-        let lacks_approval = object.label(labels::CLUSTER).is_some() && !operation.is_approved();
+        let lacks_approval = object.label(labels::CLUSTER).is_some()
+            && operation.spec.type_ != OperationType::Join
+            && !operation.is_approved();
         let is_busy = self.operations.iter().any(|other| {
             other.spec.machine_ref == operation.spec.machine_ref
                 && other.phase() == OperationPhase::Running
         });
-        if object.spec.maintenance || (is_disruptive && (lacks_approval || is_busy)) {
+        if object.spec.maintenance
+            || lacks_approval
+            || operation.has_expired_permit(at(self.now))
+            || is_disruptive && is_busy
+        {
             return None;
         }
         match self.hosts[machine].can_be_reached(self.now) {
@@ -116,7 +122,10 @@ impl World {
         if is_reachable && has_rebooted && type_.is_disruptive() {
             return Ok(Some(OperationPhase::Succeeded));
         }
-        if !is_reachable || object.is_some_and(|it| it.spec.maintenance) {
+        if !is_reachable
+            || operation.has_expired_permit(at(self.now))
+            || object.is_some_and(|it| it.spec.maintenance)
+        {
             let limit = if type_.is_disruptive() {
                 TIMEOUT
             } else {

@@ -38,6 +38,7 @@ impl Run<'_> {
             && self.attempt.desired.request.may_reboot
             && let Some(boot) = &state.boot
         {
+            self.check_permit().await?;
             let is_new_kernel = state.reboot_required == Some(true);
             self.progress.rebooting(is_new_kernel, Timestamp::now());
             self.write().await?;

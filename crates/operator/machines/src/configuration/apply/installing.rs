@@ -101,6 +101,7 @@ impl Run<'_> {
         if self.stop.is_cancelled() {
             return Err(self.interrupted());
         }
+        self.check_permit().await?;
         let started_at = Time(whole_seconds(Timestamp::now()));
         self.progress
             .install_started(started_at.0, &preflight.summary);

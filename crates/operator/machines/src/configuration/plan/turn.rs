@@ -7,6 +7,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{
     ADOPTED, CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED,
+    permit_expiry,
 };
 use nico_api::names::StorePath;
 use nico_api::nixos_configuration::{Outcome, Step};
@@ -70,6 +71,16 @@ pub(super) fn is_running_node(configuration: &NixosConfiguration) -> bool {
     configuration.labels().contains_key(CLUSTER)
         && configuration.metadata.deletion_timestamp.is_none()
         && has_run
+}
+
+/// Returns whether the host must not be disrupted, because its cluster has not checked that recently. A reset
+/// needs no permit: the machine has already left the cluster.
+pub(in super::super) fn lacks_permit(configuration: &NixosConfiguration, now: Timestamp) -> bool {
+    let has_expired = match permit_expiry(configuration) {
+        Some(expiry) => expiry <= now,
+        None => configuration.owning_cluster().is_some(),
+    };
+    has_expired && !configuration.is_removal_approved()
 }
 
 /// Returns whether the configuration belongs to a cluster that NICO did not create.

@@ -76,6 +76,7 @@ impl Case {
             "unseen" => observed.operation.annotations_mut().clear(),
             "restored" => self.annotate(labels::ORIGINAL_UID, "another"),
             "approved" => self.annotate(labels::APPROVED, "true"),
+            "until-100" => self.annotate(labels::PERMIT_EXPIRES, &at(100).to_string()),
             "no-member" => observed.operation.spec.etcd_member = None,
             "running" => {
                 observed.operation.status = Some(MachineOperationStatus {
@@ -165,9 +166,10 @@ fn a_disruption_starts_only_when_nothing_blocks_it() {
 
 #[test]
 #[rustfmt::skip]
-fn an_etcd_member_removal_does_not_wait_for_approval_or_an_idle_host() {
+fn an_etcd_member_removal_waits_for_approval_but_not_for_an_idle_host() {
     check(&[
-        (RemoveEtcdMember, "cluster guard", 0, "Running: Removing the etcd member a1"),
+        (RemoveEtcdMember, "cluster", 0, "Pending: Waiting for cluster home to approve"),
+        (RemoveEtcdMember, "cluster approved guard", 0, "Running: Removing the etcd member a1"),
         (RemoveEtcdMember, "running guard rebooted", 1, "Run(RemoveEtcdMember("),
         (RemoveEtcdMember, "maintenance", 0, "Pending: Machine m is in maintenance"),
         (RemoveEtcdMember, "no-member", 0, "Failed: spec.etcdMember"),
@@ -281,4 +283,18 @@ fn only_transient_errors_are_retried() {
         let operation = Case::new(Reboot, "running").observed.operation;
         assert_eq!(summary(status_after(&operation, command, result, at(now))), expected);
     }
+}
+
+#[test]
+#[rustfmt::skip]
+fn no_command_runs_with_an_expired_permit() {
+    for type_ in [Reboot, RestartKubernetes, RemoveEtcdMember] {
+        check(&[
+            (type_, "cluster approved until-100", 99, "Running: "),
+            (type_, "cluster approved until-100", 100, "Pending: Waiting for cluster home"),
+            (type_, "cluster approved until-100 running", 99, "Run("),
+            (type_, "cluster approved until-100 running", 100, "Running: Waiting for cluster home"),
+        ]);
+    }
+    check(&[(Reboot, "cluster approved until-100 running rebooted", 500, "Succeeded")]);
 }

@@ -40,7 +40,7 @@ impl World<'_> {
             _ => return None,
         };
         let is_staged = progress.message.starts_with(Reason::Staged.as_str());
-        if progress.error != ApplyError::None || is_staged {
+        if !matches!(progress.error, ApplyError::None | ApplyError::NotPermitted) || is_staged {
             return None;
         }
         let machine = machine_of(configuration)?;

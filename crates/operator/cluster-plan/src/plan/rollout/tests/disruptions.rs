@@ -212,25 +212,3 @@ fn a_reinstalled_control_plane_node_does_not_rejoin_while_another_one_joins() {
         assert_eq!(case.moves(), expected, "{third}");
     }
 }
-
-#[test]
-fn only_a_rollback_that_certainly_restarts_nothing_skips_the_quorum_check() {
-    for (is_activated, is_unknown, expected) in [
-        (true, false, &[][..]),
-        (false, true, &[]),
-        (false, false, &["roll back cp-01"]),
-    ] {
-        let members = [("cp-01", Healthy), ("cp-02", Healthy), ("cp-03", Unhealthy)];
-        let lines = [
-            "cp-01 changing down",
-            "cp-02 staged ready",
-            "cp-03 staged down",
-        ];
-        let mut case = Case::of(&lines).observed(Distribution::Kubeadm, &members);
-        case.strategy.on_failure = FailurePolicy::RollBackNode;
-        case.members[0].annotations.changing_since = Some(at(0));
-        case.members[0].runs_commit = is_activated;
-        case.members[0].runs_unknown_commit = is_unknown;
-        assert_eq!(case.moves(), expected);
-    }
-}

@@ -14,6 +14,8 @@ fn three(third: EtcdMember) -> [(&'static str, EtcdMember); 3] {
 
 fn removal_of_third(phase: OperationPhase, finished_at: Option<i64>) -> MachineOperation {
     let mut operation = MachineOperation::default();
+    operation.metadata.annotations =
+        Some([(nico_api::labels::APPROVED.to_owned(), "true".to_owned())].into());
     operation.spec.machine_ref.name = "cp-01".to_owned();
     operation.spec.type_ = OperationType::RemoveEtcdMember;
     operation.spec.etcd_member = Some("3".to_owned());

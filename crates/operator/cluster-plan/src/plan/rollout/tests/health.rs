@@ -91,7 +91,7 @@ fn a_machine_that_keeps_its_system_needs_no_health_check() {
         ("w-01 staged ready", false),
     ] {
         let moves = Case::of(&[line]).step().moves;
-        let [(_, Move::Activate(check))] = &moves[..] else {
+        let [(_, Move::Activate(check, _))] = &moves[..] else {
             panic!("{moves:?}");
         };
         assert_eq!(check.has_passed(), has_passed, "{line}");

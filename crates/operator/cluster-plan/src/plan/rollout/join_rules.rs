@@ -1,0 +1,191 @@
+//! The rules for joins.
+//!
+//! The first control plane node initializes the cluster alone. The others join one at a time, each once the
+//! previous one is an etcd voter: etcd accepts one new member at a time, a k3s server exits if its join target does
+//! not respond, and the credentials for one kubeadm control plane invalidate those of the previous one.
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use nico_api::kubernetes_cluster::Change;
+
+use crate::observed::{Etcd, EtcdMember, View, Workload};
+use crate::plan::etcd::Peer;
+use crate::plan::facts::Truth::{No, Unknown, Yes};
+use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
+use crate::role::Role;
+
+use super::blocker::{Blocker, after};
+use super::cluster::ClusterState;
+use super::{Stage, membership};
+
+/// The time for which etcd must be connected to all voters before it accepts another member
+/// (`HealthInterval`, server/etcdserver/server.go). A k3s server that is refused exits and restarts.
+const PROMOTION_COOLDOWN: SignedDuration = SignedDuration::from_secs(5);
+
+/// Blocks a first activation. Workers do not wait for the cluster, because they retry until it is up.
+pub(super) fn first_activation(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+) -> Option<Blocker> {
+    if machine.disk.initializes {
+        return None;
+    }
+    let earlier = earlier_installation(cluster, machine);
+    if machine.role == Role::Worker || earlier.is_some() {
+        return earlier;
+    }
+    let control_planes = cluster.of_role(Role::ControlPlane).map(|it| it.machine);
+    let mut before = control_planes.take_while(|it| it.machine != machine.machine);
+    turn(cluster, machine).or_else(|| after(Change::Join, before.find(|it| is_about_to_join(it))))
+}
+
+/// Blocks a join while the API is unreachable, and that of a control plane node while another one changes.
+pub(super) fn turn(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    let view = match input.workload {
+        Workload::Reachable(_) if machine.role == Role::Worker => return None,
+        Workload::Reachable(view) => view,
+        Workload::Unreachable { .. } => return input.uncertainty(),
+        Workload::NotQueried => {
+            let init = input.machines.iter().find(|other| other.disk.initializes);
+            return Some(Blocker::ApiNotStarted(init.map(|it| it.machine.clone())));
+        }
+    };
+    let mut others = cluster.others(Role::ControlPlane, machine);
+    let staying = others.find_map(|node| {
+        let is_activating =
+            matches!(node.stage, Stage::Changing { .. }) && !node.machine.awaits_join();
+        match node.active {
+            Some(Change::Join | Change::Reboot | Change::Remove) => node.busy(),
+            _ if is_activating || node.is_being_reconfigured() => {
+                after(Change::Update, [node.machine])
+            }
+            _ => after(
+                Change::Join,
+                is_admitted(cluster, node.machine).then_some(node.machine),
+            ),
+        }
+    });
+    let leaving = input.leaving.iter().find(|it| {
+        it.machine.role == Role::ControlPlane && it.machine.join.is_running
+            || cluster.is_leaving_etcd(it)
+    });
+    let leaving = after(Change::Remove, leaving.map(|it| &it.machine));
+    (input.api_not_ready().or(staying).or(leaving)).or_else(|| admission(cluster, view, machine))
+}
+
+/// Blocks the repair of a control plane node that would join etcd again, while etcd would refuse it.
+pub(super) fn rejoin(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
+    let Workload::Reachable(view) = cluster.input.workload else {
+        return None;
+    };
+    let rejoins = match machine.facts.has_data {
+        No => cluster.input.etcd.is_some() || !machine.is_registered(),
+        Unknown => !machine.is_registered(),
+        Yes => false,
+    };
+    // A host that needs credentials joins later, and `earlier_installation` blocks a reinstalled one.
+    if !rejoins || machine.join.is_needed || machine.disk.is_new {
+        return None;
+    }
+    let joining = cluster.that(|it| {
+        it.is_beside(machine) && it.stage == Stage::Joining && is_admitted(cluster, it.machine)
+    });
+    after(Change::Join, joining).or_else(|| admission(cluster, view, machine))
+}
+
+/// Blocks the activation on a reinstalled host while its old Node or etcd member exists. The cluster
+/// would refuse the host, and the activation would destroy the evidence that the old data is gone.
+pub(super) fn earlier_installation(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+) -> Option<Blocker> {
+    let input = cluster.input;
+    if input.is_reachable() && machine.disk.may_be_new {
+        let cause = "it has a new /etc/machine-id, and its host has not been checked for the cluster's data";
+        return Some(Blocker::StateUnknown(cause.to_owned()));
+    }
+    let has_quorum = input.etcd.is_some_and(|etcd| etcd.quorum().holds());
+    // Without a quorum nothing can be removed, and the activation may be the only way to a new one.
+    if machine.disk.is_new && (input.is_reachable() || has_quorum) {
+        return Some(Blocker::NodeRemains);
+    }
+    let own = input.peer_of(machine).filter(|own| own.id.is_some());
+    let has_lost_data = machine.has_drifted && machine.facts.has_data == No;
+    (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains(None))
+}
+
+/// Blocks a control plane node while etcd would refuse it: a member is unhealthy, is still a learner,
+/// has just been promoted, or is left over from the machine's last attempt. If no members are visible,
+/// the status of the Nodes is used instead.
+fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) -> Option<Blocker> {
+    let input = cluster.input;
+    let Some(etcd) = input.etcd else {
+        return cluster
+            .others(Role::ControlPlane, machine)
+            .filter(|node| node.stage != Stage::Joining)
+            .find(|node| {
+                node.machine.is_registered()
+                    && node.machine.facts.is_down()
+                    && !node.machine.join.is_needed
+            })
+            .map(|node| Blocker::ControlPlaneUnhealthy(vec![node.machine.machine.clone()]));
+    };
+    let own = input.peer_of(machine);
+    let remains = own
+        .filter(|own| membership::is_left_behind(cluster, own))
+        .map(|_| Blocker::EtcdMemberRemains(None));
+    // k3s and RKE2 publish the time of a promotion on the Node some seconds after etcd lists the member as a
+    // voter. Until they do, the promotion is treated as recent.
+    let is_unpublished = |peer: &Peer| {
+        let mut machines = input.machines.iter();
+        let node = machines
+            .find(|it| peer.is_of(&it.machine))
+            .and_then(|it| it.observed_node.as_ref());
+        let published = match (&view.etcd, node) {
+            (Etcd::Members(members), Some(node)) => members.get(&node.name),
+            _ => None,
+        };
+        !peer.is_of(&machine.machine) && published == Some(&EtcdMember::Joining)
+    };
+    let is_settling = etcd.quorum().voters > 1
+        && view.promoted_at.is_some_and(|promoted_at| {
+            is_recent(promoted_at, input.now) || etcd.peers.iter().any(is_unpublished)
+        });
+    let unhealthy = cluster.unhealthy_peers(&[machine]);
+    remains
+        .or(unhealthy.into_iter().next())
+        .or(is_settling.then_some(Blocker::EtcdSettling))
+}
+
+/// Whether a promotion is so recent that etcd refuses the next member. A time in the future comes
+/// from a clock that is ahead, and is ignored.
+fn is_recent(promoted_at: Timestamp, now: Timestamp) -> bool {
+    let elapsed = now.duration_since(promoted_at);
+    !elapsed.is_negative() && elapsed < PROMOTION_COOLDOWN
+}
+
+/// Whether a machine is also waiting for its turn to join, and has no error.
+fn is_about_to_join(machine: &MachineState) -> bool {
+    match &machine.configuration {
+        ConfigurationState::Absent => true,
+        ConfigurationState::New(progress) => progress.error == ApplyError::None,
+        _ => false,
+    }
+}
+
+/// Whether a control plane node has been admitted and is not a voter yet. One that has failed or is
+/// unreachable does not block the others.
+fn is_admitted(cluster: &ClusterState<'_>, machine: &MachineState) -> bool {
+    let input = cluster.input;
+    let is_joining = match &machine.configuration {
+        ConfigurationState::New(progress) => {
+            !machine.is_on_hold && progress.error == ApplyError::None
+        }
+        ConfigurationState::Applied if machine.join.is_needed => machine.join.is_running,
+        ConfigurationState::Applied => {
+            !machine.is_registered() || input.peer_of(machine).is_some_and(|peer| peer.is_learner)
+        }
+        _ => false,
+    };
+    is_joining && machine.host.is_available || cluster.admitted.contains(&machine.machine)
+}

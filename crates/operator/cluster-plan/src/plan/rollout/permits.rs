@@ -1,0 +1,75 @@
+//! Issues permits for MachineOperations, and for changes that have outlasted their first one.
+
+use nico_api::kubernetes_cluster::Change;
+
+use crate::action::Action;
+use crate::observed::ObjectVersion;
+use crate::plan::host::Operation;
+use crate::plan::readiness::ApplyError;
+
+use super::disruption::{self, Disruption, Permit};
+use super::{Move, Planner, Stage};
+
+/// Repeats the check for each attempt that is suspended, or would be soon.
+pub(super) fn renew(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    let soon = input.now + Permit::LIFETIME / 2;
+    for node in planner.cluster.nodes.clone() {
+        let machine = node.machine;
+        let is_due = machine.awaits_permit()
+            || machine
+                .progress()
+                .is_some_and(|it| it.error == ApplyError::None)
+                && machine.permit_expires.is_some_and(|it| it < soon);
+        let (change, what) = match node.stage {
+            _ if !is_due || !machine.host.is_available => continue,
+            Stage::Failed { .. } if !machine.updated => {
+                (Change::Update, Disruption::RollBack(machine))
+            }
+            Stage::Failed { .. } | Stage::Changing { .. } => {
+                (Change::Update, Disruption::Resume(machine))
+            }
+            Stage::Joining if machine.updated && !input.paused => {
+                (Change::Join, Disruption::Join(machine))
+            }
+            Stage::Current if !input.paused => (Change::Update, Disruption::Reconfigure(machine)),
+            _ => continue,
+        };
+        match disruption::check(&planner.cluster, what) {
+            Ok(permit) => {
+                match change {
+                    Change::Join => planner.cluster.admitted.push(machine.machine.clone()),
+                    _ => planner.cluster.start(machine, change),
+                }
+                planner.push(machine, Move::Renew(permit));
+            }
+            Err(blockers) if machine.awaits_permit() => planner.block(machine, change, blockers),
+            Err(_) => {}
+        }
+    }
+}
+
+/// Approves the operations that pass the check, and withdraws the expired approval of those that do not.
+pub(super) fn approve(planner: &mut Planner<'_>) {
+    let input = planner.cluster.input;
+    let is_due = |it: &&Operation| {
+        it.finished_at.is_none()
+            && (!it.is_approved || it.permit_expires.is_some_and(|it| it <= input.now))
+    };
+    for machine in input.machines {
+        for operation in machine.operations.iter().filter(is_due) {
+            let change = operation.change();
+            if machine.host.is_available
+                && let Some(permit) =
+                    planner.permit(machine, change, Disruption::Operation(machine, operation))
+            {
+                planner.cluster.start(machine, change);
+                planner.push(machine, Move::Approve(operation.clone(), permit));
+            } else if operation.is_approved && !operation.has_started {
+                let Operation { name, version, .. } = operation.clone();
+                let withdrawal = Action::WithdrawApproval(ObjectVersion { name, version });
+                planner.push(machine, Move::Act(withdrawal));
+            }
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The rules for removing machines, Nodes and etcd members.
+
+use nico_api::kubernetes_cluster::Change;
+use nico_etcd::{Effect, MemberId};
+
+use crate::observed::Workload;
+use crate::plan::etcd::Peer;
+use crate::plan::facts::Truth::{No, Yes};
+use crate::plan::readiness::MachineState;
+use crate::role::Role;
+
+use super::Stage;
+use super::blocker::{Blocker, after, names};
+use super::cluster::{ClusterState, Leaving, RolloutNode};
+
+/// Healthy nodes leave one at a time, and only after all remaining machines are updated and ready. A worker that
+/// is down does not wait for other machines.
+pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Blocker> {
+    let (input, machine, facts) = (cluster.input, &leaving.machine, leaving.machine.facts);
+    let is_control_plane = machine.role == Role::ControlPlane;
+    if is_control_plane && facts.has_data == Yes && facts.is_member == No {
+        // k3s would rejoin etcd the next time it starts, so the machine has to be stopped at once.
+        return vec![];
+    }
+    let mut blockers =
+        Vec::from_iter((input.paused && !leaving.is_draining()).then_some(Blocker::Paused));
+    blockers.extend(after(
+        Change::Join,
+        machine.join.is_running.then_some(machine),
+    ));
+    let is_in_service = !leaving.is_forced && !facts.is_down();
+    if (is_in_service || is_control_plane) && !cluster.is_departing(leaving) {
+        blockers.extend(cluster.other_departures(machine));
+    }
+    blockers.extend(input.uncertainty());
+    if *input.workload == Workload::NotQueried && facts.has_joined == Yes && !leaving.is_claimed {
+        let cause = "the workload cluster cannot be queried for the machine's Node yet";
+        blockers.push(Blocker::StateUnknown(cause.to_owned()));
+    }
+    if is_in_service {
+        if !input.is_complete || cluster.nodes.is_empty() {
+            blockers.push(Blocker::MachinesMissing);
+        }
+        let outdated = cluster.that(|it| !it.machine.is_current());
+        let rebooting = cluster.that(|it| it.active == Some(Change::Reboot));
+        blockers.extend(after(Change::Update, outdated));
+        blockers.extend(after(Change::Reboot, rebooting));
+    }
+    if blockers.is_empty() && is_control_plane && input.is_reachable() {
+        blockers = control_plane(cluster, machine);
+    }
+    blockers
+}
+
+/// A healthy control plane node stays until all others are healthy and its replacement is a voter. One that is
+/// down leaves as soon as the others have a quorum, because until then etcd accepts no new member.
+fn control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let input = cluster.input;
+    let has_joined = |it: &RolloutNode<'_>| it.is_beside(machine) && it.stage != Stage::Joining;
+    let others = || cluster.nodes.iter().filter(|it| has_joined(it));
+    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    // The learner of a machine that has failed to join keeps etcd from accepting any other machine.
+    let never_joined = machine.join.is_needed && voter.is_none() && machine.facts.is_down();
+    if !never_joined && !others().any(|it| it.machine.facts.is_serving()) {
+        return vec![Blocker::NoOtherControlPlane];
+    }
+    let mut blockers = Vec::from_iter(others().find_map(RolloutNode::busy));
+    blockers.extend(input.api_not_ready());
+    if !machine.facts.is_down() {
+        let unhealthy = cluster.that(|it| has_joined(it) && !it.machine.facts.is_serving());
+        let joining = cluster.that(|it| it.is_beside(machine) && !has_joined(it));
+        blockers.extend(names(unhealthy).map(Blocker::ControlPlaneUnhealthy));
+        blockers.extend(after(Change::Remove, cluster.lost_control_planes(machine)));
+        blockers.extend(after(Change::Join, joining));
+        if voter.is_some() {
+            blockers.extend(cluster.unhealthy_peers(&[machine]));
+        }
+    }
+    blockers.extend(voter.and_then(|own| quorum_without(cluster, own)));
+    blockers
+}
+
+/// Deleting a Node may remove its etcd member, even one that NICO cannot see.
+pub(super) fn node(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Blocker> {
+    let input = cluster.input;
+    let voter = input.peer_of(machine).filter(|own| !own.is_learner);
+    let mut blockers = Vec::from_iter(voter.and_then(|own| member(cluster, own)));
+    // A restore can leave a working control plane node without a configuration.
+    let facts = machine.facts;
+    if machine.role == Role::ControlPlane
+        && facts.has_joined == Yes
+        && facts.is_member != No
+        && !facts.is_down()
+    {
+        let earlier = input
+            .released
+            .iter()
+            .filter(|it| it.role == machine.role && cluster.removals.contains(&it.machine));
+        blockers.extend(after(Change::Remove, earlier));
+        blockers.extend((!input.has_all_control_planes).then_some(Blocker::MachinesMissing));
+        blockers.extend(control_plane(cluster, machine));
+    }
+    blockers
+}
+
+/// A member is removed only if the quorum survives, and if no machine that stays may have its data.
+pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
+    let mut machines = cluster.input.machines.iter().chain(cluster.input.excluded);
+    let owner =
+        machines.find(|it| peer.is_of(&it.machine) && it.facts.has_data != No && !it.disk.is_new);
+    let busy = cluster
+        .of_role(Role::ControlPlane)
+        .filter(|it| peer.is_up && !it.is_draining())
+        .find_map(RolloutNode::busy);
+    let in_use = owner.map(|it| Blocker::EtcdMemberInUse(it.machine.clone()));
+    in_use.or(busy).or(quorum_without(cluster, peer))
+}
+
+/// A user's removal of a member also waits for the cluster's own removals.
+pub(super) fn requested(cluster: &ClusterState<'_>, id: MemberId) -> Option<Blocker> {
+    let input = cluster.input;
+    let Some(etcd) = input.etcd.filter(|it| it.is_reliable()) else {
+        return Some(Blocker::StateUnknown(
+            "no etcd with a quorum has listed its members".to_owned(),
+        ));
+    };
+    // Removing a member that does not exist changes nothing.
+    let peer = etcd.peers.iter().find(|it| it.id == Some(id))?;
+    let leaving = input
+        .leaving
+        .iter()
+        .map(|it| &it.machine)
+        .chain(input.released);
+    let first =
+        leaving.filter(|it| peer.is_up && it.facts.is_member == Yes || peer.is_of(&it.machine));
+    member(cluster, peer).or(after(Change::Remove, first))
+}
+
+fn quorum_without(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
+    let quorum = cluster.input.etcd?.quorum();
+    let is_kept = match peer.is_learner {
+        true => quorum.holds(),
+        false => quorum.removing(peer.is_up) == Effect::Kept,
+    };
+    (!is_kept).then_some(Blocker::EtcdQuorumAtRisk(quorum))
+}

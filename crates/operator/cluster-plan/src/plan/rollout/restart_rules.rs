@@ -1,0 +1,186 @@
+//! The rules for restarts. A serving node may go down only while the cluster is known to be healthy without
+//! it. A node that needs repair has to meet fewer conditions.
+
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use nico_api::kubernetes_cluster::Change;
+use nico_etcd::{Effect, Quorum};
+
+use crate::plan::etcd::Membership;
+use crate::plan::facts::Truth::Yes;
+use crate::plan::readiness::MachineState;
+use crate::role::Role;
+
+use super::blocker::{Blocker, after, names};
+use super::cluster::{ClusterState, RolloutNode};
+use super::{Stage, join_rules, outage};
+
+/// The blockers of a restart, after which the node is expected to return. With [`Change::Join`], control plane
+/// nodes that are still outside etcd do not count as unhealthy, because they may be waiting for this one.
+pub(super) fn blockers(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Vec<Blocker> {
+    let is_serving = machine.facts.is_serving();
+    let mut blockers = vec![];
+    if !machine.facts.needs_repair() {
+        blockers.extend(cluster.input.uncertainty());
+        if !is_serving {
+            let cause = "its API server has just started failing and may recover".to_owned();
+            return vec![blockers.pop().unwrap_or(Blocker::StateUnknown(cause))];
+        }
+    }
+    if is_serving || change != Change::Update {
+        let busy = cluster.that(|it| it.is_beside(machine) && it.is_being_reconfigured());
+        blockers.extend(after(Change::Update, busy));
+    }
+    if machine.role == Role::Worker {
+        blockers.extend(worker_budget(cluster, machine, change));
+        return blockers;
+    }
+    let is_draining = cluster
+        .nodes
+        .iter()
+        .any(|it| it.is(machine) && it.is_draining());
+    // Another node that is being drained has not restarted yet. It does not block `machine` in two cases:
+    // - `machine` is unhealthy. The other node's update waits for its repair, so blocking would deadlock.
+    // - Both nodes are healthy and being drained. The one whose drain completes first is updated.
+    let yields = |node: &RolloutNode<'_>| {
+        node.is_draining() && (!is_serving || is_draining && node.machine.facts.is_serving())
+    };
+    let others = cluster.others(Role::ControlPlane, machine);
+    let mut others =
+        others.filter(|it| !yields(it) && !outage::needs_other_control_planes(cluster, it));
+    blockers.extend(others.find_map(RolloutNode::busy));
+    match is_serving {
+        true => blockers.extend(serving_control_plane(cluster, machine, change)),
+        false => blockers.extend(
+            quorum_at_risk(cluster, machine).or_else(|| join_rules::rejoin(cluster, machine)),
+        ),
+    }
+    blockers
+}
+
+/// Blocks the restart of a worker once `rollout.maxUnavailableWorkers` is reached. Workers that are down
+/// count against this budget, whatever the cause. Joining machines do not count, because they have never
+/// served. If `machine` itself is down, only restarts in progress count.
+fn worker_budget(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Option<Blocker> {
+    let counts = |it: &RolloutNode<'_>| it.is_beside(machine) && it.stage != Stage::Joining;
+    let limit = &cluster.input.strategy.max_unavailable_workers;
+    let limit = budget(limit, cluster.that(counts).len() + 1);
+    let mut down = cluster.that(|it| counts(it) && it.active.is_some() && !it.is_draining());
+    if machine.facts.is_serving() {
+        down = cluster
+            .that(|it| counts(it) && (it.active.is_some() || !it.machine.facts.is_serving()));
+        down.extend(cluster.down_and_unconfigured(Role::Worker, change));
+    }
+    let down = names(down).filter(|down| down.len() >= limit)?;
+    Some(Blocker::MaxUnavailable { down, limit })
+}
+
+/// The number of workers that may be down at once: at least 1, a percentage rounded down.
+fn budget(limit: &IntOrString, workers: usize) -> usize {
+    let number = match limit {
+        IntOrString::Int(number) => usize::try_from(*number).unwrap_or(1),
+        IntOrString::String(text) => {
+            let percentage: Option<usize> = text.trim_end_matches('%').parse().ok();
+            workers * percentage.unwrap_or(0) / 100
+        }
+    };
+    number.max(1)
+}
+
+/// A serving control plane node goes down only while all others, and their etcd members, are healthy.
+fn serving_control_plane(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+    change: Change,
+) -> Vec<Blocker> {
+    let input = cluster.input;
+    let waits_for_joins = cluster.waits_for_joins(change);
+    let is_idle = |it: &RolloutNode<'_>| {
+        it.is_beside(machine) && it.active.is_none() && (waits_for_joins || !it.has_yet_to_join())
+    };
+    let mut unhealthy = cluster.that(|it| is_idle(it) && !it.machine.facts.is_serving());
+    unhealthy.extend(cluster.down_and_unconfigured(Role::ControlPlane, change));
+    unhealthy.extend(cluster.lost_control_planes(machine));
+    unhealthy.sort_by_key(|it| &it.machine);
+    unhealthy.dedup_by_key(|it| &it.machine);
+    let is_outside = |it: &MachineState| {
+        let is_new = it.facts.has_joined != Yes || it.awaits_join();
+        is_new && it.facts.is_member != Yes && (it.is_on_hold || !it.is_registered())
+    };
+    let counted = unhealthy
+        .iter()
+        .filter(|it| change != Change::Join || !is_outside(it));
+    let mut blockers = Vec::from_iter(names(counted.copied()).map(Blocker::ControlPlaneUnhealthy));
+    // A Node can be Ready before the first activation has restarted it, or has been rolled back.
+    let joining = cluster
+        .that(|it| is_idle(it) && it.stage == Stage::Joining && it.machine.facts.is_serving());
+    blockers.extend(after(Change::Join, joining));
+    blockers.extend(input.api_not_ready());
+    let restarting = cluster.that(|it| it.is(machine) || it.active.is_some() && !it.is_draining());
+    blockers.extend(cluster.unhealthy_peers(&[unhealthy, restarting].concat()));
+    let leaving = input
+        .leaving
+        .iter()
+        .filter(|it| cluster.is_leaving_etcd(it));
+    blockers.extend(after(Change::Remove, leaving.map(|it| &it.machine)));
+    blockers
+}
+
+/// Blocks the restart of a control plane node if etcd would lose its quorum. If the member list is
+/// unknown, each control plane Node counts as one member, and a Ready Node counts as a healthy one.
+pub(super) fn quorum_at_risk(
+    cluster: &ClusterState<'_>,
+    machine: &MachineState,
+) -> Option<Blocker> {
+    let input = cluster.input;
+    let (quorum, counts) = match input.etcd {
+        Some(etcd) => {
+            let own = input.peer_of(machine)?;
+            (etcd.quorum(), own.is_up && !own.is_learner)
+        }
+        None => {
+            let leaving = input.leaving.iter().map(|it| &it.machine);
+            let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
+                .filter(|it| it.role == Role::ControlPlane && it.is_registered());
+            let quorum = Quorum {
+                voters: nodes.clone().count(),
+                healthy: nodes.filter(|it| !it.facts.is_down()).count(),
+            };
+            let is_up = input.is_reachable() && !machine.facts.is_down();
+            (quorum, is_up && machine.role == Role::ControlPlane)
+        }
+    };
+    // If etcd has a leader, it has a quorum, even if NICO can confirm the health of too few members.
+    let has_leader = |etcd: &Membership| etcd.peers.iter().any(|peer| peer.is_leader);
+    let holds = quorum.holds() || input.etcd.is_some_and(has_leader);
+    (counts && holds && quorum.stopping(true) == Effect::Lost)
+        .then_some(Blocker::EtcdQuorumAtRisk(quorum))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_percentage_is_rounded_down_to_at_least_one() {
+        let text = |text: &str| IntOrString::String(text.to_owned());
+        let table = [
+            (IntOrString::Int(1), 5, 1),
+            (IntOrString::Int(3), 5, 3),
+            (text("10%"), 5, 1),
+            (text("50%"), 5, 2),
+            (text("100%"), 5, 5),
+            (text("25%"), 200, 50),
+        ];
+        for (limit, workers, expected) in table {
+            assert_eq!(budget(&limit, workers), expected, "{limit:?} of {workers}");
+        }
+    }
+}
