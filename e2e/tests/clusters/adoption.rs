@@ -281,6 +281,17 @@ async fn a_cluster_formed_by_hand_is_adopted_and_released_without_a_restart() ->
             .and_then(|it| it.etcd);
         ensure!(etcd.context("etcd")?.members.len() == 2);
 
+        // NixOS makes a host a server unless its flake says otherwise.
+        let flake = std::fs::read_to_string(directory.join(SUBDIRECTORY).join("flake.nix"))?;
+        let mistake = flake.replace(r#"host "agent""#, r#"host "server""#);
+        lab.stack
+            .sandbox()
+            .repository()
+            .write("flake.nix", &mistake)?;
+        lab.push("home", "Forget the worker's role").await?;
+        let refusal = reason(&lab.configurations(), "home-w-01", "Ready", "WrongRole").await?;
+        ensure!(refusal.message.contains("k3s.service"), "{refusal:?}");
+
         // The garbage collector deletes all configurations at once, while the operator is down.
         kill_operator(lab).await?;
         let delete = [

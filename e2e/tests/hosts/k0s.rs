@@ -1,6 +1,7 @@
 //! The simulated k0s with the scripts of the example flake, without an operator.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use nico_distribution::{Inspection, LocalEtcd, script};
 use nico_e2e::{eventually, skipped};
 use nico_sandbox::distribution::Distribution;
 
@@ -113,4 +114,47 @@ async fn a_member_leaves_on_request_and_a_controller_has_a_node_only_with_a_work
     let controllers = "get nodes -l node-role.kubernetes.io/control-plane -o name";
     lab.shows(controllers, "node/cp-01").await?;
     lab.shows(JOINED, "True False").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_controller_that_cannot_reach_etcd_starts_no_cluster_and_joins_later() -> Result<()> {
+    if skipped() {
+        return Ok(());
+    }
+    let lab = start()?;
+    let join = join(&token(&lab, "controller", "15m").await?);
+    let firewall = "OUTPUT -p tcp --dport 2380 -j REJECT";
+    lab.on("cp-02", &format!("iptables -A {firewall}"))?;
+    // k0s would give up by itself, but only after two minutes.
+    let data = "/var/lib/k0s/etcd/member";
+    let exit = format!(
+        "until [ -e {data}/snap/db ]; do sleep 0.1; done; systemctl kill --signal KILL k0scontroller"
+    );
+    refuses(
+        &lab,
+        "cp-02",
+        &format!("{{ timeout 60 sh -c '{exit}' & {join}; }}"),
+        "k0s exited",
+    )?;
+
+    let idle = "systemctl start k0scontroller && ! systemctl is-active k0scontroller";
+    lab.on(
+        "cp-02",
+        &format!("{idle} && {NEEDS_JOIN} && [ ! -e {data}/wal ]"),
+    )?;
+    let inspect = |host| anyhow::Ok(Inspection::parse(&lab.on(host, &script::inspect())?)?.etcd);
+    ensure!(inspect("cp-02")? == LocalEtcd::NoData);
+
+    // The operator removes the member of a host without data, and tries again.
+    let LocalEtcd::Running(report) = inspect("cp-01")? else {
+        bail!("etcd does not run on cp-01")
+    };
+    let learner = report
+        .members
+        .iter()
+        .find(|it| it.is_learner)
+        .context("no learner")?;
+    lab.on("cp-01", &script::remove_etcd_member(learner.id))?;
+    lab.on("cp-02", &format!("iptables -D {firewall} && {join}"))?;
+    lab.shows(JOINED, "True True").await
 }

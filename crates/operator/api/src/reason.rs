@@ -118,6 +118,7 @@ reasons! {
         HostReadOnly = "A file system that NICO must write to on the host is read-only.",
         ActivationFailed = "The system could not be activated.",
         Unbootable = "The new system could not find its root file system or install its boot loader on this host, so it is not activated.",
+        WrongRole = "The system of an adopted cluster's worker would start a control plane, so it is not activated.",
         InstallerMissing = "nixos-anywhere is not installed where the operator runs.",
         InstallRefused = "The machine does not meet the requirements for a full install.",
         DiskLayoutInvalid = "The flake output has no disko disk layout, or the layout cannot be evaluated or built. No disk was touched.",

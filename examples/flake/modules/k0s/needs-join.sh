@@ -7,8 +7,9 @@ set -eu
 
 [ "$(cat /etc/k0s/first-command)" != init ] || exit 1
 
-# k0s itself decides by these files whether it needs a token.
+# etcd creates its database before it contacts a peer, so only its write-ahead log proves a join.
+# If you set etcd's wal-dir, change the path here and in start.sh.
 case $(cat /etc/k0s/role) in
-controller) [ ! -e /var/lib/k0s/etcd/member/snap/db ] ;;
+controller) [ -z "$(ls /var/lib/k0s/etcd/member/wal 2>/dev/null)" ] ;;
 *) [ ! -e /var/lib/k0s/kubelet.conf ] ;;
 esac

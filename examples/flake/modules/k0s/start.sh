@@ -7,6 +7,9 @@ token=/run/k0s-join-token
 
 if [ -s $token ]; then
     set -- "$@" --token-file $token
+    # k0s takes the database of a failed join for a successful one, and would create a second cluster.
+    member=/var/lib/k0s/etcd/member
+    [ "$1" = --check ] || [ -n "$(ls $member/wal 2>/dev/null)" ] || rm -rf $member
 else
     status=0
     /etc/nico/kubernetes/needs-join || status=$?

@@ -29,6 +29,9 @@ const LOCAL_URL: &str = "https://localhost:6443";
 /// The delay with which k0s restarts a component.
 const RESPAWN: Duration = Duration::from_secs(5);
 
+/// The time after which k0s exits if a component is not ready.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// The settings of this controller, with their defaults.
 struct Settings<'a> {
     release: &'a str,
@@ -149,7 +152,8 @@ async fn run_components(
 ) -> Result<(), K0sError> {
     let (pki, config) = (Path::new(PKI), &settings.config);
     let etcd = Gateway::local(pki, &etcd::K0S).map_err(internal)?;
-    server::wait_for_vote(&etcd).await;
+    let voted = tokio::time::timeout(START_TIMEOUT, server::wait_for_vote(&etcd)).await;
+    voted.map_err(|_| K3sError::Internal("etcd did not become ready in time".to_owned()))?;
     let (child, kubeconfig) = api_server::start(&pki.join("api.conf"), pki, &etcd::K0S).await?;
     let child = api.insert(child);
     let api = Api::new(&kubeconfig).await;

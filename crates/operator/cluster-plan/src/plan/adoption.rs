@@ -27,6 +27,8 @@ use super::inventory::Inventory;
 use super::selection::Selection;
 use super::{deletion, leaving};
 
+const NOT_A_WORKER: &str = "is listed as a worker, but runs an API server or an etcd member";
+
 /// The result of verifying the machines. Empty for a cluster that NICO has created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Adoption {
@@ -118,9 +120,14 @@ fn before_start(
 fn problem(inventory: &Inventory<'_>, name: &MachineName, role: Role) -> Option<String> {
     let (observed, view) = (inventory.observed, inventory.get(name));
     let host = inventory.inspected(name);
+    if view.configuration.is_some() && role == Role::Worker {
+        let is_member = inventory.facts(name).is_member == Yes;
+        return (is_member || host.is_some_and(runs_control_plane))
+            .then(|| NOT_A_WORKER.to_owned());
+    }
     if view.configuration.is_some() {
         let is_emptied = host.is_some_and(|host| has_lost_data(inventory, name, host));
-        return (role == Role::ControlPlane && is_emptied).then(|| {
+        return is_emptied.then(|| {
             "has lost its Kubernetes data, and its flake output might initialize a second cluster: delete \
              its Node, then deploy the machine yourself so that it joins this cluster"
                 .to_owned()
@@ -170,12 +177,15 @@ fn has_lost_data(inventory: &Inventory<'_>, name: &MachineName, host: &Inspectio
         && (host.is_empty() || facts.has_data == No && facts.is_member == Yes)
 }
 
+fn runs_control_plane(host: &Inspection) -> bool {
+    host.api_server == ApiServer::Ready || matches!(host.etcd, LocalEtcd::Running(_))
+}
+
 /// The role matters because only control plane nodes are updated one at a time, with a check of the quorum.
 fn wrong_role(host: &Inspection, role: Role) -> Option<String> {
-    let serves = host.api_server == ApiServer::Ready || matches!(host.etcd, LocalEtcd::Running(_));
+    let serves = runs_control_plane(host);
     match (role, &host.api_server) {
-        (Role::Worker, _) => serves
-            .then(|| "is listed as a worker, but runs an API server or an etcd member".to_owned()),
+        (Role::Worker, _) => serves.then(|| NOT_A_WORKER.to_owned()),
         (Role::ControlPlane, ApiServer::NotReady(cause)) => Some(format!(
             "is listed as a control plane node, but has no ready API server: {cause}"
         )),

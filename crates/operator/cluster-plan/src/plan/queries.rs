@@ -109,7 +109,9 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
                     .changing_since
                     .is_some()
         });
-        let is_unverified = observed.cluster.spec.adopted && view.configuration.is_none();
+        // A worker of an adopted cluster that has no Ready Node may be running a cluster of its own.
+        let is_unverified = observed.cluster.spec.adopted
+            && (view.configuration.is_none() || view.node.is_none_or(|it| !it.ready));
         view.machine.is_some_and(Machine::is_discoverable)
             && (is_unverified
                 || view.has_new_machine_id()

@@ -80,11 +80,18 @@ find_etcd() {
     return 0
   fi
   locate_etcd
-  if any_exists "$etcd_data/member"/*; then
+  if any_exists "$etcd_data/member"/* && ! is_failed_k0s_join; then
     has_custom_data_directory || etcd_state=has-data
   elif ! may_have_other_etcd && ! has_other_etcd_volume; then
     etcd_state=no-data
   fi
+}
+
+# etcd creates its database before it contacts a peer, and its write-ahead log only once it has joined.
+# k0s cannot resume such a join.
+is_failed_k0s_join() {
+  [ "$distribution" = k0s ] && [ -z "$(value_of wal-dir "$settings")" ] &&
+    ! any_exists "$etcd_data/member/wal"/*
 }
 
 # With a patched manifest, the data directory of kubeadm's etcd is a path in the container only.

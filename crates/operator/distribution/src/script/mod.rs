@@ -25,6 +25,7 @@ const JOIN: &str = include_str!("join.sh");
 const KUBECONFIG: &str = include_str!("kubeconfig.sh");
 const MEMBERSHIP: &str = include_str!("membership.sh");
 const RESTART: &str = include_str!("restart.sh");
+const ROLE: &str = include_str!("role.sh");
 
 /// The exit code of [`read_kubeconfig`] if the host has no kubeconfig.
 pub const NO_KUBECONFIG: u32 = 44;
@@ -39,6 +40,13 @@ pub fn inspect() -> String {
 /// Success does not mean that they are ready again.
 pub fn restart_kubernetes() -> String {
     assemble(&[HOOKS, RESTART], "restart_kubernetes")
+}
+
+/// Prints `control-plane: UNIT` if a unit of the NixOS system at this path starts a server of k3s or RKE2, a k0s
+/// controller, or an API server.
+pub fn find_control_plane(system: &str) -> String {
+    let quoted = system.replace('\'', r"'\''");
+    assemble(&[ROLE], &format!("find_control_plane '{quoted}'"))
 }
 
 /// Removes a member through the host's own etcd member. An absent member is a success.

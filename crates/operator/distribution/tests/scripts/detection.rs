@@ -185,3 +185,52 @@ fn a_stopped_service_means_a_failed_api_server_even_without_curl() {
         assert_eq!(has_failed, expected == Service::Stopped, "{systemctl}");
     }
 }
+
+#[test]
+fn the_role_of_a_system_is_read_from_its_own_units() {
+    for (unit, text, is_control_plane) in [
+        (
+            "k3s",
+            "ExecStart=/k3s-1.34/bin/k3s server \\\n --cluster-init",
+            true,
+        ),
+        (
+            "k3s",
+            "ExecStart=/k3s-1.34/bin/k3s agent \\\n --server https://a",
+            false,
+        ),
+        (
+            "k3s",
+            "Description=joins the k3s server\nExecStart=/bin/k3s agent",
+            false,
+        ),
+        ("k3s", "ExecStart=/start", true),
+        ("rke2-server", "ExecStart=/bin/wrapper", true),
+        ("rke2-server", "", false),
+        ("rke2-agent", "ExecStart=/bin/rke2 agent", false),
+        ("k0s", "ExecStart=/bin/k0s controller", true),
+        ("k0sworker", "ExecStart=/bin/k0s worker", false),
+    ] {
+        let host = Host::empty();
+        host.unit("k3s", "ExecStart=/bin/k3s server");
+        host.write("/start", "#!/bin/sh\nexec k3s server");
+        host.write(&format!("/staged/etc/systemd/system/{unit}.service"), text);
+        let found = host.succeeds(&script::find_control_plane("/staged"));
+        assert_eq!(found.contains(unit), is_control_plane, "{text}: {found}");
+        assert_eq!(found.is_empty(), !is_control_plane, "{text}: {found}");
+    }
+}
+
+#[test]
+fn the_database_that_a_failed_k0s_join_leaves_is_not_data() {
+    for (path, text, has_data) in [
+        ("/etc/k0s/k0s.yaml", "{}", false),
+        ("/etc/k0s/k0s.yaml", "wal-dir: /fast", true),
+        ("/var/lib/k0s/etcd/member/wal/0.wal", "data", true),
+    ] {
+        let host = Host::with_unit(K0s);
+        host.write("/var/lib/k0s/etcd/member/snap/db", "data");
+        host.write(path, text);
+        assert_eq!(host.inspect().etcd != LocalEtcd::NoData, has_data, "{text}");
+    }
+}

@@ -43,6 +43,12 @@ pub(super) enum StepError {
          run `nico reconcile` for this object or its cluster.\n{problems}"
     )]
     Unbootable { machine: String, problems: String },
+    #[error(
+        "the machine is listed as a worker, but {unit} of its new system starts a control plane, which would \
+         join etcd or create a second cluster. Make it a worker in the flake, for example with \
+         `services.k3s.role = \"agent\"`, and push"
+    )]
+    WrongRole { unit: String },
     #[error(transparent)]
     NoSpace(#[from] Shortage),
     #[error(transparent)]
@@ -110,6 +116,7 @@ impl StepError {
             }
             Self::Nix(error) | Self::NoBuilder(error) => error.reason(),
             Self::Unbootable { .. } => ConfigurationReason::Unbootable,
+            Self::WrongRole { .. } => ConfigurationReason::WrongRole,
             Self::NoSpace(shortage) => shortage.reason,
             Self::Departure(error) => host_errors::classify(&chain(error))
                 .unwrap_or(ConfigurationReason::ActivationFailed),
@@ -155,6 +162,7 @@ impl Categorized for StepError {
             | Self::NotInstalled { .. }
             | Self::Unfinished { .. }
             | Self::Unbootable { .. }
+            | Self::WrongRole { .. }
             | Self::NeedsReboot(_)
             | Self::RebootIneffective { .. } => Category::InvalidInput,
             // These are fixed in other objects or on the machine, which triggers no watch event.

@@ -167,6 +167,18 @@ pub async fn boot_facts(session: &Session) -> Result<nico_boot::Facts, HostError
     Ok(nico_boot::Facts::parse(&stdout))
 }
 
+/// Returns the unit with which a system on the host would start a control plane.
+pub(crate) async fn control_plane_unit(
+    session: &Session,
+    system: &StorePath,
+) -> Result<Option<String>, HostError> {
+    let (task, redactor) = ("read the role of the system", Redactor::default());
+    let script = nico_distribution::script::find_control_plane(system.as_str());
+    let stdout = run_script(session, task, &script, &[], COMMAND_TIMEOUT, &redactor).await?;
+    let mut lines = stdout.lines();
+    Ok(lines.find_map(|line| line.strip_prefix("control-plane: ").map(str::to_owned)))
+}
+
 /// Activates a system. If the host already has a record of this attempt, only returns the host's
 /// state. Returns when the host is waiting for a confirmation or the activation has finished. The
 /// host continues on its own if the connection is lost.

@@ -311,3 +311,17 @@ fn a_deletion_is_reported_as_a_release() {
     assert_eq!(action_names(&world), ["remove w-01"]);
     assert_eq!(ready(&world).1, "releasing w-01; then the control plane");
 }
+
+#[test]
+fn a_worker_that_turns_out_to_run_its_own_cluster_is_reported() {
+    let mut world = adopted();
+    nodes(&mut world).pop();
+    assert_eq!(
+        queries::workers_to_inspect(&world.observed, at(1000)),
+        [name("w-01")]
+    );
+    inspect(&mut world, "w-01", server(9, &[9]));
+    let (_, reason, message) = condition(&world, kind::READY);
+    assert_eq!(reason, "AdoptionBlocked");
+    assert!(message.contains("w-01 is listed as a worker"), "{message}");
+}

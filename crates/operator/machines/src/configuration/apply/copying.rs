@@ -122,7 +122,7 @@ impl Run<'_> {
     }
 
     /// Copies the store paths of the system that are missing on the host. Fails if the system could
-    /// not boot there, or does not fit into the store or on the boot partition.
+    /// not boot there, has the wrong role, or does not fit into the store or on the boot partition.
     async fn copy_checked(
         &self,
         built: &Built,
@@ -141,6 +141,11 @@ impl Run<'_> {
             let (nix, progress) = (&self.reconciler.nix, &self.progress_sender);
             nix.copy(system, &destination, session, &self.redactor, progress)
                 .await?;
+        }
+        if self.attempt.is_adopted_worker()
+            && let Some(unit) = host::control_plane_unit(session, system).await?
+        {
+            return Err(StepError::WrongRole { unit });
         }
         if changes_boot_default {
             self.ensure_boot_space(session, system, &built.boot).await?;

@@ -6,7 +6,7 @@
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use nico_api::labels::{
-    ADOPTED, CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED,
+    ADOPTED, CHANGING_SINCE, CLUSTER, FAILED_ROLLOUT, NONDISRUPTIVE_GENERATION, RESTORED, ROLE,
     permit_expiry,
 };
 use nico_api::names::StorePath;
@@ -181,6 +181,11 @@ impl Apply {
     /// Returns whether the attempt ends without an activation once [`Self::refusal`] has found nothing.
     pub(in super::super) fn only_verifies(&self) -> bool {
         self.permission == Permission::Verify
+    }
+
+    /// Returns whether the system's role has to be checked, because the flake does not take it from `cluster.nix`.
+    pub(in super::super) fn is_adopted_worker(&self) -> bool {
+        self.is_adopted && self.machine.label(ROLE) == Some("worker")
     }
 
     /// Returns whether the host files wait until the system changes. Only an activation can deliver them, and a
