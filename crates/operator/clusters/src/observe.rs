@@ -198,6 +198,7 @@ impl Observer {
                     self.check_for_new_kubeconfig(&mut observed, now).await;
                 }
                 KubeconfigState::Missing(None) => {
+                    observed.workload = queries::without_kubeconfig(&observed, now);
                     observed.kubeconfig = self.retrieve_kubeconfig(&observed).await;
                 }
                 KubeconfigState::Missing(Some(_)) | KubeconfigState::Verified(_) => {}

@@ -12,6 +12,7 @@ use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{EtcdStatus, Health, Member, MemberId, Quorum, Report};
 
 use crate::observed::{Etcd, EtcdMember, Node, Workload};
+use crate::role::Role;
 
 use super::identity::is_same;
 use super::inventory::{Inventory, MachineView};
@@ -64,6 +65,11 @@ impl Membership {
     /// Whether the list is current: it came from an etcd that has a quorum.
     pub(super) fn is_reliable(&self) -> bool {
         self.is_observed() && self.quorum().holds()
+    }
+
+    /// Whether etcd has a leader, and therefore a quorum, even if NICO can confirm the health of too few members.
+    pub(super) fn has_leader(&self) -> bool {
+        self.peers.iter().any(|peer| peer.is_leader)
     }
 
     /// The member of a machine.
@@ -149,7 +155,10 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     });
     let mut reports: Vec<&Report> = ours.into_iter().map(|(_, report)| report).collect();
     let has_status = (inventory.observed.cluster.status.iter()).any(|it| it.etcd.is_some());
-    if reports.is_empty() && !has_status && inventory.observed.has_responded() {
+    let has_nodes = inventory
+        .claimed(Role::ControlPlane)
+        .any(|(_, it)| it.node.is_some());
+    if reports.is_empty() && !has_status && !has_nodes && inventory.observed.has_responded() {
         // After such a restore, no Node identifies the members of a control plane that registers none.
         let nodeless = others.iter().filter(|(view, _)| view.is_nodeless);
         let nodeless = nodeless.map(|(_, report)| *report);

@@ -135,7 +135,7 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
                 Some(Repair::FailedApiServer)
             } else if !machine.is_verified() {
                 Some(Repair::UnverifiedChange)
-            } else if machine.is_fresh && host.api_problem().is_none() {
+            } else if machine.is_fresh && host.api_problem().is_none() && !machine.disk.is_new {
                 return (Yes, None);
             } else {
                 None
@@ -190,18 +190,24 @@ fn has_joined(machine: &MachineState, facts: Facts, is_orphan: bool) -> Truth {
                 (false, false) => Unknown,
             }
         }
+        Absent if machine.host.has_applied_commit => Yes,
         // The record is lost or has never existed, so only the workload cluster can tell.
         Absent | New(_) => {
             let is_emptied = machine.disk.is_new || machine.host.is_installer;
             let was_released = is_orphan && (was_updated || !machine.is_on_hold);
-            if !exists || is_emptied && facts.is_down() {
+            let has_lost_member = facts.is_member == Yes
+                && facts.has_data == No
+                && machine.role == Role::ControlPlane;
+            if !exists || is_emptied && facts.is_down() || has_lost_member {
                 No
             } else if machine.observed_node.is_some()
                 || machine.node == NodeState::Ready
                 || facts.is_member == Yes && facts.has_data != No
             {
                 Yes
-            } else if !machine.is_fresh || was_released && machine.role == Role::ControlPlane {
+            } else if !machine.is_fresh && (was_released || !is_orphan)
+                || was_released && machine.role == Role::ControlPlane
+            {
                 Unknown
             } else {
                 No

@@ -22,6 +22,8 @@ pub struct Host {
     pub is_available: bool,
     /// Whether the host has booted an installer.
     pub is_installer: bool,
+    /// Whether the Machine's status names a commit that was applied, and not removed since.
+    pub has_applied_commit: bool,
     /// The host's own API server.
     pub api_server: ApiServer,
     /// Whether the API server began to fail so recently that it may only be slow or restarting.
@@ -49,6 +51,10 @@ impl Host {
             is_installer: view.machine.is_some_and(|it| {
                 it.facts().operating_system() == Some(OperatingSystem::Installer)
             }),
+            has_applied_commit: view
+                .machine
+                .and_then(|it| it.status.as_ref())
+                .is_some_and(|it| it.applied_commit.is_some()),
             api_server: inventory.api_server(name),
             has_just_failed: inventory.observed.just_failed.contains(name),
             etcd: inspection.map_or(LocalEtcd::Unknown, |it| it.etcd.clone()),

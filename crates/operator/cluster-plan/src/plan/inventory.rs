@@ -18,6 +18,9 @@ use super::identity::node_of;
 use super::nodeless;
 use super::readiness::{MachineState, machine_state};
 
+/// The value of `status.distribution` for a cluster that responds, and whose distribution NICO does not know.
+pub(super) const UNKNOWN_DISTRIBUTION: &str = "unknown";
+
 /// The machines that a cluster has claimed or configured.
 #[derive(Debug)]
 pub struct Inventory<'a> {

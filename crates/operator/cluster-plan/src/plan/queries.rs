@@ -12,18 +12,18 @@ use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
 use nico_api::reason::{BlockerClass, ClusterReason};
 use nico_api::{Machine, MachineOperation, NixosConfiguration, condition};
-use nico_distribution::Distribution;
+use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
 
 use crate::kubeconfig::Contents;
-use crate::observed::{Claim, Observed, Published, Workload};
+use crate::observed::{Claim, KubeconfigState, Observed, Published, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
 use super::host::Operation;
-use super::inventory::{Inventory, MachineView};
+use super::inventory::{Inventory, MachineView, UNKNOWN_DISTRIBUTION};
 use super::join::is_join;
 use super::renewal::{self, Need};
-use super::{deletion, leaving, readiness, selection};
+use super::{deletion, history, leaving, readiness, selection};
 
 /// Whether an update, join, removal or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
@@ -145,16 +145,50 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
     Duration::from_secs(if is_awaited { 3 } else { 20 })
 }
 
-/// The state of a workload cluster that has no kubeconfig Secret. If the last status shows that the cluster has
-/// responded before, the Secret was deleted, and the rules for an outage apply until it is published again.
+/// The state of a workload cluster that has no kubeconfig Secret. If the cluster may have responded before, the rules
+/// for an outage apply until the Secret is published again, so that no machine initializes it a second time.
+///
+/// The result selects the hosts to inspect, and has to be computed again with their inspections.
 pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
-    let Some(status) = &observed.cluster.status else {
-        return Workload::NotQueried;
-    };
+    let status = history::last_status(observed);
     let nodes = condition::find(&status.conditions, NODES_HEALTHY);
     let was_queried =
         nodes.is_some_and(|it| it.reason != ClusterReason::WaitingForControlPlane.as_str());
-    if !was_queried && status.revision.is_none() {
+    // A restore may leave nothing but old claims and older copies of Secrets. Only the hosts can then tell.
+    let created = observed
+        .cluster
+        .metadata
+        .creation_timestamp
+        .as_ref()
+        .map(|it| it.0);
+    let is_restored = observed.secrets.copies.values().any(|copy| {
+        copy.created < created
+            || observed
+                .machines
+                .values()
+                .any(|it| observed.had_role(it, Role::ControlPlane))
+    });
+    let is_empty =
+        |host: &&Inspection| host.etcd == LocalEtcd::NoData && host.api_server != ApiServer::Ready;
+    let empty = observed
+        .inspections
+        .values()
+        .flatten()
+        .filter(is_empty)
+        .count();
+    let has_run =
+        status.etcd.is_some() || status.distribution.as_deref() == Some(UNKNOWN_DISTRIBUTION);
+    let hosts = observed
+        .cluster
+        .spec
+        .control_plane
+        .size()
+        .max(observed.inspections.len());
+    let may_exist = match is_restored && observed.configurations.is_empty() {
+        true => empty < hosts || was_queried && has_run,
+        false => was_queried,
+    };
+    if !may_exist && status.revision.is_none() {
         return Workload::NotQueried;
     }
     let lost =
@@ -170,7 +204,13 @@ pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
 /// The machines from which to read the first kubeconfig, in order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
-    let control_plane = selection::select(&inventory).control_plane.members;
+    let mut control_plane = selection::select(&inventory).control_plane.members;
+    if !matches!(observed.kubeconfig, KubeconfigState::Published(_)) && observed.has_responded() {
+        // A node that is being replaced may be the only one that still has the deleted kubeconfig.
+        let mut others = hosts_to_inspect(observed);
+        others.retain(|it| !control_plane.contains(it));
+        control_plane.extend(others);
+    }
     let configured = readiness::kubeconfig_sources(&inventory, &control_plane);
     match configured.is_empty() && observed.cluster.spec.adopted {
         true => control_plane,

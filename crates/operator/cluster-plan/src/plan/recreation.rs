@@ -10,7 +10,7 @@ use nico_api::reason::ConfigurationReason::InProgress;
 use nico_api::{NixosConfiguration, condition, labels};
 
 use crate::action::Action;
-use crate::observed::{ObjectVersion, Observed};
+use crate::observed::{Claim, ObjectVersion, Observed, Workload};
 
 use super::configuration::without_user_fields;
 use super::deletion;
@@ -18,6 +18,9 @@ use super::rollout::State;
 
 /// Replaces deleted configurations, and deletes those whose approved removal was interrupted.
 pub(super) fn actions(observed: &Observed, rollout: &State) -> Vec<Action> {
+    // During an outage, only its annotations may show that a failed machine needs repair.
+    let has_ended = matches!(rollout, State::Failed { .. })
+        && matches!(observed.workload, Workload::Reachable(_));
     let mut actions = vec![];
     for configuration in observed.configurations.values() {
         if configuration.is_removal_approved() {
@@ -25,7 +28,8 @@ pub(super) fn actions(observed: &Observed, rollout: &State) -> Vec<Action> {
         } else if configuration.metadata.deletion_timestamp.is_some()
             && configuration.finalizers() == [labels::CONFIGURATION_FINALIZER]
             && !observed.is_being_removed(configuration)
-            && !is_in_use(configuration, rollout)
+            && is_claimed(observed, configuration)
+            && !is_in_use(configuration, has_ended)
         {
             actions.push(Action::DiscardConfiguration(ObjectVersion {
                 name: configuration.name_any(),
@@ -37,17 +41,23 @@ pub(super) fn actions(observed: &Observed, rollout: &State) -> Vec<Action> {
     actions
 }
 
+/// Without a claim, the configuration is the only record that the host belongs to the cluster.
+fn is_claimed(observed: &Observed, configuration: &NixosConfiguration) -> bool {
+    let name = configuration.spec.machine_ref.name.parse().ok();
+    let machine = name.and_then(|name| observed.machines.get(&name));
+    machine.is_some_and(|it| matches!(observed.claim(it), Claim::Ours(_)))
+}
+
 /// Whether an attempt or an update is in progress. The replacement takes several writes, and an operator
 /// that stops between them must not lose the record of an update that may still fail.
-fn is_in_use(configuration: &NixosConfiguration, rollout: &State) -> bool {
+fn is_in_use(configuration: &NixosConfiguration, has_rollout_ended: bool) -> bool {
     let status = configuration.status.as_ref();
     let status = status.filter(|it| it.observed_generation == configuration.metadata.generation);
     let ready = status.and_then(|it| condition::find(&it.conditions, READY));
     let is_updating = configuration
         .annotations()
         .contains_key(labels::CHANGING_SINCE);
-    ready.is_none_or(|it| it.reason == InProgress.as_str())
-        || is_updating && !matches!(rollout, State::Failed { .. })
+    ready.is_none_or(|it| it.reason == InProgress.as_str()) || is_updating && !has_rollout_ended
 }
 
 fn copy(deleted: &NixosConfiguration) -> NixosConfiguration {

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
-use crate::observed::Observed;
+use crate::observed::{KubeconfigState, Observed, Workload};
 use crate::plan::deletion;
 use crate::plan::inventory::Inventory;
 use crate::role::Role;
@@ -319,6 +319,10 @@ fn examine(
             .or_else(former_role)
             .filter(|configured_role| *configured_role != role && !is_named)
     };
+    let is_outage = matches!(
+        (&observed.workload, &observed.kubeconfig),
+        (Workload::Unreachable { .. }, KubeconfigState::Published(_))
+    );
     for name in candidates {
         // A former member of a restored cluster is reclaimed even before its host has been probed.
         let is_former_member = observed
@@ -331,7 +335,13 @@ fn examine(
             Some(other) => Availability::Skipped(Skipped::OtherRole(other)),
             None => check_availability(inventory, &name, reserved_by_older),
         };
+        // In an outage no replacement could join, and a host with another cluster's data would look like a member.
+        let is_stranger =
+            !is_named && !is_former_member && inventory.get(&name).configuration.is_none();
         match availability {
+            Availability::Free if is_stranger && is_outage && role == Role::ControlPlane => {
+                examined.skipped.insert(name, Skipped::Outage);
+            }
             Availability::Free if examined.free.len() < claimable => examined.free.push(name),
             Availability::Free => {}
             Availability::Yielding => examined.yielding.push(name),

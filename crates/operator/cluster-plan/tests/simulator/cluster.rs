@@ -32,9 +32,13 @@ pub(crate) struct Cluster {
     pub(crate) past_uids: Vec<String>,
     pub(crate) token: Token,
     pub(crate) kubeconfig: KubeconfigState,
+    /// Whether the operator does not find `kubeconfig`, because a user has deleted its Secret.
+    pub(crate) is_kubeconfig_deleted: bool,
     pub(crate) nodes: BTreeMap<MachineName, NodeObject>,
     /// The number of the commit at the head of the cluster's branch.
     pub(crate) head: usize,
+    /// Whether the faults have stopped, and the user has not pushed a fix since.
+    pub(crate) may_get_fix: bool,
     pub(crate) operator: Operator,
     pub(crate) is_gone: bool,
     /// Whether the operator cannot reach the endpoint, whatever the state of the cluster.
@@ -96,7 +100,7 @@ impl Cluster {
             "apiVersion": "nico.homystack.com/v1alpha1", "kind": "KubernetesCluster",
             "metadata": {"name": format!("c-{number}"), "namespace": "default",
                 "uid": format!("uid-{number}"), "generation": 1,
-                "creationTimestamp": at(now + i64::try_from(number).unwrap())},
+                "creationTimestamp": at(now - 10 + i64::try_from(number).unwrap())},
             "spec": {
                 "controlPlane": {"machineSelector": selector, "count": shape.control_planes},
                 "dataPlane": {"machineSelector": selector, "count": shape.workers},
@@ -116,8 +120,10 @@ impl Cluster {
             past_uids: vec![],
             token: Token::new(&format!("c-{number}")),
             kubeconfig: KubeconfigState::Missing(None),
+            is_kubeconfig_deleted: false,
             nodes: BTreeMap::new(),
             head: 0,
+            may_get_fix: false,
             operator: Operator::default(),
             is_gone: false,
             is_partitioned: false,
@@ -172,6 +178,7 @@ impl Cluster {
         self.object.metadata.uid = Some(format!("{uid}+"));
         self.past_uids.push(uid);
         self.object.status = None;
+        self.is_kubeconfig_deleted = false;
         self.operator = Operator::default();
         for configuration in self.configurations.values_mut() {
             configuration.status = None;

@@ -35,7 +35,7 @@ pub(crate) enum Situation {
 }
 
 impl Situation {
-    const ALL: [Self; 26] = [
+    const ALL: [Self; 27] = [
         Self::ControlPlaneUpdated,
         Self::WorkerUpdated,
         Self::RepairedDuringDrain,
@@ -60,6 +60,7 @@ impl Situation {
         Self::JoinLeftMemberBehind,
         Self::NodelessUpdated,
         Self::EtcdObjectDeleted,
+        Self::ConfigurationRecreated,
         Self::ActivationSuspended,
         Self::ApprovalWithdrawn,
     ];

@@ -208,6 +208,15 @@ pub(crate) enum Event {
     LoseCopies(usize),
     /// A user deletes one NixosConfiguration, or all of them.
     DeleteConfigurations(Option<usize>),
+    /// The CRD of NixosConfigurations is deleted, so that the cluster cannot replace the deleted objects with copies.
+    /// It is back once they are gone.
+    DeleteDefinition,
+    /// A user deletes the kubeconfig Secret of a cluster.
+    DeleteKubeconfig(usize),
+    /// A user deletes all MachineOperations.
+    DeleteOperations,
+    /// A user asks a machine to remove a member of its etcd.
+    RequestRemoval(usize, usize),
     /// The management cluster is restored from a backup, without any status.
     Restore {
         /// Whether the restored objects keep their owner references, which are now dangling.
@@ -370,6 +379,11 @@ pub(crate) fn any_event() -> impl Strategy<Value = Event> {
         1 => which.clone().prop_map(Event::LoseToken),
         1 => which.clone().prop_map(Event::LoseCopies),
         1 => any::<bool>().prop_map(|with_owners| Event::Restore { with_owners }),
+        2 => prop::option::of(which.clone()).prop_map(Event::DeleteConfigurations),
+        1 => Just(Event::DeleteDefinition),
+        1 => which.clone().prop_map(Event::DeleteKubeconfig),
+        1 => Just(Event::DeleteOperations),
+        1 => (which.clone(), which.clone()).prop_map(|(machine, member)| Event::RequestRemoval(machine, member)),
         1 => which.prop_map(Event::DeleteCluster),
     ]
 }

@@ -194,6 +194,13 @@ impl Host {
             || (is_checked && self.is_broken(Component::ApiServer, i64::MAX))
     }
 
+    /// Whether Kubernetes cannot work with the commit that the host runs.
+    pub(crate) fn needs_new_commit(&self) -> bool {
+        self.is_stranded
+            || self.is_broken(Component::Kubelet, i64::MAX)
+            || self.is_control_plane() && self.is_broken(Component::ApiServer, i64::MAX)
+    }
+
     pub(crate) fn is_broken(&self, which: Component, now: i64) -> bool {
         match self.system.as_ref().map(|system| system.commit.quality) {
             Some(Quality::Breaks {
@@ -256,12 +263,17 @@ impl Host {
         self.was_removed = false;
     }
 
+    /// Hosts start as clones with one ID, but no two get the same new one.
+    pub(crate) fn renew_machine_id(&mut self) {
+        self.machine_id = (self.machine_id / 1000 + 1) * 1000 + self.number;
+    }
+
     /// Replaces the disk and installs NixOS manually.
     pub(crate) fn reinstall(&mut self) {
         self.reset();
         self.cause = Cause::Environment;
         self.installation += 1;
-        self.machine_id += 1;
+        self.renew_machine_id();
         self.drift = Drift::Unnoticed;
     }
 }

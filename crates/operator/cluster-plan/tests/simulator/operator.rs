@@ -114,6 +114,11 @@ impl World {
         let uid = self.clusters[number].object.uid().unwrap();
         let name = self.clusters[number].object.name_any();
         match action {
+            Action::CreateConfiguration(_) | Action::RecreateConfiguration(_)
+                if self.refuses_configurations =>
+            {
+                return Ok(false);
+            }
             Action::AddFinalizer => {
                 let finalizers = self.clusters[number].object.finalizers_mut();
                 finalizers.push(labels::CLUSTER_FINALIZER.to_owned());
@@ -296,7 +301,8 @@ impl World {
                 let Some(pending) = found.filter(|it| it.status.is_none()) else {
                     return Ok(false);
                 };
-                pending.annotations_mut().clear();
+                pending.annotations_mut().remove(labels::APPROVED);
+                pending.annotations_mut().remove(labels::PERMIT_EXPIRES);
                 self.coverage.record(Situation::ApprovalWithdrawn);
             }
             Action::ApproveOperation { name, expires, .. } => {

@@ -32,15 +32,23 @@ impl World {
     /// Builds the snapshot of a cluster. Like the real operator, this runs only the queries that the planner asks for.
     pub(crate) fn observe(&mut self, number: usize) -> Observed {
         let mut observed = self.objects(number);
+        let mut is_published = observed.has_responded();
+        if !is_published {
+            observed.workload = queries::without_kubeconfig(&observed, at(self.now));
+        }
         let hosts = queries::hosts_to_inspect(&observed).into_iter();
         observed.inspections = hosts.map(|it| (it.clone(), self.inspect(&it))).collect();
         observed.just_failed = self.just_failed(number, &observed);
+        if !is_published {
+            observed.workload = queries::without_kubeconfig(&observed, at(self.now));
+        }
         let has_kubeconfig = |machine: &MachineName| {
-            self.hosts[machine].can_be_reached(self.now)
+            self.machines.contains_key(machine)
+                && self.hosts[machine].can_be_reached(self.now)
                 && self.api_server_works(number, machine)
                 && self.responds(number)
         };
-        if !observed.has_responded()
+        if !is_published
             && queries::first_kubeconfig(&observed)
                 .iter()
                 .any(has_kubeconfig)
@@ -54,8 +62,11 @@ impl World {
                 problem: None,
             });
             self.clusters[number].kubeconfig = observed.kubeconfig.clone();
+            self.clusters[number].is_kubeconfig_deleted = false;
+            observed.workload = Workload::NotQueried;
+            is_published = true;
         }
-        if observed.has_responded() {
+        if is_published {
             observed.workload = self.workload(number, queries::is_rollout_in_progress(&observed));
             let workers = queries::workers_to_inspect(&observed, at(self.now)).into_iter();
             let responses = workers.filter_map(|it| Some((it.clone(), self.inspect(&it).ok()?)));
@@ -136,7 +147,10 @@ impl World {
             join_token: cluster.token.observed(),
             secrets: cluster.token.secrets(),
             has_bootstrap_token: true,
-            kubeconfig: cluster.kubeconfig.clone(),
+            kubeconfig: match cluster.is_kubeconfig_deleted {
+                true => KubeconfigState::Missing(None),
+                false => cluster.kubeconfig.clone(),
+            },
             workload: Workload::NotQueried,
             inspections: BTreeMap::new(),
             just_failed: BTreeSet::new(),

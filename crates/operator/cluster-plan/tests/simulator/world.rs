@@ -2,6 +2,7 @@
 
 mod activation;
 mod convergence;
+mod deletions;
 mod effects;
 mod joins;
 mod kubernetes;
@@ -59,6 +60,7 @@ pub(crate) struct World {
     /// The state that was observable when each operation was approved or created, by operation name.
     pub(crate) approvals: BTreeMap<String, Rc<Decision>>,
     fails_next_operation: bool,
+    pub(crate) refuses_configurations: bool,
     pub(crate) commits: Vec<Commit>,
     pub(crate) is_git_reachable: bool,
     pub(crate) coverage: Coverage,
@@ -86,6 +88,7 @@ impl World {
             operations: vec![],
             approvals: BTreeMap::new(),
             fails_next_operation: false,
+            refuses_configurations: false,
             commits: vec![Commit {
                 quality: Quality::Good,
                 minor: FIRST_MINOR,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::{Api, ResourceExt};
-use nico_api::labels::{OPERATION_CONTROLLER, ORIGINAL_UID};
+use nico_api::labels::{CLUSTER_UID, OPERATION_CONTROLLER, ORIGINAL_UID};
 use nico_api::machine_operation::OperationPhase;
 use nico_api::{MachineOperation, MachineOperationStatus};
 use nico_distribution::{JoinCredentials, script};
@@ -15,7 +15,7 @@ use nico_ssh::{Access, Session, quote};
 use serde_json::json;
 
 use super::join::join;
-use super::plan::{Command, CommandError, INTERVAL, Observed, Step, status_after};
+use super::plan::{Command, CommandError, INTERVAL, Observed, Step, lacks_approval, status_after};
 use super::remote::Task;
 use crate::nix::host;
 
@@ -48,9 +48,14 @@ pub(super) async fn execute(
     let written = match step {
         Step::Wait(delay) => return Ok(Some(delay)),
         Step::RecordUid => {
+            let machine = observed
+                .machine
+                .as_ref()
+                .filter(|it| lacks_approval(operation, it));
+            let cluster = machine.and_then(|it| it.annotations().get(CLUSTER_UID));
             let patch = Patch::Merge(json!({"metadata": {
                 "resourceVersion": operation.resource_version(),
-                "annotations": {ORIGINAL_UID: operation.uid()},
+                "annotations": {ORIGINAL_UID: operation.uid(), CLUSTER_UID: cluster},
             }}));
             api.patch(&name, &as_controller(), &patch).await.map(drop)
         }

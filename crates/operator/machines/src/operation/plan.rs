@@ -76,7 +76,8 @@ pub(super) enum Plan<'a> {
 /// The next step of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Step {
-    /// Stores the operation's UID in an annotation, so that a restored copy can be recognized.
+    /// Stores the operation's UID in an annotation, so that a restored copy can be recognized, and that of the
+    /// Machine's cluster, so that a blocked operation does not start when the claim disappears.
     RecordUid,
     /// Writes this status, if it differs.
     Report(MachineOperationStatus),
@@ -140,6 +141,11 @@ pub(super) fn plan(observed: &Observed, now: Timestamp) -> Plan<'_> {
     if let Some(duplicate) = machine.duplicate() {
         let message = format!("Cannot change Machine {}: {duplicate}", machine.name_any());
         return report(finished(operation, OperationPhase::Failed, &message, now));
+    }
+    let was_claimed = operation.annotations().contains_key(labels::CLUSTER_UID);
+    if was_claimed && machine.label(labels::CLUSTER).is_none() && !operation.is_approved() {
+        let message = "Not run: the Machine was released or recreated before its cluster approved the operation";
+        return report(finished(operation, OperationPhase::Failed, message, now));
     }
     if let Some(status) = stopped_join(observed, machine, now) {
         return report(status);

@@ -260,7 +260,8 @@ impl<'a> World<'a> {
             Action::DeleteConfiguration { machine, name, .. } => {
                 self.observed.configurations.remove(&name);
                 if let Some(machine) = self.machine(&machine) {
-                    machine.status.get_or_insert_default().has_configuration = Some(false);
+                    let status = machine.status.get_or_insert_default();
+                    (status.has_configuration, status.applied_commit) = (Some(false), None);
                 }
                 self.events.push((machine, Event::Removed));
             }

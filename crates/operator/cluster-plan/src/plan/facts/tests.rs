@@ -43,6 +43,7 @@ fn only_current_and_consistent_evidence_tells_whether_a_machine_serves() {
         ("cp current ready", "", Yes, None),
         ("cp current down", "", No, None),
         ("cp current ready", "outage", Unknown, None),
+        ("cp current ready", "reinstalled", Unknown, None),
         ("cp current down", "outage", Unknown, Some(LastSeenDown)),
         ("cp current down", "outage api-ready", Unknown, None),
         ("cp current ready", "api-fails just-now", Unknown, None),

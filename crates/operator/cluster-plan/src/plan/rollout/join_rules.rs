@@ -27,7 +27,9 @@ pub(super) fn first_activation(
     machine: &MachineState,
 ) -> Option<Blocker> {
     if machine.disk.initializes {
-        return None;
+        let cause = "the workload cluster exists, but none of its control plane nodes is known";
+        let exists = *cluster.input.workload != Workload::NotQueried;
+        return exists.then(|| Blocker::StateUnknown(cause.to_owned()));
     }
     let earlier = earlier_installation(cluster, machine);
     if machine.role == Role::Worker || earlier.is_some() {

@@ -7,11 +7,10 @@ use nico_distribution::{ApiServer, Distribution};
 
 use crate::action::{Action, NodeRemoval};
 use crate::observed::Workload;
-use crate::plan::facts::Truth::No;
+use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::blocker::Blocker;
 use super::cluster::{RolloutInput, RolloutNode};
 use super::disruption::{self, Disruption};
 use super::{Move, Planner, Stage, departure, join_operations, skew};
@@ -106,13 +105,15 @@ fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutN
 /// Plans the next step of a machine that has never been part of the cluster.
 fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
     let is_absent = machine.configuration == ConfigurationState::Absent;
-    if is_absent
-        && let Some((step, blocker)) = without_configuration(planner.cluster.input, machine)
-    {
-        planner.block(machine, Change::Join, [blocker]);
-        return step.into_iter().for_each(|it| planner.push(machine, it));
+    let input = planner.cluster.input;
+    if is_absent && machine.facts.has_joined == Unknown {
+        if may_end_outage(input, machine) {
+            planner.push(machine, Move::Readopt);
+        }
+        return planner.block(machine, Change::Join, input.uncertainty());
     }
-    let is_released = !is_absent && machine.updated && !machine.is_on_hold;
+    let is_released =
+        !is_absent && machine.updated && !machine.is_on_hold && !machine.awaits_permit();
     if is_released && !has_failed(machine) {
         return;
     }
@@ -123,9 +124,7 @@ fn advance(planner: &mut Planner<'_>, machine: &MachineState) {
         Some(permit) => Move::Join(permit),
         // A host that has booted the NixOS installer has no room for a staged system.
         None if is_absent && machine.disk.is_wiped => return,
-        None if machine.updated && machine.is_on_hold
-            || skew::blocker(&planner.cluster).is_some() =>
-        {
+        None if machine.updated && !is_released || skew::blocker(&planner.cluster).is_some() => {
             return;
         }
         // A join that has failed, for example because its target went down, is also staged for a later turn.
@@ -139,31 +138,11 @@ fn has_failed(machine: &MachineState) -> bool {
     !machine.is_on_hold && machine.progress().is_some_and(|it| it.error.is_failure())
 }
 
-/// Blocks the join of a machine that has no configuration in an existing cluster. During an outage, NICO
-/// cannot tell a new machine from a working node that has lost its configuration. The repair rule for a
-/// long outage readopts a stopped control plane node that may have data, because the cluster may need it.
-fn without_configuration(
-    input: &RolloutInput<'_>,
-    machine: &MachineState,
-) -> Option<(Option<Move>, Blocker)> {
-    let initializes = machine.disk.initializes;
-    match input.workload {
-        Workload::NotQueried => None,
-        Workload::Reachable(_) => initializes.then(|| {
-            let cause =
-                "the workload cluster is running, but none of its control plane nodes is known";
-            (None, Blocker::StateUnknown(cause.to_owned()))
-        }),
-        Workload::Unreachable { message, .. } => {
-            let host = &machine.host;
-            let is_stopped =
-                machine.role == Role::ControlPlane && host.api_server != ApiServer::Ready;
-            let may_have_data = machine.facts.has_data != No && host.error.is_none();
-            let is_needed = is_stopped
-                && (initializes || may_have_data)
-                && input.workload.is_long_unreachable(input.now);
-            let blocker = Blocker::StateUnknown(message.clone());
-            Some((is_needed.then_some(Move::Readopt), blocker))
-        }
-    }
+/// The repair rule for a machine that may or may not have joined: in a long outage, a stopped control plane node
+/// that may have data is readopted, because the cluster may need it to recover.
+fn may_end_outage(input: &RolloutInput<'_>, machine: &MachineState) -> bool {
+    let host = &machine.host;
+    let is_stopped = machine.role == Role::ControlPlane && host.api_server != ApiServer::Ready;
+    let may_have_data = machine.facts.has_data != No && host.error.is_none();
+    is_stopped && may_have_data && input.workload.is_long_unreachable(input.now)
 }

@@ -29,7 +29,8 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
             Stage::Failed { .. } | Stage::Changing { .. } => {
                 (Change::Update, Disruption::Resume(machine))
             }
-            Stage::Joining if machine.updated && !input.paused => {
+            // A suspended join starts again, with a current join target.
+            Stage::Joining if machine.updated && !input.paused && !machine.awaits_permit() => {
                 (Change::Join, Disruption::Join(machine))
             }
             Stage::Current if !input.paused => (Change::Update, Disruption::Reconfigure(machine)),
@@ -37,9 +38,8 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
         };
         match disruption::check(&planner.cluster, what) {
             Ok(permit) => {
-                match change {
-                    Change::Join => planner.cluster.admitted.push(machine.machine.clone()),
-                    _ => planner.cluster.start(machine, change),
+                if node.stage == Stage::Current {
+                    planner.cluster.start(machine, change);
                 }
                 planner.push(machine, Move::Renew(permit));
             }

@@ -106,8 +106,11 @@ pub(super) fn node(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bl
 /// A member is removed only if the quorum survives, and if no machine that stays may have its data.
 pub(super) fn member(cluster: &ClusterState<'_>, peer: &Peer) -> Option<Blocker> {
     let mut machines = cluster.input.machines.iter().chain(cluster.input.excluded);
-    let owner =
-        machines.find(|it| peer.is_of(&it.machine) && it.facts.has_data != No && !it.disk.is_new);
+    let owner = machines.find(|it| peer.is_of(&it.machine));
+    if owner.is_some_and(|it| it.facts.has_data == No) && cluster.input.etcd?.has_leader() {
+        return None;
+    }
+    let owner = owner.filter(|it| it.facts.has_data != No && !it.disk.is_new);
     let busy = cluster
         .of_role(Role::ControlPlane)
         .filter(|it| peer.is_up && !it.is_draining())

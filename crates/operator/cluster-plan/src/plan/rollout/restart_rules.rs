@@ -26,7 +26,7 @@ pub(super) fn blockers(
     if !machine.facts.needs_repair() {
         blockers.extend(cluster.input.uncertainty());
         if !is_serving {
-            let cause = "its API server has just started failing and may recover".to_owned();
+            let cause = "its Node and its host disagree on whether it works".to_owned();
             return vec![blockers.pop().unwrap_or(Blocker::StateUnknown(cause))];
         }
     }
@@ -157,9 +157,7 @@ pub(super) fn quorum_at_risk(
             (quorum, is_up && machine.role == Role::ControlPlane)
         }
     };
-    // If etcd has a leader, it has a quorum, even if NICO can confirm the health of too few members.
-    let has_leader = |etcd: &Membership| etcd.peers.iter().any(|peer| peer.is_leader);
-    let holds = quorum.holds() || input.etcd.is_some_and(has_leader);
+    let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }

@@ -73,6 +73,7 @@ pub(super) fn of(
         };
     }
     let is_unhealthy = reasons(Change::Update).any(|it| it.class() == BlockerClass::Unhealthy);
+    let only_waits = reasons(Change::Update).all(|it| it.class() == BlockerClass::Waiting);
     // A drained node cannot be updated because another node failed during the drain, and no change that
     // could repair the failed node is in progress.
     let waits_after_drain = cluster.nodes.iter().any(RolloutNode::is_draining)
@@ -92,7 +93,7 @@ pub(super) fn of(
         State::Staging
     } else if order.is_some()
         && !any(|node| node.active.is_some())
-        && (is_unhealthy || any(|node| node.stage == Stage::Staging))
+        && (!only_waits || any(|node| node.stage == Stage::Staging))
     {
         // A machine that is still being staged at this point is down.
         State::Unhealthy

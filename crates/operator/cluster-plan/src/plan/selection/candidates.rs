@@ -31,6 +31,7 @@ pub(super) enum Skipped {
     Maintenance,
     NeedsCleanup,
     NotDiscoverable,
+    Outage,
 }
 
 /// Whether a machine can be claimed.
@@ -168,6 +169,7 @@ impl Skipped {
             Self::NeedsCleanup => {
                 "still has leftovers of an earlier configuration (NeedsCleanup)".to_owned()
             }
+            Self::Outage => "cannot join while the cluster is unreachable".to_owned(),
             Self::NotDiscoverable => "is unreachable over SSH (not discoverable)".to_owned(),
         }
     }
@@ -185,6 +187,7 @@ impl Skipped {
             | Self::OtherRole(_) => "in use",
             Self::Maintenance => "in maintenance",
             Self::NeedsCleanup => "in need of cleanup",
+            Self::Outage => "waiting for the cluster to be reachable",
             Self::NotDiscoverable => "not discoverable",
         }
     }
@@ -198,7 +201,7 @@ impl Skipped {
             Self::Duplicate(_) => ClusterReason::DuplicateHost,
             Self::ReservedByOlderCluster => ClusterReason::ClaimContended,
             Self::NotDiscoverable => ClusterReason::MachineNotDiscoverable,
-            Self::BeingDeleted | Self::Maintenance | Self::NeedsCleanup => {
+            Self::BeingDeleted | Self::Maintenance | Self::Outage | Self::NeedsCleanup => {
                 ClusterReason::NotEnoughMachines
             }
         }

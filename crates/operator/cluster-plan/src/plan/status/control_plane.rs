@@ -10,10 +10,8 @@ use crate::observed::Workload;
 use crate::plan::etcd::{Membership, Peer};
 use crate::plan::facts::Truth;
 use crate::plan::history::last_status;
+use crate::plan::inventory::UNKNOWN_DISTRIBUTION;
 use crate::role::Role;
-
-/// The value of `status.distribution` for a distribution that NICO does not know.
-const UNKNOWN: &str = "unknown";
 
 impl Report<'_> {
     pub(super) fn distribution(&self) -> Option<String> {
@@ -22,7 +20,7 @@ impl Report<'_> {
         }
         let is_inspected = self.observed.inspections.values().any(Result::is_ok);
         match is_inspected && matches!(self.observed.workload, Workload::Reachable(_)) {
-            true => Some(UNKNOWN.to_owned()),
+            true => Some(UNKNOWN_DISTRIBUTION.to_owned()),
             false => last_status(self.observed).distribution,
         }
     }

@@ -65,7 +65,11 @@ impl Report<'_> {
         if plane.desired_count == 0 {
             return ConditionState::new(true, Reason::NoWorkers, "the spec requests no machines");
         }
-        if let Some(lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
+        if let Some(mut lost) = self.quorum_lost().filter(|_| role == Role::ControlPlane) {
+            let stalled = self.members(role).filter(|it| it.is_stalled());
+            for cause in stalled.filter_map(|it| self.waits_for(it)) {
+                lost.message = format!("{}; {cause}", lost.message);
+            }
             return lost;
         }
         let members: Vec<&MachineState> = self.members(role).collect();

@@ -22,6 +22,10 @@ pub(super) fn of_plan(
     if !matches!(observed.workload, Workload::Reachable(_)) {
         return Ok(());
     }
+    let is_restart = |name: &String| {
+        let mut all = world.operations.iter();
+        all.any(|it| it.metadata.name.as_ref() == Some(name) && it.spec.type_.is_disruptive())
+    };
     let cluster = &world.clusters[number];
     for action in &plan.actions {
         let machine = match action {
@@ -44,7 +48,9 @@ pub(super) fn of_plan(
         let is_update = existing.spec.hold && cluster.selects(&machine);
         match action {
             _ if !is_serving => {}
-            Action::ApproveOperation { .. } => etcd_is_healthy(world, number, &machine)?,
+            Action::ApproveOperation { name, .. } if is_restart(name) => {
+                etcd_is_healthy(world, number, &machine)?
+            }
             Action::DrainNode { .. } if is_update => {
                 leader_is_last(world, number, observed, plan, &machine)?;
             }

@@ -94,8 +94,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         }
         let host = &world.hosts[&machine];
         let runs = host.system.as_ref().map(|system| &system.spec);
-        let head = format!("{:040x}", cluster.head);
-        if configuration.spec.reference != head
+        if configuration.spec.reference != cluster.desired_commit()
             || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
             || host.drift != Drift::None
             || host.is_stranded
@@ -184,7 +183,8 @@ fn members_match_control_planes(
 fn operations_have_finished(world: &World, cluster: &Cluster) -> Result<(), String> {
     let left = world.operations.iter().find(|operation| {
         cluster.selects(&operation.spec.machine_ref.name.parse().unwrap())
-            && !(operation.is_finished() && operation.spec.type_.is_disruptive())
+            && (operation.labels().contains_key(labels::CLUSTER)
+                || operation.spec.type_.is_disruptive() && !operation.is_finished())
     });
     match left {
         Some(operation) => Err(format!(

@@ -40,6 +40,7 @@ fn a_bad_commit_is_rolled_back_whenever_the_configurations_are_deleted() {
     }
 }
 
+/// Found by seed 1059 of an earlier generator.
 #[test]
 fn a_host_that_still_runs_a_deleted_cluster_is_not_readopted_during_an_outage() {
     let mut setup = Setup::one_cluster(K3s, 3, 0);
@@ -55,9 +56,10 @@ fn a_host_that_still_runs_a_deleted_cluster_is_not_readopted_during_an_outage() 
         Event::Operate(1),
         Event::DeleteCluster(1),
         run,
-        Event::TogglePartition(0),
-        run,
+        // The foreign host is claimed just before the outage.
         Event::ToggleMachine(0),
+        Event::Operate(0),
+        Event::TogglePartition(0),
         run,
     ];
     let mut world = world_after(&setup, &events);

@@ -9,7 +9,7 @@ use nico_cluster_plan::role::Role;
 
 use super::World;
 use crate::events::{Distribution, Event, Quality};
-use crate::host::Commit;
+use crate::host::{Commit, Host};
 use crate::invariants;
 
 /// Seconds without any action after which a run counts as stuck, because every timeout has expired by then.
@@ -17,6 +17,13 @@ const STUCK: i64 = 1000;
 
 /// Seconds after which the Node of a machine that has failed is no longer Ready.
 const NODE_FAILURE_DELAY: i64 = 90;
+
+/// The reasons with which a cluster asks for another commit.
+const FAILURES: [ClusterReason; 3] = [
+    ClusterReason::NodeFailed,
+    ClusterReason::ConfigurationFailed,
+    ClusterReason::VersionChangeRefused,
+];
 
 impl World {
     /// Runs every controller once, and then advances the time.
@@ -55,7 +62,7 @@ impl World {
         }
     }
 
-    /// Clears all faults, pushes a good commit, and runs until every cluster matches its spec.
+    /// Clears all faults, and runs until every cluster matches its spec.
     pub(crate) fn recover_and_converge(&mut self) -> Result<(), String> {
         self.recover();
         for host in self.hosts.values_mut() {
@@ -67,25 +74,17 @@ impl World {
                 self.create_machine(&name);
             }
         }
-        // The last faults become visible before the rollout starts.
+        // The last faults become visible.
         self.pass(NODE_FAILURE_DELAY);
         self.probe_machines();
         for number in 0..self.clusters.len() {
-            let minors = self.control_plane_minors(number);
-            let highest = minors.iter().max();
-            let head_minor = self.commits[self.clusters[number].head].minor;
-            self.commits.push(Commit {
-                quality: Quality::Good,
-                minor: highest.copied().unwrap_or(head_minor),
-            });
-            let head = self.commits.len() - 1;
             let known = self.clusters[number].joined();
             let known = known
                 .filter_map(|(machine, _)| Some(self.hosts[&machine].system.as_ref()?.token))
                 .max();
             let cluster = &mut self.clusters[number];
             cluster.token.recreate(known);
-            cluster.head = head;
+            cluster.may_get_fix = true;
         }
         self.log("the faults stop");
         self.converge()
@@ -100,6 +99,7 @@ impl World {
             let lines_logged = self.lines_logged;
             self.round(30)?;
             self.follow_refusals();
+            self.push_fixes();
             self.remove_forgotten_members();
             self.reinstall_removed_members();
             self.repair_stranded_leavers();
@@ -114,6 +114,32 @@ impl World {
             }
         }
         invariants::of_final_state(self)
+    }
+
+    /// Simulates a user who pushes one good commit, but only if a rollout has failed or a host needs another commit
+    /// to work at all. Any other commit would hide the stalls that a new rollout ends.
+    fn push_fixes(&mut self) {
+        for number in 0..self.clusters.len() {
+            let cluster = &self.clusters[number];
+            let mut conditions = cluster.object.status.iter().flat_map(|it| &it.conditions);
+            let has_failed =
+                conditions.any(|it| FAILURES.iter().any(|reason| reason.as_str() == it.reason));
+            let mut hosts = self
+                .hosts
+                .values()
+                .filter(|it| it.system_of(number).is_some());
+            if cluster.may_get_fix && (has_failed || hosts.any(Host::needs_new_commit)) {
+                let highest = self.control_plane_minors(number).into_iter().max();
+                let minor = highest.unwrap_or(self.commits[cluster.head].minor);
+                self.commits.push(Commit {
+                    quality: Quality::Good,
+                    minor,
+                });
+                self.clusters[number].head = self.commits.len() - 1;
+                self.clusters[number].may_get_fix = false;
+                self.log(&format!("a user pushes a fix for c-{number}"));
+            }
+        }
     }
 
     /// The minor versions that the control plane nodes of a cluster run.

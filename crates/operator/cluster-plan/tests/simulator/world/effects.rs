@@ -159,6 +159,12 @@ impl World {
             Event::LoseToken(number) => self.cluster(number).token.lose(),
             Event::LoseCopies(number) => self.cluster(number).token.lose_copies(),
             Event::DeleteConfigurations(which) => self.delete_configurations(which),
+            Event::DeleteDefinition => self.delete_definition()?,
+            Event::DeleteKubeconfig(number) => self.cluster(number).is_kubeconfig_deleted = true,
+            Event::DeleteOperations => self.delete_operations(),
+            Event::RequestRemoval(number, member) => {
+                self.request_removal(&self.host_name(number), member)
+            }
             Event::Restore { with_owners } => self.restore(with_owners),
             Event::DeleteCluster(number) => {
                 let now = at(self.now);
@@ -172,19 +178,6 @@ impl World {
             self.log(&format!("{event:?}"));
         }
         self.step()
-    }
-
-    fn delete_configurations(&mut self, which: Option<usize>) {
-        let count = self.configurations().len();
-        let all = self
-            .clusters
-            .iter_mut()
-            .flat_map(|it| it.configurations.values_mut());
-        for (index, configuration) in all.enumerate() {
-            if which.is_none_or(|which| which % count == index) {
-                configuration.metadata.deletion_timestamp = Some(Time(at(self.now)));
-            }
-        }
     }
 
     /// Restores the management cluster from a backup. Skipped while a cluster is still forming, because
@@ -211,6 +204,7 @@ impl World {
         }
         for cluster in self.clusters.iter_mut().filter(|cluster| !cluster.is_gone) {
             cluster.restore(with_owners);
+            cluster.object.metadata.creation_timestamp = Some(Time(at(self.now + 1)));
         }
         for host in self.hosts.values_mut().filter(|_| with_owners) {
             // The record of an update in progress is lost with the configurations.

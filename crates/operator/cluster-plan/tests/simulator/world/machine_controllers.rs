@@ -191,7 +191,9 @@ impl World {
 
     fn record_configuration(&mut self, machine: &MachineName, has: bool) {
         self.change(machine, |machine| {
-            machine.status.get_or_insert_default().has_configuration = Some(has);
+            let status = machine.status.get_or_insert_default();
+            status.has_configuration = Some(has);
+            status.applied_commit = has.then(String::new);
         });
     }
 

@@ -28,7 +28,7 @@ impl World {
     pub(super) fn renew_machine_id(&mut self, number: usize) {
         let name = self.host_name(number);
         let host = self.hosts.get_mut(&name).unwrap();
-        host.machine_id += 1;
+        host.renew_machine_id();
         host.cause = Cause::Environment;
         host.boot(self.now);
         host.delay_start(120);

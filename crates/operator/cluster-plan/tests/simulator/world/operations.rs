@@ -6,6 +6,7 @@ use nico_api::machine_operation::{MachineOperationSpec, OperationPhase, Operatio
 use nico_api::names::MachineName;
 use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, labels};
+use nico_cluster_plan::observed::claimant_uid;
 
 use super::{World, at};
 use crate::coverage::Situation;
@@ -31,9 +32,36 @@ impl World {
         self.create_operation(MachineOperation::new(&format!("op-{}", self.steps), spec));
     }
 
+    /// Simulates a user who asks a control plane node to remove any member.
+    pub(super) fn request_removal(&mut self, machine: &MachineName, choice: usize) {
+        let is_claimed = self
+            .machines
+            .get(machine)
+            .is_some_and(|it| claimant_uid(it).is_some());
+        let mut clusters = self.clusters.iter();
+        let cluster =
+            clusters.find(|it| it.etcd.is_voter(machine) && it.selects(machine) && is_claimed);
+        let Some(member) = cluster.and_then(|it| it.etcd.members.values().cycle().nth(choice))
+        else {
+            return;
+        };
+        let id = format!("{:x}", member.id);
+        self.request(machine, OperationType::RemoveEtcdMember);
+        self.operations.last_mut().unwrap().spec.etcd_member = Some(id);
+    }
+
     /// Stores an operation, unless one with its name exists.
     pub(crate) fn create_operation(&mut self, mut operation: MachineOperation) {
         if self.operation(&operation.name_any()).is_none() {
+            let machine = self
+                .machines
+                .get(&operation.spec.machine_ref.name.parse().unwrap());
+            let claim = machine
+                .filter(|_| operation.spec.join.is_none())
+                .and_then(|it| claimant_uid(it));
+            operation
+                .annotations_mut()
+                .extend(claim.map(|it| (labels::CLUSTER_UID.to_owned(), it.to_owned())));
             operation.metadata.uid = Some(format!("uid-{}", self.steps));
             operation.metadata.creation_timestamp = Some(Time(at(self.now)));
             self.operations.push(operation);
@@ -87,6 +115,10 @@ impl World {
         let Some(object) = self.machines.get(machine) else {
             return failure;
         };
+        let was_claimed = operation.annotations().contains_key(labels::CLUSTER_UID);
+        if was_claimed && claimant_uid(object).is_none() && !operation.is_approved() {
+            return Some(OperationPhase::Failed);
+        }
         let is_disruptive = operation.spec.type_.is_disruptive();
         let lacks_approval = object.label(labels::CLUSTER).is_some()
             && operation.spec.type_ != OperationType::Join
@@ -213,7 +245,8 @@ impl World {
                 true => Situation::MemberRemoved,
                 false => Situation::MemberWithoutNodeRemoved,
             });
-        let decision = self.approvals[&operation.name_any()].clone();
+        let decision = self.approvals.get(&operation.name_any()).cloned();
+        let decision = decision.ok_or(format!("the member of {machine} is removed unchecked"))?;
         self.disrupt(
             number,
             &machine,

@@ -77,6 +77,7 @@ impl Case {
             "restored" => self.annotate(labels::ORIGINAL_UID, "another"),
             "approved" => self.annotate(labels::APPROVED, "true"),
             "until-100" => self.annotate(labels::PERMIT_EXPIRES, &at(100).to_string()),
+            "was-claimed" => self.annotate(labels::CLUSTER_UID, "1"),
             "no-member" => observed.operation.spec.etcd_member = None,
             "running" => {
                 observed.operation.status = Some(MachineOperationStatus {
@@ -169,6 +170,7 @@ fn a_disruption_starts_only_when_nothing_blocks_it() {
 fn an_etcd_member_removal_waits_for_approval_but_not_for_an_idle_host() {
     check(&[
         (RemoveEtcdMember, "cluster", 0, "Pending: Waiting for cluster home to approve"),
+        (RemoveEtcdMember, "was-claimed", 0, "Failed: Not run: the Machine was released"),
         (RemoveEtcdMember, "cluster approved guard", 0, "Running: Removing the etcd member a1"),
         (RemoveEtcdMember, "running guard rebooted", 1, "Run(RemoveEtcdMember("),
         (RemoveEtcdMember, "maintenance", 0, "Pending: Machine m is in maintenance"),

@@ -33,7 +33,11 @@ fn a_suspended_update_rollback_reconfiguration_or_join_is_checked_again() {
         LINES[0],
         "cp-01 new missing",
     ] {
-        for (third, expected) in [(Healthy, &["renew permit of cp-01"][..]), (Unhealthy, &[])] {
+        let step = match line.contains("new") {
+            true => "join cp-01",
+            false => "renew permit of cp-01",
+        };
+        for (third, expected) in [(Healthy, &[step][..]), (Unhealthy, &[])] {
             let mut case = cluster(line, third);
             suspend(&mut case.members[0]);
             assert_eq!(case.moves(), expected, "{line}");
