@@ -12,7 +12,6 @@ use nico_distribution::{ApiServer, LocalEtcd};
 use nico_etcd::{EtcdStatus, Health, Member, MemberId, Quorum, Report};
 
 use crate::observed::{Etcd, EtcdMember, Node, Workload};
-use crate::role::Role;
 
 use super::identity::is_same;
 use super::inventory::{Inventory, MachineView};
@@ -44,6 +43,8 @@ pub struct Peer {
     pub is_leader: bool,
     /// Whether the member follows a leader, and so counts toward the quorum.
     pub is_up: bool,
+    /// Whether the member cannot be queried, so that `is_up` rests on the status of its Node.
+    pub is_presumed: bool,
     /// The reason why the member is unhealthy. The caller prepends the member's name.
     pub problem: Option<String>,
 }
@@ -155,10 +156,12 @@ fn own_reports<'a>(inventory: &Inventory<'a>) -> Vec<&'a Report> {
     });
     let mut reports: Vec<&Report> = ours.into_iter().map(|(_, report)| report).collect();
     let has_status = (inventory.observed.cluster.status.iter()).any(|it| it.etcd.is_some());
-    let has_nodes = inventory
-        .claimed(Role::ControlPlane)
-        .any(|(_, it)| it.node.is_some());
-    if reports.is_empty() && !has_status && !has_nodes && inventory.observed.has_responded() {
+
+    if reports.is_empty()
+        && !has_status
+        && !inventory.has_control_plane_nodes()
+        && inventory.observed.has_responded()
+    {
         // After such a restore, no Node identifies the members of a control plane that registers none.
         let nodeless = others.iter().filter(|(view, _)| view.is_nodeless);
         let nodeless = nodeless.map(|(_, report)| *report);
@@ -203,6 +206,7 @@ fn observed(inventory: &Inventory<'_>, status: &EtcdStatus) -> Membership {
             machine: machine.cloned(),
             is_learner: member.is_learner,
             is_leader: status.leader == Some(member.id),
+            is_presumed: *health == Health::NoAnswer,
             is_up: status.leader.is_some()
                 && (problem.is_none() || matches!(health, Health::Alarm(_) | Health::Lagging(_))),
             problem,
@@ -332,6 +336,7 @@ fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
         is_learner: member.learner,
         is_leader: !is_inspected && last.leader.as_ref() == Some(&member.name),
         is_up: !is_inspected && member.healthy,
+        is_presumed: false,
         problem: match is_inspected {
             true => Some(Health::NoAnswer.to_string()),
             false => member.message.clone(),

@@ -141,6 +141,8 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
                 None
             }
         }
+        // The last status may be old, and the repair of a worker cannot end the outage.
+        NodeState::Unknown { .. } if machine.role == Role::Worker && !is_changing => None,
         NodeState::Unknown { .. } if has_no_record && host.api_problem().is_none() => None,
         NodeState::NotReady(_) if host.is_nodeless && host.error.is_some() => {
             Some(Repair::NoAnswer)

@@ -128,6 +128,12 @@ impl<'a> Inventory<'a> {
         self.iter().filter(move |(_, it)| it.claim == Some(role))
     }
 
+    /// Whether any machine of the control plane has a Node.
+    pub(super) fn has_control_plane_nodes(&self) -> bool {
+        self.claimed(Role::ControlPlane)
+            .any(|(_, it)| it.node.is_some())
+    }
+
     /// The state of a machine's own API server, from the inspection of its host. `nico plan` inspects
     /// no hosts, so in that case the state comes from the operator's last status.
     pub fn api_server(&self, name: &MachineName) -> ApiServer {

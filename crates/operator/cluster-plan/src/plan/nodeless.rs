@@ -39,6 +39,9 @@ pub(super) fn state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState 
             (false, None) => NodeState::NotReady("etcd has no leader".to_owned()),
         };
     }
+    if inventory.get(name).configuration.is_none() && inventory.has_control_plane_nodes() {
+        return NodeState::Missing("may run the API server of another cluster".to_owned());
+    }
     let error = inventory.get(name).inspection;
     NodeState::NotReady(match (inventory.api_server(name), error) {
         (ApiServer::Ready, _) => return NodeState::Ready,

@@ -87,6 +87,7 @@ pub fn hosts_to_inspect(observed: &Observed) -> Vec<MachineName> {
 /// outage those that wait for an update or have just had one.
 pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
+    let is_unreachable = matches!(observed.workload, Workload::Unreachable { .. });
     let is_outage = observed.has_stale_nodes(now);
     let has_hooks = (observed.inspections.values().flatten()).any(|it| it.has_hooks);
     let joins_by_itself = matches!(
@@ -115,7 +116,8 @@ pub fn workers_to_inspect(observed: &Observed, now: Timestamp) -> Vec<MachineNam
         view.machine.is_some_and(Machine::is_discoverable)
             && (is_unverified
                 || view.has_new_machine_id()
-                || is_outage && is_changing
+                || is_changing
+                    && (is_outage || is_unreachable && view.node.is_some_and(|it| !it.ready))
                 || may_need_join(view))
     };
     let workers = inventory.claimed(Role::Worker);
@@ -184,7 +186,7 @@ pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
         .control_plane
         .size()
         .max(observed.inspections.len());
-    let may_exist = match is_restored && observed.configurations.is_empty() {
+    let may_exist = match is_restored {
         true => empty < hosts || was_queried && has_run,
         false => was_queried,
     };

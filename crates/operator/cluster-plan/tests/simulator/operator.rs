@@ -12,6 +12,7 @@ use nico_cluster_plan::contact::Contact;
 use nico_cluster_plan::observed::{Drain, KubeconfigState, Node};
 use nico_cluster_plan::plan::annotations::RolloutAnnotations;
 use nico_cluster_plan::plan::{self, Intervals};
+use nico_cluster_plan::role::Role;
 
 use crate::configuration::machine_of;
 use crate::coverage::Situation;
@@ -155,7 +156,7 @@ impl World {
                     node.lost_its_machine = false;
                 }
                 if let Some(member) = self.clusters[number].etcd.members.get_mut(machine) {
-                    member.lost_its_machine = false;
+                    member.lost_its_machine &= *role == Role::Worker;
                 }
                 self.change(machine, |machine| {
                     let labels = machine.labels_mut();

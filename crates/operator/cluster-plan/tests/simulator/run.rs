@@ -13,7 +13,7 @@ use crate::world::World;
 const EVENTS: usize = 400;
 
 /// The time limit for shrinking one failure.
-const SHRINKING: Duration = Duration::from_secs(30);
+const SHRINKING: Duration = Duration::from_secs(10);
 
 /// The end of some random runs. Random events rarely leave a rollback alone until it has finished.
 const ROLLBACK: [Event; 7] = [

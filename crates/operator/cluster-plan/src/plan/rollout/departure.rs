@@ -12,6 +12,7 @@ use nico_api::kubernetes_cluster::Change;
 use nico_distribution::Distribution;
 
 use crate::action::NodeRemoval;
+use crate::plan::facts::Truth::No;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
@@ -48,7 +49,8 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     }
     for machine in input.released {
         let has_member = input.peer_of(machine).is_some_and(|it| it.id.is_some());
-        if !has_member && forget_node(planner, machine, NodeRemoval::Leaving) {
+        let may_have_node = !input.is_reachable() && machine.facts.has_joined != No;
+        if !has_member && !may_have_node && forget_node(planner, machine, NodeRemoval::Leaving) {
             planner.cluster.start(machine, Change::Remove);
             planner.push(machine, Move::Release);
         }

@@ -109,7 +109,12 @@ pub(super) fn check(
         ) => blockers.extend(removal_rules::requested(cluster, *id)),
         Disruption::Operation(machine, operation) => {
             let updating = cluster.that(|it| it.is(machine) && it.stage.is_in_progress());
-            blockers.extend(cluster.other_departures(machine));
+            // A departure that waits for missing machines may never end.
+            blockers.extend(
+                cluster
+                    .other_departures(machine)
+                    .filter(|_| input.is_complete),
+            );
             blockers.extend(after(Change::Update, updating));
             blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
             blockers.extend(restart(machine, Change::Reboot));

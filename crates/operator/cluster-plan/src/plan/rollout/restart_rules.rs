@@ -140,7 +140,7 @@ pub(super) fn quorum_at_risk(
     machine: &MachineState,
 ) -> Option<Blocker> {
     let input = cluster.input;
-    let (quorum, counts) = match input.etcd {
+    let (mut quorum, counts) = match input.etcd {
         Some(etcd) => {
             let own = input.peer_of(machine)?;
             (etcd.quorum(), own.is_up && !own.is_learner)
@@ -158,6 +158,17 @@ pub(super) fn quorum_at_risk(
         }
     };
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
+    // Around an outage, a Ready Node does not show that its member works.
+    let peers = input
+        .etcd
+        .iter()
+        .flat_map(|etcd| &etcd.peers)
+        .filter(|it| !it.is_of(&machine.machine));
+    if input.uncertainty().is_some() {
+        quorum.healthy -= peers
+            .filter(|it| it.is_presumed && it.is_up && !it.is_learner)
+            .count();
+    }
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))
 }

@@ -141,19 +141,25 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether a revision has broken every API server of an unknown distribution outside of an update. NICO
-/// cannot tell this from a partition, and leaves the nodes alone.
+/// Whether a revision has broken every API server or the quorum of an unknown distribution outside of an update.
+/// NICO cannot tell this from a partition, and leaves the nodes alone.
 fn has_hidden_outage(world: &World, number: usize) -> bool {
     let cluster = &world.clusters[number];
-    let is_hidden = |voter: &MachineName| {
+    let is_hidden = |voter: &MachineName, component| {
         let annotations = cluster.configuration_of(voter).map(RolloutAnnotations::of);
-        world.hosts[voter].is_broken(Component::ApiServer, world.now)
+        world.hosts[voter].is_broken(component, world.now)
             && annotations.is_some_and(|it| it.changing_since.is_none())
     };
     cluster.shape.distribution == Distribution::Unknown
         && cluster.has_responded()
         && cluster.etcd.voters().next().is_some()
-        && cluster.etcd.voters().all(is_hidden)
+        && (cluster
+            .etcd
+            .voters()
+            .all(|it| is_hidden(it, Component::ApiServer))
+            || !cluster
+                .etcd
+                .is_majority(|it| !is_hidden(it, Component::Kubelet)))
 }
 
 /// No etcd member is left behind, and every control plane node is a voter with a working API server.

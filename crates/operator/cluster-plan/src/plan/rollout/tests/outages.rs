@@ -168,15 +168,11 @@ fn an_unverified_commit_does_not_reach_the_last_member_but_a_new_one_does() {
 
 #[test]
 fn a_worker_of_which_nothing_is_known_is_not_rebooted_during_an_outage() {
-    for (line, expected) in [
-        ("w-01 none missing", &[][..]),
-        ("w-01 current down", &["reboot w-01"]),
-    ] {
-        let mut case = Case::of(&["cp-01 current ready", line]).unreachable();
-        case.members[1].node = NodeState::Unknown { was_ready: false };
-        case.members[1].operations.push(Operation::default());
-        assert_eq!(case.moves(), expected);
-    }
+    let mut case = Case::of(&["cp-01 current ready", "w-01 current down"]).unreachable();
+    case.members[1].operations.push(Operation::default());
+    assert_eq!(case.moves(), ["reboot w-01"]);
+    case.members[1].node = NodeState::Unknown { was_ready: false };
+    assert_eq!(case.moves(), NOTHING);
 }
 
 #[test]
