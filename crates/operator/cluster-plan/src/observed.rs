@@ -439,7 +439,13 @@ impl Observed {
 
     /// Whether machines may already use a join token, in which case a new token must not be generated.
     pub fn has_token_on_machines(&self) -> bool {
-        !self.configurations.is_empty() || self.has_responded()
+        let is_configured = |machine: &Arc<Machine>| {
+            matches!(self.claim(machine), Claim::Ours(_))
+                && machine.status.iter().any(|it| it.applied_commit.is_some())
+        };
+        !self.configurations.is_empty()
+            || self.has_responded()
+            || self.machines.values().any(is_configured)
     }
 
     /// Whether this cluster has ever created a configuration for a machine. After a restore, the

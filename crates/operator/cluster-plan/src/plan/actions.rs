@@ -8,6 +8,7 @@ use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, Operatio
 use nico_api::names::MachineName;
 use nico_api::references::LocalReference;
 use nico_api::{MachineOperation, NixosConfiguration, NixosConfigurationSpec, labels};
+use nico_distribution::ApiServer;
 use nico_etcd::MemberId;
 
 use crate::action::Action;
@@ -95,7 +96,7 @@ fn needed_for_joins<'a>(
     let unclaimed = inventory.iter().find(|(name, view)| {
         (view.machine).is_some_and(|it| inventory.observed.claim(it) == Claim::None)
             && view.configuration.is_some_and(runs_control_plane)
-            && !inventory.facts(name).is_down()
+            && (!inventory.facts(name).is_down() || inventory.api_server(name) == ApiServer::Ready)
     });
     unclaimed.map(|(name, _)| name)
 }

@@ -119,6 +119,8 @@ impl Facts {
 fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
     let host = &machine.host;
     let is_changing = machine.annotations.changing_since.is_some();
+    let is_settled_worker = machine.role == Role::Worker
+        && (!is_changing || machine.annotations.health_check.has_passed());
     let has_no_record = machine.configuration == ConfigurationState::Absent;
     // One slow response must not make a working node count as down.
     let may_recover = host.has_just_failed && machine.is_registered();
@@ -130,6 +132,10 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
             return (No, None);
         }
         NodeState::NotQueried => Some(Repair::UnverifiedChange),
+        // The last status may be old, and only the repair of a worker that has just changed could end the outage.
+        NodeState::Ready | NodeState::Unknown { .. } if is_settled_worker && !machine.is_fresh => {
+            None
+        }
         NodeState::Ready | NodeState::Unknown { was_ready: true } => {
             if host.api_problem().is_some() && !(may_recover && machine.is_verified()) {
                 Some(Repair::FailedApiServer)
@@ -141,8 +147,7 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
                 None
             }
         }
-        // The last status may be old, and the repair of a worker cannot end the outage.
-        NodeState::Unknown { .. } if machine.role == Role::Worker && !is_changing => None,
+
         NodeState::Unknown { .. } if has_no_record && host.api_problem().is_none() => None,
         NodeState::NotReady(_) if host.is_nodeless && host.error.is_some() => {
             Some(Repair::NoAnswer)

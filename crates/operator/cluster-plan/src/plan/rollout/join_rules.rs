@@ -27,7 +27,7 @@ pub(super) fn first_activation(
     machine: &MachineState,
 ) -> Option<Blocker> {
     if machine.disk.initializes {
-        let cause = "the workload cluster exists, but none of its control plane nodes is known";
+        let cause = "the workload cluster exists, but none of its control plane nodes is selected";
         let exists = *cluster.input.workload != Workload::NotQueried;
         return exists.then(|| Blocker::StateUnknown(cause.to_owned()));
     }

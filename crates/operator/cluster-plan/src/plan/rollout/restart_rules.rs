@@ -21,10 +21,10 @@ pub(super) fn blockers(
     machine: &MachineState,
     change: Change,
 ) -> Vec<Blocker> {
-    let is_serving = machine.facts.is_serving();
+    let (input, is_serving) = (cluster.input, machine.facts.is_serving());
     let mut blockers = vec![];
     if !machine.facts.needs_repair() {
-        blockers.extend(cluster.input.uncertainty());
+        blockers.extend(input.uncertainty());
         if !is_serving {
             let cause = "its Node and its host disagree on whether it works".to_owned();
             return vec![blockers.pop().unwrap_or(Blocker::StateUnknown(cause))];
@@ -52,6 +52,10 @@ pub(super) fn blockers(
     let mut others =
         others.filter(|it| !yields(it) && !outage::needs_other_control_planes(cluster, it));
     blockers.extend(others.find_map(RolloutNode::busy));
+    let mut released = input.released.iter().filter_map(|it| input.peer_of(it));
+    let is_shrinking =
+        released.any(|it| it.is_up && input.removal_of(it).is_some_and(|it| !it.is_finished()));
+    blockers.extend(is_shrinking.then_some(Blocker::MemberRemovalFirst));
     match is_serving {
         true => blockers.extend(serving_control_plane(cluster, machine, change)),
         false => blockers.extend(

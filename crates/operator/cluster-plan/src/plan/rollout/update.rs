@@ -177,6 +177,8 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             machine.facts.is_serving(),
             !machine.facts.needs_repair(),
             outage::goes_last(input, machine),
+            // etcd accepts no other member until this one votes.
+            peer.is_none_or(|peer| !peer.is_learner),
             !machine.facts.is_down(),
             !matches!(machine.host.etcd, LocalEtcd::Down(_)),
             peer.is_none_or(|peer| peer.problem.is_none()),

@@ -61,7 +61,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
         // etcd data is lost. NICO's actions on the other members are still checked after every step.
         return Ok(());
     }
-    if has_hidden_outage(world, number) {
+    if has_hidden_outage(world, number) || has_no_record_of_voters(cluster) {
         return Ok(());
     }
     let is_short = condition(kind::MACHINES_SELECTED).is_some_and(|(truth, ..)| truth == "False");
@@ -141,6 +141,17 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
     Ok(())
 }
 
+/// Whether both the Machines and the configurations of all voters were lost, and other machines were selected.
+/// NICO then waits for a user to select the voters again, instead of creating a second cluster.
+fn has_no_record_of_voters(cluster: &Cluster) -> bool {
+    let is_lost = |voter: &MachineName| {
+        cluster.etcd.members[voter].lost_its_machine
+            && cluster.configuration_of(voter).is_none()
+            && !cluster.selects(voter)
+    };
+    cluster.etcd.voters().next().is_some() && cluster.etcd.voters().all(is_lost)
+}
+
 /// Whether a revision has broken every API server or the quorum of an unknown distribution outside of an update.
 /// NICO cannot tell this from a partition, and leaves the nodes alone.
 fn has_hidden_outage(world: &World, number: usize) -> bool {
@@ -180,7 +191,10 @@ fn members_match_control_planes(
     }
     let mut control_planes = status.selected_control_plane_machines.iter();
     match control_planes.find(|name| !world.api_server_works(number, &name.parse().unwrap())) {
-        Some(name) => Err(format!("control plane {name} has no working API server")),
+        Some(name) => Err(format!(
+            "control plane {name} has no working API server: {:?}",
+            status.blockers
+        )),
         None => Ok(()),
     }
 }

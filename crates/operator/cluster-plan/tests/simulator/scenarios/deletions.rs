@@ -68,3 +68,41 @@ fn a_host_that_still_runs_a_deleted_cluster_is_not_readopted_during_an_outage() 
     assert_eq!(cluster.configuration_of(&foreign), None);
     world.recover_and_converge().unwrap();
 }
+
+#[test]
+fn a_cluster_that_was_never_reached_gets_no_second_token() {
+    let mut setup = Setup::one_cluster(Unknown, 2, 1);
+    setup.starts_ready = false;
+    let run = Event::Run {
+        rounds: 8,
+        seconds: 5,
+    };
+    let events = [
+        Event::TogglePartition(0),
+        run,
+        Event::LoseCopies(0),
+        Event::LoseToken(0),
+        run,
+        Event::DeleteDefinition,
+        run,
+    ];
+    world_after(&setup, &events).recover_and_converge().unwrap();
+}
+
+#[test]
+fn the_recreated_machine_of_the_only_control_plane_lets_its_replacement_join() {
+    let mut setup = Setup::one_cluster(Kubeadm, 1, 2);
+    (setup.starts_ready, setup.spare) = (false, 1);
+    setup.clusters[0].needs_credentials = true;
+    let run = Event::Run {
+        rounds: 9,
+        seconds: 9,
+    };
+    let events = [
+        push_that_breaks(Component::Kubelet, 9),
+        run,
+        Event::ToggleMachine(0),
+        run,
+    ];
+    world_after(&setup, &events).recover_and_converge().unwrap();
+}
