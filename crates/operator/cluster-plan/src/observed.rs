@@ -2,6 +2,8 @@
 //!
 //! This module only defines data: the cluster controller fills it in, and [`crate::plan`] reads it.
 
+mod workload;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -16,11 +18,12 @@ use nico_api::{
 };
 use nico_distribution::Inspection;
 
-use crate::contact::{RECOVERY_GRACE_PERIOD, UNREACHABLE_TIMEOUT};
 use crate::kubeconfig::{Contents, Kubeconfig};
 use crate::naming;
 use crate::role::Role;
 use crate::secrets::Secrets;
+
+pub use workload::{Drain, Etcd, EtcdMember, EtcdObject, Node, View, Workload};
 
 pub use nico_drain::DrainedPod;
 
@@ -172,158 +175,6 @@ pub struct Published {
     pub found: Option<Kubeconfig>,
     /// The reason why the last attempt to read a kubeconfig from the machines failed.
     pub problem: Option<Problem>,
-}
-
-/// The state of the workload cluster, as its API server reports it.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Workload {
-    /// The API server was not queried, because there has never been a kubeconfig.
-    NotQueried,
-    /// The API server responded.
-    Reachable(View),
-    /// The request to the API server failed, or the kubeconfig was deleted.
-    Unreachable {
-        /// The time of the first failed request since the last successful one.
-        since: Timestamp,
-        /// The Nodes in the last response, if this process has ever received one.
-        last_nodes: Option<Vec<Node>>,
-        /// Whether a server responded, but rejected the credentials or presented an untrusted certificate.
-        is_rejected: bool,
-        /// The error message.
-        message: String,
-    },
-}
-
-impl Workload {
-    /// The reason why the state of the workload cluster is unknown or may be stale. `None` if the
-    /// state is reliable, and also while there is no kubeconfig.
-    pub fn uncertainty(&self, now: Timestamp) -> Option<String> {
-        match self {
-            Self::NotQueried => None,
-            Self::Unreachable { message, .. } => Some(message.clone()),
-            Self::Reachable(view) => {
-                let since = view.recovered_at?;
-                let begun = match since == now {
-                    true => "just now".to_owned(),
-                    false => format!("at {since:.0}"),
-                };
-                (now.duration_since(since) < RECOVERY_GRACE_PERIOD).then(|| {
-                    format!(
-                        "the workload cluster became reachable again {begun}, so the status of its Nodes may be stale"
-                    )
-                })
-            }
-        }
-    }
-
-    /// Whether the cluster has been unreachable for so long that its state is unknown.
-    pub fn is_long_unreachable(&self, now: Timestamp) -> bool {
-        match self {
-            Self::NotQueried | Self::Reachable(_) => false,
-            Self::Unreachable { since, .. } => now.duration_since(*since) >= UNREACHABLE_TIMEOUT,
-        }
-    }
-}
-
-/// The state that was read from the workload cluster's API server.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct View {
-    /// The cluster's Nodes.
-    pub nodes: Vec<Node>,
-    /// The reason why the API server reports that it is not ready; `None` if it is ready.
-    pub not_ready: Option<String>,
-    /// The etcd members inferred from Nodes and Pods, for hosts that cannot be inspected.
-    pub etcd: Etcd,
-    /// The `EtcdMember` objects of k0s.
-    pub etcd_objects: Vec<EtcdObject>,
-    /// The last time an etcd member became a voter, if the cluster reports it.
-    pub promoted_at: Option<Timestamp>,
-    /// The Pods left to evict from each Node that is being drained, by Node name.
-    pub draining: BTreeMap<String, Vec<DrainedPod>>,
-    /// The uids of the node password Secrets of k3s or RKE2, by Secret name.
-    pub node_passwords: BTreeMap<String, String>,
-    /// The time at which the cluster became reachable again after its state had been unknown.
-    pub recovered_at: Option<Timestamp>,
-}
-
-/// The etcd members that are visible through the workload cluster's API.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Etcd {
-    /// No members are visible: the distribution does not expose them, or uses another datastore.
-    #[default]
-    NotVisible,
-    /// The state of each member, by Node name.
-    Members(BTreeMap<String, EtcdMember>),
-}
-
-/// An `EtcdMember` object of k0s, which outlives its member.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EtcdObject {
-    /// The object's name.
-    pub name: String,
-    /// The object's uid.
-    pub uid: String,
-    /// The ID of the member that the object describes.
-    pub member: nico_etcd::MemberId,
-}
-
-/// The state of an etcd member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EtcdMember {
-    /// A healthy voting member.
-    Healthy,
-    /// An unhealthy voting member.
-    Unhealthy,
-    /// Not a voter yet: the member is a learner, or its Node exists but the member is not visible.
-    Joining,
-}
-
-impl EtcdMember {
-    /// Whether the member counts toward the size of the quorum.
-    pub fn votes(self) -> bool {
-        self != Self::Joining
-    }
-}
-
-/// A Node of the workload cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Node {
-    /// The Node's name.
-    pub name: String,
-    /// The Node's uid, so that a new Node with the same name is not deleted.
-    pub uid: String,
-    /// The host names and IP addresses in the Node's status.
-    pub addresses: Vec<String>,
-    /// Whether the `Ready` condition is `True`.
-    pub ready: bool,
-    /// The reason why the Node is not Ready.
-    pub message: String,
-    /// Whether the Node is cordoned.
-    pub unschedulable: bool,
-    /// Whether a taint keeps ordinary Pods away.
-    pub is_tainted: bool,
-    /// The kubelet's version, such as `v1.31.4+k3s1`.
-    pub kubelet_version: Option<String>,
-    /// The content of `/etc/machine-id`, which changes with each installation.
-    pub machine_id: Option<String>,
-    /// The `renewTime` of the kubelet's Lease, by the node's clock. Fetched only while the
-    /// cluster is being changed.
-    pub lease: Option<Timestamp>,
-    /// Whether the Node has been deleted, and only waits for a finalizer.
-    pub is_deleted: bool,
-    /// The drain that this controller started, if any.
-    pub drain: Option<Drain>,
-}
-
-/// A drain that this controller started.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Drain {
-    /// The start time.
-    pub since: Timestamp,
-    /// The hash of the rollout that started the drain.
-    pub attempt: String,
-    /// Whether this controller cordoned the Node; false if it was already cordoned.
-    pub cordoned: bool,
 }
 
 /// The claim on a Machine.

@@ -5,6 +5,9 @@
 //! Machines and competing clusters come from the watch caches. Stale data is harmless there,
 //! because a claim fails if the Machine has changed since it was read.
 
+mod access;
+mod machines;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,14 +25,12 @@ use nico_api::{KubernetesCluster, Machine, MachineOperation, NixosConfiguration,
 use nico_cluster_plan::secrets::Secrets;
 use nico_distribution::Distribution;
 use nico_runtime::category::{Categorized, Category};
-use nico_runtime::causes::chain;
 
 use crate::inspections::Inspections;
-use crate::kubeconfig::{self, Contents, Hosts};
+use crate::kubeconfig::Hosts;
 use crate::naming;
 use crate::observed::{
-    KubeconfigState, Observed, OtherCluster, OwnedSecret, Problem, Published, Source, Workload,
-    claimant_uid,
+    KubeconfigState, Observed, OtherCluster, OwnedSecret, Problem, Source, Workload, claimant_uid,
 };
 use crate::ownership::{self, Ownership};
 use crate::plan::configuration::{BOOTSTRAP_TOKEN, JOIN_TOKEN, uses_bootstrap_token};
@@ -37,7 +38,9 @@ use crate::plan::queries;
 use crate::secrets;
 use crate::source::Sources;
 use crate::triggers::GuardedConfiguration;
-use crate::workload::{Detail, KubeconfigCheck, Query, Workloads};
+use crate::workload::{Detail, Query, Workloads};
+
+use access::kubeconfig_state;
 
 /// Reads the current state of clusters.
 pub struct Observer {
@@ -223,55 +226,6 @@ impl Observer {
         }
     }
 
-    /// Returns all Machines of the namespace. Those that the cluster has claimed, according to
-    /// either the API server or the cache, are read directly from the API server.
-    async fn machines(
-        &self,
-        namespace: &str,
-        cluster: &KubernetesCluster,
-    ) -> Result<
-        (
-            BTreeMap<MachineName, Arc<Machine>>,
-            BTreeMap<String, String>,
-        ),
-        ObserveError,
-    > {
-        let api: Api<DeserializeGuard<Machine>> = Api::namespaced(self.client.clone(), namespace);
-        let label = naming::label_value(&cluster.name_any());
-        let claimed = api
-            .list(&ListParams::default().labels(&format!("{}={label}", labels::CLUSTER)))
-            .await
-            .map_err(reading(format!("the Machines of cluster {label}")))?;
-        let mut found = Machines::default();
-        for guard in self.machines.state() {
-            if guard.meta().namespace.as_deref() == Some(namespace) {
-                found.insert(&guard);
-            }
-        }
-        let fresh: BTreeSet<String> = claimed.items.iter().map(ResourceExt::name_any).collect();
-        for guard in &claimed.items {
-            found.insert(guard);
-        }
-        let stale: Vec<MachineName> = found
-            .readable
-            .iter()
-            .filter(|(_, machine)| claimant_uid(machine) == cluster.metadata.uid.as_deref())
-            .filter(|(name, _)| !fresh.contains(name.as_str()))
-            .map(|(name, _)| name.clone())
-            .collect();
-        for name in stale {
-            let machine = api
-                .get_opt(name.as_str())
-                .await
-                .map_err(reading(format!("Machine {namespace}/{name}")))?;
-            found.readable.remove(&name);
-            if let Some(guard) = machine {
-                found.insert(&guard);
-            }
-        }
-        Ok((found.readable, found.unreadable))
-    }
-
     /// Returns the `uids` that do not belong to an existing cluster.
     async fn deleted_clusters(
         &self,
@@ -417,66 +371,6 @@ impl Observer {
         };
         self.workloads.query(&query, now).await
     }
-
-    /// Checks whether the machines have a different kubeconfig from the published one. A working
-    /// kubeconfig is compared periodically with the one on its source machine. If the published
-    /// kubeconfig is broken, all control plane nodes are checked on every reconcile.
-    async fn check_for_new_kubeconfig(&self, observed: &mut Observed, now: Timestamp) {
-        let (Some(hosts), KubeconfigState::Published(published)) =
-            (&self.hosts, &observed.kubeconfig)
-        else {
-            return;
-        };
-        let uid = observed.uid();
-        let mut published = published.clone();
-        let last = self.workloads.kubeconfig_check(uid).await;
-        let last_checked = last.as_ref().map(|last| last.at);
-        let query = queries::replacement_kubeconfig(
-            observed,
-            &published,
-            last_checked,
-            self.kubeconfig_interval,
-            now,
-        );
-        if let Some(query) = query {
-            let machines = with_objects(observed, &query.machines);
-            let endpoint = observed.cluster.spec.control_plane_endpoint.as_ref();
-            let is_best = |found: &kubeconfig::Kubeconfig| {
-                query.is_satisfied_by(&published, found.contents())
-            };
-            let name = observed.name();
-            let hosts = hosts.as_ref();
-            let retrieved =
-                kubeconfig::retrieve_best(hosts, &name, endpoint, &machines, &is_best).await;
-            let (found, problem) = match retrieved {
-                Ok(found) => (Some(found), None),
-                Err(error) => (None, error.as_ref().map(problem_of)),
-            };
-            let check = KubeconfigCheck {
-                at: now,
-                problem: problem.clone(),
-            };
-            self.workloads.record_kubeconfig_check(uid, check).await;
-            (published.found, published.problem) = (found, problem);
-        } else {
-            published.problem = last.and_then(|last| last.problem);
-        }
-        observed.kubeconfig = KubeconfigState::Published(published);
-    }
-
-    async fn retrieve_kubeconfig(&self, observed: &Observed) -> KubeconfigState {
-        let Some(hosts) = &self.hosts else {
-            return KubeconfigState::Missing(None);
-        };
-        let machines = with_objects(observed, &queries::first_kubeconfig(observed));
-        let endpoint = observed.cluster.spec.control_plane_endpoint.as_ref();
-        let retrieved =
-            kubeconfig::retrieve(hosts.as_ref(), &observed.name(), endpoint, &machines).await;
-        match retrieved {
-            Ok(kubeconfig) => KubeconfigState::Verified(kubeconfig),
-            Err(error) => KubeconfigState::Missing(error.as_ref().map(problem_of)),
-        }
-    }
 }
 
 /// Returns the configurations by name. Fails if any cannot be deserialized, because no decision
@@ -495,50 +389,6 @@ fn readable(
         }
     };
     found.into_iter().map(read).collect()
-}
-
-fn problem_of(error: &kubeconfig::RetrievalError) -> Problem {
-    Problem {
-        reason: error.reason(),
-        message: chain(error),
-        needs_change: false,
-    }
-}
-
-fn with_objects<'a>(
-    observed: &'a Observed,
-    names: &[MachineName],
-) -> Vec<(MachineName, &'a Machine)> {
-    names
-        .iter()
-        .filter_map(|name| {
-            let machine = observed.machines.get(name)?.as_ref();
-            Some((name.clone(), machine))
-        })
-        .collect()
-}
-
-#[derive(Default)]
-struct Machines {
-    readable: BTreeMap<MachineName, Arc<Machine>>,
-    unreadable: BTreeMap<String, String>,
-}
-
-impl Machines {
-    fn insert(&mut self, guard: &DeserializeGuard<Machine>) {
-        let name = guard.name_any();
-        match (&guard.0, name.parse::<MachineName>()) {
-            (Ok(machine), Ok(name)) => {
-                self.readable.insert(name, Arc::new(machine.clone()));
-            }
-            (Ok(_), Err(error)) => {
-                self.unreadable.insert(name, error.to_string());
-            }
-            (Err(invalid), _) => {
-                self.unreadable.insert(name, invalid.error.clone());
-            }
-        }
-    }
 }
 
 /// Reads a Secret. Returns `None` if it does not exist.
@@ -572,43 +422,6 @@ fn join_token_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> Owned
         }
     } else {
         OwnedSecret::Foreign
-    }
-}
-
-fn kubeconfig_state(ownership: &Ownership<'_>, secret: Option<&Secret>) -> KubeconfigState {
-    match secret {
-        None => KubeconfigState::Missing(None),
-        Some(secret) if ownership.has_secret(&secret.metadata) => {
-            KubeconfigState::Published(published(secret))
-        }
-        Some(secret) => KubeconfigState::Missing(Some(Problem {
-            reason: ClusterReason::KubeconfigInvalid,
-            message: format!(
-                "cannot publish the kubeconfig: Secret {} already exists and does not belong to this cluster; delete it, or move its data to another Secret",
-                secret.name_any()
-            ),
-            needs_change: true,
-        })),
-    }
-}
-
-/// Parses the published kubeconfig. The key `value`, which other tools read, must have the same
-/// content as `kubeconfig`.
-fn published(secret: &Secret) -> Published {
-    let [ours, value] = ["kubeconfig", "value"].map(|key| text(secret, key));
-    let contents = match ours {
-        None => Err("it has no key \"kubeconfig\"".to_owned()),
-        Some(_) if ours != value => Err("its keys \"kubeconfig\" and \"value\" differ".to_owned()),
-        Some(text) => Contents::read(&text).map_err(|error| chain(&error)),
-    };
-    let machine = secret.annotations().get(labels::KUBECONFIG_MACHINE);
-    Published {
-        uid: secret.uid().unwrap_or_default(),
-        version: secret.resource_version().unwrap_or_default(),
-        machine: machine.and_then(|machine| machine.parse().ok()),
-        contents,
-        found: None,
-        problem: None,
     }
 }
 

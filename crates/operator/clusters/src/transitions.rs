@@ -1,8 +1,10 @@
-//! Derives a cluster's Events from performed actions and from status changes.
+//! Derives a cluster's Events from status changes.
+
+mod actions;
+mod outcome;
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::jiff::Timestamp;
 use nico_api::condition;
 use nico_api::kubernetes_cluster::{
     BlockerStatus, Change, KubernetesClusterStatus, conditions as kind,
@@ -10,162 +12,8 @@ use nico_api::kubernetes_cluster::{
 use nico_api::reason::{BlockerClass, BlockerReason, ClusterReason};
 use nico_runtime::events::{Event, EventKind};
 
-use crate::action::{Action, NodeRemoval};
-use crate::plan::annotations::RolloutAnnotations;
-
-/// Returns the Event for a performed action, or `None` if the action is not worth reporting.
-pub fn of_action(action: &Action) -> Option<Event> {
-    let normal = |reason, action, note: String| {
-        Some(Event {
-            kind: EventKind::Normal,
-            reason,
-            action,
-            note,
-        })
-    };
-    match action {
-        Action::EndRollback => normal(
-            "RollbackEnded",
-            "Update",
-            "ended the rollback, because a newer commit has arrived".to_owned(),
-        ),
-        Action::Adopt { orphan, .. } => normal(
-            "Adopted",
-            "Adopt",
-            format!("adopted {}, which belongs to this cluster", orphan.name),
-        ),
-        Action::Claim { machine, role, .. } => normal(
-            "MachineClaimed",
-            "Claim",
-            format!("claimed Machine {machine} as {role}"),
-        ),
-        Action::Release { machine, .. } => normal(
-            "MachineReleased",
-            "Release",
-            format!("released Machine {machine}"),
-        ),
-        Action::CreateConfiguration(configuration) => normal(
-            "ConfigurationCreated",
-            "Create",
-            format!(
-                "created the NixosConfiguration of Machine {} at {}",
-                configuration.spec.machine_ref.name, configuration.spec.reference
-            ),
-        ),
-        Action::RecreateConfiguration(configuration) => normal(
-            "ConfigurationRecreated",
-            "Create",
-            format!(
-                "recreated the deleted NixosConfiguration of Machine {}; its host was not changed",
-                configuration.spec.machine_ref.name
-            ),
-        ),
-        Action::UpdateConfiguration(configuration) => normal(
-            "NodeUpdating",
-            "Update",
-            format!(
-                "updating Machine {} to {}",
-                configuration.spec.machine_ref.name, configuration.spec.reference
-            ),
-        ),
-        Action::CompleteUpdate(configuration) => {
-            let (machine, commit) = (
-                &configuration.spec.machine_ref.name,
-                &configuration.spec.reference,
-            );
-            match RolloutAnnotations::of(configuration).failure {
-                None => normal(
-                    "NodeUpdated",
-                    "Reconcile",
-                    format!("Machine {machine} runs the new revision"),
-                ),
-                Some(_) => normal(
-                    "NodeRecovered",
-                    "Reconcile",
-                    format!("Machine {machine} is healthy again at {commit}"),
-                ),
-            }
-        }
-        Action::RemoveEtcdMember { operation, member } => normal(
-            "EtcdMemberRemoving",
-            "Remove",
-            format!(
-                "removing etcd member {member} using Machine {}, because the member's machine is leaving the cluster or its host has no etcd data",
-                operation.spec.machine_ref.name
-            ),
-        ),
-        Action::RequestJoin {
-            machine, through, ..
-        } => normal(
-            "NodeJoining",
-            "Join",
-            format!("joining Machine {machine} with credentials from Machine {through}"),
-        ),
-        Action::ApproveOperation { machine, name, .. } => normal(
-            "OperationApproved",
-            "Approve",
-            format!(
-                "approved MachineOperation {name} on Machine {machine}: it has passed the disruption check"
-            ),
-        ),
-        Action::RestoreJoinToken { copy } => Some(warning(
-            "JoinTokenRestored",
-            format!(
-                "the join token Secret was missing and has been recreated from its copy {copy}"
-            ),
-        )),
-        Action::RollBackConfiguration {
-            configuration,
-            failure,
-        } => Some(warning(
-            "NodeRolledBack",
-            format!(
-                "Machine {} failed at step {} and is being rolled back to {}: {}",
-                configuration.spec.machine_ref.name,
-                failure.step,
-                configuration.spec.reference,
-                failure.message
-            ),
-        )),
-        Action::DrainNode { machine, .. } => normal(
-            "NodeDraining",
-            "Drain",
-            format!("cordoning and draining the Node of Machine {machine}"),
-        ),
-        Action::DeleteNode {
-            machine,
-            node,
-            cause,
-            ..
-        } => Some(Event {
-            kind: match cause {
-                NodeRemoval::Leaving => EventKind::Normal,
-                NodeRemoval::Reinstalled | NodeRemoval::JoinFailed => EventKind::Warning,
-            },
-            reason: "NodeRemoved",
-            action: "Remove",
-            note: format!(
-                "removed Node {node} of Machine {machine} from the cluster, because the machine {cause}"
-            ),
-        }),
-        Action::PublishKubeconfig(kubeconfig) => normal(
-            "KubeconfigCreated",
-            "Create",
-            format!("published the kubeconfig from {}", kubeconfig.machine()),
-        ),
-        Action::RenewKubeconfig {
-            kubeconfig, cause, ..
-        } => normal(
-            "KubeconfigRenewed",
-            "Update",
-            format!(
-                "replaced the kubeconfig with the one from {}: {cause}",
-                kubeconfig.machine()
-            ),
-        ),
-        _ => None,
-    }
-}
+pub use actions::of_action;
+pub use outcome::{Outcome, RolloutResult, rollout_result};
 
 /// Returns the Events for a status change. Each transition is reported once.
 pub fn between(before: &KubernetesClusterStatus, after: &KubernetesClusterStatus) -> Vec<Event> {
@@ -275,80 +123,6 @@ fn new_blockers(before: &KubernetesClusterStatus, after: &KubernetesClusterStatu
         .collect()
 }
 
-/// The outcome of a rollout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// Every node runs the target revision.
-    Finished,
-    /// The rollout stopped because a node failed.
-    Failed,
-    /// The change of the Kubernetes version was refused.
-    Refused,
-    /// A newer target revision replaced this one.
-    Superseded,
-}
-
-/// The result of a rollout that is no longer in progress.
-#[derive(Clone, Debug, PartialEq)]
-pub struct RolloutResult {
-    /// The outcome of the rollout.
-    pub outcome: Outcome,
-    /// Duration in seconds, if the rollout finished.
-    pub finished_after: Option<f64>,
-}
-
-impl Outcome {
-    /// Every outcome.
-    pub const ALL: &'static [Self] = &[
-        Self::Finished,
-        Self::Failed,
-        Self::Refused,
-        Self::Superseded,
-    ];
-
-    /// Returns the value of the metric label `outcome`.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Finished => "finished",
-            Self::Failed => "failed",
-            Self::Refused => "refused",
-            Self::Superseded => "superseded",
-        }
-    }
-}
-
-/// Returns the result of the rollout that stopped with this status change, if any.
-pub fn rollout_result(
-    before: &KubernetesClusterStatus,
-    after: &KubernetesClusterStatus,
-    now: Timestamp,
-) -> Option<RolloutResult> {
-    if !condition::is_true(&before.conditions, kind::ROLLING_OUT) {
-        return None;
-    }
-    let rollout = before.rollout.as_ref()?;
-    let target = |status: &KubernetesClusterStatus| {
-        let rollout = status.rollout.as_ref()?;
-        Some((rollout.target_commit.clone(), rollout.target_hash.clone()))
-    };
-    let rolling = condition::find(&after.conditions, kind::ROLLING_OUT)?;
-    let outcome = match ClusterReason::parse(&rolling.reason) {
-        _ if target(before) != target(after) => Outcome::Superseded,
-        Some(ClusterReason::Finished) => Outcome::Finished,
-        Some(ClusterReason::NodeFailed) => Outcome::Failed,
-        Some(ClusterReason::VersionChangeRefused) => Outcome::Refused,
-        _ => return None,
-    };
-    let duration = rollout
-        .started_at
-        .as_ref()
-        .map(|started| now.duration_since(started.0).as_secs_f64());
-    Some(RolloutResult {
-        outcome,
-        finished_after: duration.filter(|_| outcome == Outcome::Finished),
-    })
-}
-
 /// Returns the machines whose Node is known to be Ready. The set is empty until the workload cluster
 /// can be queried, because until then the status counts a machine as ready based only on its
 /// NixosConfiguration.
@@ -387,7 +161,9 @@ fn warning(reason: &'static str, note: String) -> Event {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::action::Action;
     use crate::fixtures::{World, at};
+    use crate::plan::annotations::RolloutAnnotations;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
     use nico_api::condition::ConditionStatus;
     use nico_api::kubernetes_cluster::RolloutStatus;

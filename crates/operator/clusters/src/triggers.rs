@@ -1,5 +1,7 @@
 //! Maps changed objects to the clusters that must be reconciled.
 
+mod cache;
+
 use std::collections::HashMap;
 use std::future::ready;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,12 +16,13 @@ use kube::{Resource, ResourceExt};
 use nico_api::kubernetes_cluster::{Plane, conditions as kind};
 use nico_api::machine::conditions::NEEDS_CLEANUP;
 use nico_api::{
-    KubernetesCluster, Machine, MachineOperation, NixosConfiguration, NixosConfigurationSpec,
-    condition, labels,
+    KubernetesCluster, Machine, MachineOperation, NixosConfiguration, condition, labels,
 };
 
 use crate::naming;
 use crate::observed::claimant_uid;
+
+pub(crate) use cache::{strip_configuration, strip_machine};
 
 /// A KubernetesCluster, or the error from deserializing it.
 pub(crate) type GuardedCluster = DeserializeGuard<KubernetesCluster>;
@@ -51,33 +54,6 @@ pub(crate) fn clusters_of_operation(
         .filter(|cluster| cluster.0.as_ref().is_ok_and(has_machine))
         .map(|cluster| ObjectRef::from_obj(cluster.as_ref()))
         .collect()
-}
-
-/// Strips the large fields that this controller does not use from a Machine before it is cached.
-pub(crate) fn strip_machine(guard: &mut GuardedMachine) {
-    guard.meta_mut().managed_fields = None;
-    if let Ok(machine) = &mut guard.0
-        && let Some(status) = &mut machine.status
-    {
-        status.nix_facter_result = None;
-        if let Some(facts) = &mut status.hardware_facts {
-            nico_api::machine::retain_identifying(facts);
-        }
-    }
-}
-
-/// Strips a NixosConfiguration before it is cached, keeping only its identity, ownership and
-/// `machineRef`.
-pub(crate) fn strip_configuration(guard: &mut GuardedConfiguration) {
-    guard.meta_mut().managed_fields = None;
-    guard.meta_mut().annotations = None;
-    if let Ok(configuration) = &mut guard.0 {
-        configuration.status = None;
-        configuration.spec = NixosConfigurationSpec {
-            machine_ref: std::mem::take(&mut configuration.spec.machine_ref),
-            ..NixosConfigurationSpec::default()
-        };
-    }
 }
 
 /// Filters Machine events down to deletions and to changes that can affect a cluster. Heartbeats

@@ -7,23 +7,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
-use nico_api::kubernetes_cluster::conditions::{KUBECONFIG_AVAILABLE, NODES_HEALTHY};
 use nico_api::kubernetes_cluster::{BlockerStatus, Change};
 use nico_api::names::MachineName;
-use nico_api::reason::{BlockerClass, ClusterReason};
-use nico_api::{Machine, MachineOperation, NixosConfiguration, condition};
-use nico_distribution::{ApiServer, Distribution, Inspection, LocalEtcd};
+use nico_api::reason::BlockerClass;
+use nico_api::{Machine, MachineOperation, NixosConfiguration};
+use nico_distribution::Distribution;
 
 use crate::kubeconfig::Contents;
 use crate::observed::{Claim, KubeconfigState, Observed, Published, Workload};
 use crate::role::Role;
 
 use super::annotations::RolloutAnnotations;
+use super::facts::Truth;
 use super::host::Operation;
-use super::inventory::{Inventory, MachineView, UNKNOWN_DISTRIBUTION};
+use super::inventory::{Inventory, MachineView};
 use super::join::is_join;
 use super::renewal::{self, Need};
-use super::{deletion, history, leaving, readiness, selection};
+use super::{deletion, leaving, readiness, selection};
+
+pub use super::lost_kubeconfig::without_kubeconfig;
 
 /// Whether an update, join, removal or disruptive operation is pending or in progress. If so, the controller
 /// reads Pods and etcd members from the workload cluster in addition to its Nodes.
@@ -147,62 +149,6 @@ pub fn inspection_interval(observed: &Observed) -> Duration {
     Duration::from_secs(if is_awaited { 3 } else { 20 })
 }
 
-/// The state of a workload cluster that has no kubeconfig Secret. If the cluster may have responded before, the rules
-/// for an outage apply until the Secret is published again, so that no machine initializes it a second time.
-///
-/// The result selects the hosts to inspect, and has to be computed again with their inspections.
-pub fn without_kubeconfig(observed: &Observed, now: Timestamp) -> Workload {
-    let status = history::last_status(observed);
-    let nodes = condition::find(&status.conditions, NODES_HEALTHY);
-    let was_queried =
-        nodes.is_some_and(|it| it.reason != ClusterReason::WaitingForControlPlane.as_str());
-    // A restore may leave nothing but old claims and older copies of Secrets. Only the hosts can then tell.
-    let created = observed
-        .cluster
-        .metadata
-        .creation_timestamp
-        .as_ref()
-        .map(|it| it.0);
-    let is_restored = observed.secrets.copies.values().any(|copy| {
-        copy.created < created
-            || observed
-                .machines
-                .values()
-                .any(|it| observed.had_role(it, Role::ControlPlane))
-    });
-    let is_empty =
-        |host: &&Inspection| host.etcd == LocalEtcd::NoData && host.api_server != ApiServer::Ready;
-    let empty = observed
-        .inspections
-        .values()
-        .flatten()
-        .filter(is_empty)
-        .count();
-    let has_run =
-        status.etcd.is_some() || status.distribution.as_deref() == Some(UNKNOWN_DISTRIBUTION);
-    let hosts = observed
-        .cluster
-        .spec
-        .control_plane
-        .size()
-        .max(observed.inspections.len());
-    let may_exist = match is_restored {
-        true => empty < hosts || was_queried && has_run,
-        false => was_queried,
-    };
-    if !may_exist && status.revision.is_none() {
-        return Workload::NotQueried;
-    }
-    let lost =
-        condition::find(&status.conditions, KUBECONFIG_AVAILABLE).filter(|it| it.status != "True");
-    Workload::Unreachable {
-        since: lost.map_or(now, |it| it.last_transition_time.0),
-        last_nodes: None,
-        is_rejected: false,
-        message: "the workload cluster cannot be queried without its kubeconfig".to_owned(),
-    }
-}
-
 /// The machines from which to read the first kubeconfig, in order.
 pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
     let inventory = Inventory::of(observed);
@@ -213,7 +159,7 @@ pub fn first_kubeconfig(observed: &Observed) -> Vec<MachineName> {
         others.retain(|it| !control_plane.contains(it));
         control_plane.extend(others);
     }
-    let configured = readiness::kubeconfig_sources(&inventory, &control_plane);
+    let configured = kubeconfig_sources(&inventory, &control_plane);
     match configured.is_empty() && observed.cluster.spec.adopted {
         true => control_plane,
         false => configured,
@@ -260,4 +206,24 @@ pub fn replacement_kubeconfig(
         machines: renewal::sources(published, need, first_kubeconfig(observed)),
         need,
     })
+}
+
+/// The control plane nodes that may have a kubeconfig, in the order in which to try them: those that have
+/// joined or, if their configurations were lost as well, those that may have.
+pub fn kubeconfig_sources(
+    inventory: &Inventory<'_>,
+    control_plane: &[MachineName],
+) -> Vec<MachineName> {
+    let with = |truth| {
+        let all = control_plane.iter();
+        Vec::from_iter(
+            all.filter(|it| inventory.facts(it).has_joined == truth)
+                .cloned(),
+        )
+    };
+    let joined = with(Truth::Yes);
+    match joined.is_empty() && inventory.observed.has_responded() {
+        true => with(Truth::Unknown),
+        false => joined,
+    }
 }

@@ -1,18 +1,13 @@
 //! Determines the state and readiness of each machine of a cluster.
 
 use k8s_openapi::jiff::Timestamp;
-use kube::ResourceExt;
+
 use nico_api::NixosConfiguration;
-use nico_api::condition;
-use nico_api::labels::{RESTORED, permit_expiry};
+use nico_api::labels::permit_expiry;
 use nico_api::names::MachineName;
-use nico_api::nixos_configuration::conditions::{READY, STALLED};
-use nico_api::nixos_configuration::{Outcome, RebootPolicy, Step};
-use nico_api::reason::ConfigurationReason as Reason;
-use nico_distribution::{Inspection, Service};
 
 use crate::naming;
-use crate::observed::{Node, Observed, Workload};
+use crate::observed::{Drain, Node, Observed, Workload};
 use crate::role::Role;
 use crate::secrets::runs_with;
 
@@ -22,12 +17,17 @@ use super::disk;
 use super::drift;
 use super::facts::{Facts, Truth};
 use super::host::{Host, Operation};
-use super::identity::describe_search;
 use super::inventory::Inventory;
 use super::join::JoinState;
-use super::nodeless;
+use super::node_state::node_state;
+use super::progress::state_of;
 
 pub use super::disk::EmptyDisk;
+pub use super::node_state::NodeState;
+pub use super::progress::{
+    ApplyError, ConfigurationState, Progress, StagedRevision, configuration_state, has_run,
+    is_applied,
+};
 
 /// The state of one machine of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,89 +81,6 @@ pub struct MachineState {
     pub annotations: RolloutAnnotations,
 }
 
-/// The progress of a machine's NixosConfiguration.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConfigurationState {
-    /// The machine has no configuration.
-    Absent,
-    /// The configuration is being deleted.
-    Removing,
-    /// The configuration has never been applied.
-    New(Progress),
-    /// The machine runs an earlier spec, and the current one is being staged.
-    Staging(Progress),
-    /// The machine runs an earlier spec, and the current one is staged.
-    Staged(StagedRevision),
-    /// An earlier spec was applied, and the current one is released for activation but not applied yet.
-    Behind(Progress),
-    /// The current spec was applied. The host may have [drifted](MachineState::has_drifted) since.
-    Applied,
-}
-
-/// A system that is staged on a machine and not yet activated.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StagedRevision {
-    /// The system's Kubernetes version, if it could be determined.
-    pub kubernetes_version: Option<String>,
-    /// Whether the machine already runs this exact system and needs no reboot. Most commits change
-    /// nothing on most machines.
-    pub is_running: bool,
-}
-
-/// The status of a NixosConfiguration that is not applied yet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress {
-    /// The reason and message of the `Ready` condition.
-    pub message: String,
-    /// The step that the last attempt reached.
-    pub step: Option<Step>,
-    /// The error that keeps the configuration from being applied.
-    pub error: ApplyError,
-}
-
-/// The kind of error that keeps a configuration from being applied.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ApplyError {
-    /// No error, or a transient one.
-    #[default]
-    None,
-    /// The machine is unreachable over SSH.
-    Unreachable,
-    /// The attempt is suspended until it gets a new permit.
-    NotPermitted,
-    /// The activation failed, or the host rolled back. The activation is retried automatically.
-    NotActivated,
-    /// The configuration is not retried until something changes.
-    Stalled,
-}
-
-impl ApplyError {
-    /// Whether an attempt has failed.
-    pub fn is_failure(self) -> bool {
-        matches!(self, Self::NotActivated | Self::Stalled)
-    }
-}
-
-/// The state of a machine's Node. For a control plane that registers none, the state of its etcd member
-/// or its API server takes the place of the Node's.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NodeState {
-    /// The workload cluster cannot be queried yet.
-    NotQueried,
-    /// The Node is Ready.
-    Ready,
-    /// The machine has no Node. The text lists the names that NICO looked for, and the Nodes that are
-    /// not named after any Machine.
-    Missing(String),
-    /// The Node is not Ready, for the given reason.
-    NotReady(String),
-    /// The workload cluster is unreachable, and this process has never seen the Node.
-    Unknown {
-        /// Whether the machine is presumed to be ready, according to the last status.
-        was_ready: bool,
-    },
-}
-
 impl MachineState {
     /// Whether the machine is ready: it runs its last activated configuration, is not in the middle
     /// of a change, and, once the workload cluster can be queried, has a Ready Node.
@@ -196,6 +113,11 @@ impl MachineState {
             true => matches!(self.node, NodeState::Ready | NodeState::NotReady(_)),
             false => self.observed_node.is_some(),
         }
+    }
+
+    /// The drain of the machine's Node, if NICO has started one.
+    pub(super) fn drain(&self) -> Option<&Drain> {
+        self.observed_node.as_ref()?.drain.as_ref()
     }
 
     /// The Kubernetes version that the machine runs.
@@ -397,159 +319,6 @@ fn has_old_token(observed: &Observed, existing: &NixosConfiguration) -> bool {
     let desired = observed.secrets.copy_to_deliver(&secret);
     // Configurations from earlier versions of NICO reference the Secret itself.
     desired.is_some_and(|desired| !runs_with(existing, desired) && !runs_with(existing, &secret))
-}
-
-/// The control plane nodes that may have a kubeconfig, in the order in which to try them: those that have
-/// joined or, if their configurations were lost as well, those that may have.
-pub fn kubeconfig_sources(
-    inventory: &Inventory<'_>,
-    control_plane: &[MachineName],
-) -> Vec<MachineName> {
-    let with = |truth| {
-        let all = control_plane.iter();
-        Vec::from_iter(
-            all.filter(|it| inventory.facts(it).has_joined == truth)
-                .cloned(),
-        )
-    };
-    let joined = with(Truth::Yes);
-    match joined.is_empty() && inventory.observed.has_responded() {
-        true => with(Truth::Unknown),
-        false => joined,
-    }
-}
-
-/// Whether the machine runs the current spec of `existing`.
-pub fn is_applied(existing: &NixosConfiguration) -> bool {
-    configuration_state(existing) == ConfigurationState::Applied
-}
-
-/// Whether the configuration has ever been applied to its machine.
-pub fn has_run(existing: &NixosConfiguration) -> bool {
-    let status = existing.status.as_ref();
-    status.is_some_and(|status| status.applied_commit.is_some())
-        || existing.annotations().contains_key(RESTORED)
-}
-
-/// The progress of a configuration on its machine.
-pub fn configuration_state(existing: &NixosConfiguration) -> ConfigurationState {
-    state_of(existing, has_run(existing))
-}
-
-fn state_of(existing: &NixosConfiguration, ever_ran: bool) -> ConfigurationState {
-    if existing.is_removal_approved() {
-        return ConfigurationState::Removing;
-    }
-    let status = existing.status.clone().unwrap_or_default();
-    let is_about_this_spec = status.observed_generation.is_some()
-        && status.observed_generation == existing.metadata.generation;
-    let ready = condition::find(&status.conditions, READY).filter(|_| is_about_this_spec);
-    if ready.is_some_and(|ready| ready.status == "True") || drift::awaits_repair(existing) {
-        return ConfigurationState::Applied;
-    }
-    let has_reason = |reason: Reason| ready.is_some_and(|ready| ready.reason == reason.as_str());
-    if existing.spec.hold && ever_ran && has_reason(Reason::Staged) {
-        let activation = existing.spec.activation.as_ref();
-        let is_reboot_due = status.reboot_required == Some(true)
-            && activation.is_some_and(|it| it.reboot != RebootPolicy::Never);
-        return ConfigurationState::Staged(match status.staged {
-            Some(staged) => StagedRevision {
-                is_running: !is_reboot_due
-                    && !drift::is_reported(existing)
-                    && status.system_path.as_ref() == Some(&staged.system_path),
-                kubernetes_version: staged.kubernetes_version,
-            },
-            None => StagedRevision::default(),
-        });
-    }
-    let attempt = status.last_attempt.as_ref().filter(|_| is_about_this_spec);
-    let is_rolled_back = attempt.is_some_and(|it| it.outcome == Some(Outcome::RolledBack));
-    let progress = Progress {
-        message: match ready {
-            Some(ready) => format!("{}: {}", ready.reason, ready.message),
-            None => "configuration has not been reconciled yet".to_owned(),
-        },
-        step: attempt.and_then(|attempt| attempt.step),
-        error: if is_about_this_spec && condition::is_true(&status.conditions, STALLED) {
-            ApplyError::Stalled
-        } else if has_reason(Reason::PermitExpired) {
-            ApplyError::NotPermitted
-        } else if has_reason(Reason::MachineNotReachable) {
-            ApplyError::Unreachable
-        } else if [
-            Reason::ActivationFailed,
-            Reason::RolledBack,
-            Reason::NotConfirmed,
-        ]
-        .into_iter()
-        .any(has_reason)
-            || is_rolled_back && !existing.spec.hold
-        {
-            ApplyError::NotActivated
-        } else {
-            ApplyError::None
-        },
-    };
-    match (ever_ran, existing.spec.hold) {
-        (true, true) => ConfigurationState::Staging(progress),
-        (true, false) => ConfigurationState::Behind(progress),
-        (false, _) => ConfigurationState::New(progress),
-    }
-}
-
-fn node_state(inventory: &Inventory<'_>, name: &MachineName) -> NodeState {
-    let observed = inventory.observed;
-    // During an outage, the host itself is the only current source for the state of a worker.
-    let is_down = |host: &Inspection| host.service == Service::Stopped;
-    if matches!(observed.workload, Workload::Unreachable { .. })
-        && observed.worker_inspections.get(name).is_some_and(is_down)
-    {
-        return NodeState::NotReady("Kubernetes is not running on the host".to_owned());
-    }
-    let is_new = matches!(observed.workload, Workload::NotQueried);
-    if inventory.get(name).is_nodeless && !is_new {
-        return nodeless::state(inventory, name);
-    }
-    let Some(nodes) = inventory.nodes else {
-        return match observed.workload {
-            Workload::NotQueried => NodeState::NotQueried,
-            _ => NodeState::Unknown {
-                // A status from a long outage counts no Node as ready, which is no evidence that it is down.
-                was_ready: was_ready(observed, name)
-                    || observed.was_long_unreachable()
-                        && inventory.get(name).configuration.is_some_and(has_run),
-            },
-        };
-    };
-    match inventory.get(name).node {
-        None => NodeState::Missing(describe_search(observed, nodes, name)),
-        Some(node) if node.ready => NodeState::Ready,
-        Some(node) if inventory.get(name).has_new_machine_id() => {
-            let advice = match inventory.get(name).claim {
-                Some(Role::Worker) => "; if the cluster rejects its kubelet, delete the Node",
-                _ => "",
-            };
-            NodeState::NotReady(format!(
-                "{} (the host has a new /etc/machine-id, but NICO keeps the Node unless the host has no data of the cluster{advice})",
-                node.message
-            ))
-        }
-        Some(node) => NodeState::NotReady(node.message.clone()),
-    }
-}
-
-fn was_ready(observed: &Observed, name: &MachineName) -> bool {
-    observed.cluster.status.as_ref().is_some_and(|status| {
-        [&status.control_plane, &status.data_plane]
-            .into_iter()
-            .flatten()
-            .any(|plane| {
-                plane
-                    .ready_machines
-                    .iter()
-                    .any(|ready| ready == name.as_str())
-            })
-    })
 }
 
 #[cfg(test)]

@@ -8,11 +8,11 @@
 //! The stage of a machine follows from its configuration, the annotations on it, and its Node. The
 //! planner keeps no state in memory.
 //!
-//! - [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
+//! - [`input`], [`cluster`]: the state that the planner reads; [`stage`]: the stage of a machine
 //! - [`disruption`]: the single check, with its [`restart_rules`], [`join_rules`] and [`removal_rules`]
 //! - [`blocker`]: the reasons to wait; [`skew`]: joins that wait for an upgrade
 //! - [`update`], [`joining`], [`departure`]: the changes; [`permits`]: operations, and changes that are late
-//! - [`join_operations`]: the joins of hosts that need credentials
+//! - [`join_operations`]: the joins of hosts that need credentials; [`reconfigure`]: new join targets
 //! - [`order`]: whether workers or control plane nodes are updated first; [`drain`]: draining Nodes
 //! - [`health`]: the health check after a change; [`failure`]: failed updates
 //! - [`membership`]: the removal of etcd members; [`outage`]: repairs while no API server works
@@ -25,6 +25,7 @@ mod disruption;
 mod drain;
 mod failure;
 mod health;
+mod input;
 mod join_operations;
 mod join_rules;
 mod joining;
@@ -32,6 +33,7 @@ mod membership;
 mod order;
 mod outage;
 mod permits;
+mod reconfigure;
 mod removal_rules;
 mod restart_rules;
 mod skew;
@@ -51,8 +53,8 @@ use super::host::Operation;
 use super::readiness::MachineState;
 
 pub use blocker::{Blocked, Blocker, describe_drift};
-pub use cluster::{Leaving, RolloutInput};
 pub use disruption::Permit;
+pub use input::{Leaving, RolloutInput};
 pub use order::Order;
 pub use stage::Stage;
 pub use state::State;
@@ -142,21 +144,6 @@ pub enum Move {
     Act(Action),
 }
 
-impl Move {
-    /// The permit to write to the machine's configuration. Every other write removes an earlier one.
-    pub(super) fn permit(&self) -> Option<Permit> {
-        match *self {
-            Self::Create(permit)
-            | Self::Join(permit)
-            | Self::ReplaceFirstRevision(permit)
-            | Self::Activate(_, permit)
-            | Self::Renew(permit) => Some(permit),
-            Self::UpdateJoinTarget(permit) | Self::RollBack(_, permit) => permit,
-            _ => None,
-        }
-    }
-}
-
 /// Collects the steps and blockers of one plan.
 struct Planner<'a> {
     cluster: ClusterState<'a>,
@@ -219,6 +206,7 @@ pub fn plan(input: &RolloutInput<'_>) -> RolloutPlan {
     // overwrite a new spec from another move of this plan.
     health::record(&mut planner);
     permits::renew(&mut planner);
+    reconfigure::plan(&mut planner);
     joining::plan(&mut planner);
     update::advance(&mut planner, failure.is_some());
     permits::approve(&mut planner);

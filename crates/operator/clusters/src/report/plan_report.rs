@@ -17,7 +17,8 @@ use crate::action::Action;
 use crate::naming;
 use crate::observed::{KubeconfigState, Observed, Source, Workload};
 use crate::plan::inventory::Inventory;
-use crate::plan::readiness::{self, MachineState};
+use crate::plan::queries::kubeconfig_sources;
+use crate::plan::readiness::MachineState;
 use crate::plan::rollout::{self, Order, State};
 use crate::plan::selection::Kept;
 use crate::plan::{self, Assessment, Intervals, renewal};
@@ -264,7 +265,7 @@ fn kubeconfig_step(
     now: Timestamp,
 ) -> Option<StepReport> {
     let members = &assessment.selection.control_plane.members;
-    let sources = readiness::kubeconfig_sources(&Inventory::of(observed), members);
+    let sources = kubeconfig_sources(&Inventory::of(observed), members);
     let (sources, why) = match &observed.kubeconfig {
         KubeconfigState::Missing(None) => {
             let why = format!(

@@ -15,71 +15,77 @@ use crate::plan::readiness::MachineState;
 const SHOWN: usize = 5;
 
 /// One reason why a change is blocked.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Blocker {
-    /// The cluster is paused.
+    #[error("the cluster is paused")]
     Paused,
-    /// The desired revision is unknown.
+    #[error("the Git reference cannot be resolved")]
     SourceUnresolved,
-    /// The state of the workload cluster is unknown or stale, with the cause.
+    #[error("{0}")]
     StateUnknown(String),
-    /// The desired revision is not staged on the machine yet. Holds the status message of the machine's
-    /// NixosConfiguration.
+    /// Holds the status message of the machine's NixosConfiguration.
+    #[error("{0}")]
     NotStaged(String),
-    /// The desired revision is not staged on these other machines yet.
+    #[error("the revision is not staged on {} yet", list(.0))]
     OthersNotStaged(Vec<MachineName>),
-    /// These machines have to finish a change first.
+    #[error("{} must {} first", list(.1), completion(*.0))]
     AnotherChangeFirst(Change, Vec<MachineName>),
-    /// A user's removal of an etcd member is running.
+    #[error("an etcd member is being removed")]
     MemberRemovalFirst,
-    /// The cluster does not have all the machines that its spec requests.
+    #[error("the cluster does not have all requested machines yet")]
     MachinesMissing,
-    /// These other control plane nodes are unhealthy.
+    #[error("{} not healthy", are(.0))]
     ControlPlaneUnhealthy(Vec<MachineName>),
-    /// No other control plane node is healthy.
+    #[error("no other control plane node is healthy")]
     NoOtherControlPlane,
-    /// The workload cluster's `/readyz` fails, with the cause.
+    #[error("the API server of the workload cluster is not ready: {0}")]
     ApiNotReady(String),
-    /// The API server on this init node has not responded yet.
+    #[error("waiting for the API server on {}", .0.as_ref().map_or("the init node", MachineName::as_str))]
     ApiNotStarted(Option<MachineName>),
-    /// The machine has no etcd data, and cannot rejoin the cluster while no API server works.
+    #[error(
+        "it has no etcd data, and can rejoin only after the other control plane nodes are repaired"
+    )]
     NothingToJoin,
-    /// An etcd member is unhealthy or does not vote; the text names it.
+    #[error("{0}")]
     EtcdMemberUnhealthy(String),
-    /// etcd accepts no new member for a few seconds after it has promoted one.
+    #[error("etcd has just promoted a new member")]
     EtcdSettling,
-    /// etcd would lose its quorum.
+    #[error("etcd would lose its quorum: {} of {} voting members are healthy", .0.healthy, .0.voters)]
     EtcdQuorumAtRisk(Quorum),
-    /// The machine's etcd member has not been removed yet, with the error of the last attempt.
-    EtcdMemberRemains(Option<String>),
-    /// The etcd member belongs to this machine of the cluster, which may have its data.
+    #[error("its etcd member has to be removed first")]
+    EtcdMemberRemains,
+    #[error("its etcd member could not be removed: {0}")]
+    EtcdRemovalFailed(String),
+    #[error("it belongs to {0}; remove that machine from the cluster instead")]
     EtcdMemberInUse(MachineName),
-    /// The Node of the machine's previous installation has not been deleted yet.
+    #[error("the Node of its previous installation has to be deleted first")]
     NodeRemains,
-    /// The limit `rollout.maxUnavailableWorkers` has been reached.
+    #[error("{} unavailable, and rollout.maxUnavailableWorkers allows {limit}", are(.down))]
     MaxUnavailable {
-        /// The workers that are down or being changed.
         down: Vec<MachineName>,
-        /// The maximum number of unavailable workers.
         limit: usize,
     },
-    /// This control plane node may run an older Kubernetes version than a joining machine would.
+    #[error(
+        "{0} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
+    )]
     VersionSkew(MachineName),
-    /// Pods are still on the node; `None` while they have not been listed.
+    #[error("{}", .0.as_ref().map_or("its Pods have not been listed yet".to_owned(), ToString::to_string))]
     Draining(Option<Remaining>),
-    /// The machine is switching systems. Holds the status message of the machine's NixosConfiguration.
+    /// Holds the status message of the machine's NixosConfiguration.
+    #[error("{0}")]
     Activating(String),
-    /// The attempt with this number to join the machine is running.
+    #[error("attempt {0} is running")]
     Joining(u32),
-    /// The attempt with this number to join the machine has failed, with the cause.
+    #[error("attempt {0} failed, and will be retried: {1}")]
     JoinFailed(u32, String),
-    /// The machine is unhealthy after its change, with the cause.
+    #[error("{0}")]
     NodeUnhealthy(String),
-    /// The kubelet has not renewed its Lease since the change.
+    #[error("waiting for the kubelet to renew its Lease")]
     AwaitingLease,
-    /// A control plane without a Node has been inspected only once since the change.
+    #[error("waiting for the next inspection of its host")]
     AwaitingInspection,
-    /// The node has been healthy since this time, but not yet for `rollout.minHealthyTime`.
+    #[error("healthy since {0:.0}, waiting for rollout.minHealthyTime")]
     HealthySince(Timestamp),
 }
 
@@ -115,7 +121,7 @@ impl Blocker {
             }
             Self::EtcdMemberUnhealthy(_) | Self::EtcdSettling => Reason::EtcdMemberUnhealthy,
             Self::EtcdQuorumAtRisk(_) => Reason::EtcdQuorumAtRisk,
-            Self::EtcdMemberRemains(_) => Reason::EtcdMemberRemains,
+            Self::EtcdMemberRemains | Self::EtcdRemovalFailed(_) => Reason::EtcdMemberRemains,
             Self::EtcdMemberInUse(_) => Reason::EtcdMemberInUse,
             Self::MaxUnavailable { .. } => Reason::MaxUnavailable,
             Self::VersionSkew(_) => Reason::VersionSkew,
@@ -128,96 +134,6 @@ impl Blocker {
             Self::AwaitingLease | Self::AwaitingInspection | Self::HealthySince(_) => {
                 Reason::HealthCheck
             }
-        }
-    }
-}
-
-impl fmt::Display for Blocker {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Paused => write!(out, "the cluster is paused"),
-            Self::SourceUnresolved => write!(out, "the Git reference cannot be resolved"),
-            Self::StateUnknown(text)
-            | Self::NotStaged(text)
-            | Self::EtcdMemberUnhealthy(text)
-            | Self::Activating(text)
-            | Self::NodeUnhealthy(text) => write!(out, "{text}"),
-            Self::OthersNotStaged(names) => {
-                write!(out, "the revision is not staged on {} yet", list(names))
-            }
-            Self::AnotherChangeFirst(change, names) => {
-                let verb = match change {
-                    Change::Update => "be updated and ready",
-                    Change::Reboot => "finish restarting",
-                    Change::Remove => "leave",
-                    Change::Join => "join",
-                };
-                write!(out, "{} must {verb} first", list(names))
-            }
-            Self::MachinesMissing => {
-                write!(out, "the cluster does not have all requested machines yet")
-            }
-            Self::ControlPlaneUnhealthy(names) => {
-                write!(out, "{} {} not healthy", list(names), is_or_are(names))
-            }
-            Self::MemberRemovalFirst => write!(out, "an etcd member is being removed"),
-            Self::NoOtherControlPlane => write!(out, "no other control plane node is healthy"),
-            Self::ApiNotReady(cause) => {
-                write!(
-                    out,
-                    "the API server of the workload cluster is not ready: {cause}"
-                )
-            }
-            Self::ApiNotStarted(Some(name)) => write!(out, "waiting for the API server on {name}"),
-            Self::ApiNotStarted(None) => {
-                write!(out, "waiting for the API server on the init node")
-            }
-            Self::NothingToJoin => write!(
-                out,
-                "it has no etcd data, and can rejoin only after the other control plane nodes are repaired"
-            ),
-            Self::EtcdSettling => write!(out, "etcd has just promoted a new member"),
-            Self::EtcdQuorumAtRisk(Quorum { voters, healthy }) => write!(
-                out,
-                "etcd would lose its quorum: {healthy} of {voters} voting members are healthy"
-            ),
-            Self::EtcdMemberRemains(None) => write!(out, "its etcd member has to be removed first"),
-            Self::EtcdMemberRemains(Some(error)) => {
-                write!(out, "its etcd member could not be removed: {error}")
-            }
-            Self::EtcdMemberInUse(name) => write!(
-                out,
-                "it belongs to {name}; remove that machine from the cluster instead"
-            ),
-            Self::NodeRemains => write!(
-                out,
-                "the Node of its previous installation has to be deleted first"
-            ),
-            Self::MaxUnavailable { down, limit } => write!(
-                out,
-                "{} {} unavailable, and rollout.maxUnavailableWorkers allows {limit}",
-                list(down),
-                is_or_are(down)
-            ),
-            Self::VersionSkew(name) => write!(
-                out,
-                "{name} must be updated first to avoid version skew: the desired commit may have a newer Kubernetes version"
-            ),
-            Self::Draining(None) => write!(out, "its Pods have not been listed yet"),
-            Self::Draining(Some(pods)) => write!(out, "{pods}"),
-            Self::AwaitingLease => write!(out, "waiting for the kubelet to renew its Lease"),
-            Self::AwaitingInspection => write!(out, "waiting for the next inspection of its host"),
-            Self::Joining(attempt) => write!(out, "attempt {attempt} is running"),
-            Self::JoinFailed(attempt, cause) => {
-                write!(
-                    out,
-                    "attempt {attempt} failed, and will be retried: {cause}"
-                )
-            }
-            Self::HealthySince(since) => write!(
-                out,
-                "healthy since {since:.0}, waiting for rollout.minHealthyTime"
-            ),
         }
     }
 }
@@ -239,10 +155,7 @@ impl fmt::Display for Blocked {
         let blocker = &self.blocker;
         let Some(machine) = &self.machine else {
             return match self.change {
-                Change::Remove => write!(
-                    out,
-                    "an etcd member cannot be removed as requested: {blocker}"
-                ),
+                Change::Remove => write!(out, "cannot remove an etcd member: {blocker}"),
                 _ => write!(out, "no further updates can start: {blocker}"),
             };
         };
@@ -279,8 +192,17 @@ fn list(names: &[MachineName]) -> String {
     }
 }
 
-fn is_or_are(names: &[MachineName]) -> &'static str {
-    if names.len() == 1 { "is" } else { "are" }
+fn are(names: &[MachineName]) -> String {
+    list(names) + if names.len() == 1 { " is" } else { " are" }
+}
+
+fn completion(change: Change) -> &'static str {
+    match change {
+        Change::Update => "be updated and ready",
+        Change::Reboot => "finish restarting",
+        Change::Remove => "leave",
+        Change::Join => "join",
+    }
 }
 
 /// Blocks until the machines have finished a change; `None` if there are none.

@@ -17,8 +17,8 @@ use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
 use super::blocker::Blocker;
-use super::cluster::{Leaving, RolloutInput};
 use super::disruption::{self, Disruption, Permit};
+use super::input::RolloutInput;
 use super::{Move, Planner, drain, membership};
 
 /// Advances the removal of every leaving machine, and releases those that have nothing left in the cluster.
@@ -39,7 +39,7 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
             planner.permit(machine, Change::Remove, Disruption::Remove(leaving))
         {
             planner.cluster.start(machine, Change::Remove);
-            if drain(planner, leaving) && leave_etcd(planner, machine, permit) {
+            if drain(planner, machine) && leave_etcd(planner, machine, permit) {
                 if loses_node {
                     planner.push(machine, Move::DeleteNode(NodeRemoval::Leaving, permit));
                 }
@@ -58,12 +58,12 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
 }
 
 /// Advances the drain, which has no timeout. Returns whether it is complete.
-fn drain(planner: &mut Planner<'_>, leaving: &Leaving) -> bool {
-    let (input, machine) = (planner.cluster.input, &leaving.machine);
+fn drain(planner: &mut Planner<'_>, machine: &MachineState) -> bool {
+    let input = planner.cluster.input;
     if machine.facts.is_down() || !input.strategy.drain.enabled || !input.is_reachable() {
         return true;
     }
-    if !leaving.is_draining() {
+    if machine.drain().is_none() {
         let Some(begin) = drain::begin(input, machine, Change::Remove) else {
             return true;
         };
@@ -93,7 +93,8 @@ fn leave_etcd(planner: &mut Planner<'_>, machine: &MachineState, permit: Permit)
     } else {
         membership::remove(planner, peer, permit)
     };
-    planner.block(machine, Change::Remove, [Blocker::EtcdMemberRemains(error)]);
+    let blocker = error.map_or(Blocker::EtcdMemberRemains, Blocker::EtcdRemovalFailed);
+    planner.block(machine, Change::Remove, [blocker]);
     false
 }
 

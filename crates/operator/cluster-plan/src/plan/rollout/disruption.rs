@@ -9,7 +9,8 @@ use crate::plan::host::Operation;
 use crate::plan::readiness::MachineState;
 
 use super::blocker::{Blocker, after, names};
-use super::cluster::{ClusterState, Leaving, RolloutNode};
+use super::cluster::{ClusterState, RolloutNode};
+use super::input::Leaving;
 use super::{join_rules, outage, removal_rules, restart_rules, skew};
 
 /// Proof that a disruption has passed the check. It expires, because the cluster's health may change.

@@ -9,7 +9,7 @@ use crate::plan::readiness::MachineState;
 use crate::role::Role;
 
 use super::blocker::Blocker;
-use super::cluster::RolloutInput;
+use super::input::RolloutInput;
 use super::{Move, Planner};
 
 /// The action that starts the drain of a machine; `None` if it needs none.

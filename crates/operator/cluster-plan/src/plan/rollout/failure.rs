@@ -13,7 +13,8 @@ use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::cluster::{RolloutInput, RolloutNode};
+use super::cluster::RolloutNode;
+use super::input::RolloutInput;
 use super::{Stage, health};
 
 /// Extra time for a machine that may be rebooted: server hardware can spend minutes on its memory test.
@@ -73,7 +74,7 @@ pub(super) fn of_drain(
     machine: &MachineState,
     pods: &Remaining,
 ) -> Option<Failure> {
-    let drain = machine.observed_node.as_ref()?.drain.as_ref()?;
+    let drain = machine.drain()?;
     let limit = Duration::from(input.strategy.drain.timeout);
     has_elapsed(drain.since, limit, input.now).then(|| Failure {
         attempt: input.attempt.to_owned(),
@@ -83,14 +84,11 @@ pub(super) fn of_drain(
 }
 
 fn of_apply(input: &RolloutInput<'_>, machine: &MachineState) -> Failure {
-    let progress = machine.progress();
+    let progress = machine.progress().cloned().unwrap_or_default();
+    let step = progress.step.map(|step| format!("{step:?}"));
     Failure {
         attempt: input.attempt.to_owned(),
-        step: progress
-            .and_then(|progress| progress.step)
-            .map_or_else(|| "Apply".to_owned(), |step| format!("{step:?}")),
-        message: progress
-            .map(|progress| progress.message.clone())
-            .unwrap_or_default(),
+        step: step.unwrap_or_else(|| "Apply".to_owned()),
+        message: progress.message,
     }
 }

@@ -11,7 +11,7 @@ use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::plan::version::Version;
 
 use super::blocker::Blocker;
-use super::cluster::RolloutInput;
+use super::input::RolloutInput;
 use super::{Move, Planner};
 
 /// The check that follows the activation of a staged system.
@@ -24,15 +24,14 @@ pub(super) fn check_for(input: &RolloutInput<'_>, machine: &MachineState) -> Hea
         }
         _ => None,
     };
-    match machine.keeps_its_system() && machine.facts.is_serving() {
-        true => HealthCheck {
-            kubelet_version: None,
-            phase: Phase::Passed,
-        },
-        false => HealthCheck {
-            kubelet_version,
-            phase: Phase::Pending,
-        },
+    let is_untouched = machine.keeps_its_system() && machine.facts.is_serving();
+    let (kubelet_version, phase) = match is_untouched {
+        true => (None, Phase::Passed),
+        false => (kubelet_version, Phase::Pending),
+    };
+    HealthCheck {
+        kubelet_version,
+        phase,
     }
 }
 
@@ -50,12 +49,8 @@ pub(super) fn record(planner: &mut Planner<'_>) {
         {
             planner.push(machine, Move::RecordHealth(check));
         }
-        for operation in machine
-            .operations
-            .iter()
-            .filter(|it| input.is_unfinished(it))
-        {
-            if operation.finished_at.is_none() {
+        for operation in &machine.operations {
+            if !input.is_unfinished(operation) || operation.finished_at.is_none() {
                 continue;
             }
             let check = &operation.health_check;
@@ -150,15 +145,11 @@ pub(super) fn blocker(input: &RolloutInput<'_>, machine: &MachineState) -> Block
 }
 
 fn waiting(input: &RolloutInput<'_>, machine: &MachineState, check: &HealthCheck) -> Blocker {
+    let min_healthy = input.strategy.min_healthy_time.into();
+    let is_overdue = check.phase.is_lease_overdue(min_healthy, input.now);
     match (problem(input, machine, check), check.phase) {
         (Some(problem), _) => Blocker::NodeUnhealthy(problem),
-        (None, Phase::Healthy { since, .. })
-            if !check
-                .phase
-                .is_lease_overdue(input.strategy.min_healthy_time.into(), input.now) =>
-        {
-            Blocker::HealthySince(since)
-        }
+        (None, Phase::Healthy { since, .. }) if !is_overdue => Blocker::HealthySince(since),
         (None, _) if machine.host.is_nodeless => Blocker::AwaitingInspection,
         (None, _) => Blocker::AwaitingLease,
     }

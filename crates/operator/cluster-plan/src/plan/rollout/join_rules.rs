@@ -8,13 +8,12 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use nico_api::kubernetes_cluster::Change;
 
 use crate::observed::{Etcd, EtcdMember, View, Workload};
-use crate::plan::etcd::Peer;
 use crate::plan::facts::Truth::{No, Unknown, Yes};
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::blocker::{Blocker, after};
-use super::cluster::ClusterState;
+use super::cluster::{ClusterState, RolloutNode};
 use super::{Stage, membership};
 
 /// The time for which etcd must be connected to all voters before it accepts another member
@@ -113,7 +112,7 @@ pub(super) fn earlier_installation(
     }
     let own = input.peer_of(machine).filter(|own| own.id.is_some());
     let has_lost_data = machine.has_drifted && machine.facts.has_data == No;
-    (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains(None))
+    (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains)
 }
 
 /// Blocks a control plane node while etcd would refuse it: a member is unhealthy, is still a learner,
@@ -135,24 +134,21 @@ fn admission(cluster: &ClusterState<'_>, view: &View, machine: &MachineState) ->
     let own = input.peer_of(machine);
     let remains = own
         .filter(|own| membership::is_left_behind(cluster, own))
-        .map(|_| Blocker::EtcdMemberRemains(None));
+        .map(|_| Blocker::EtcdMemberRemains);
     // k3s and RKE2 publish the time of a promotion on the Node some seconds after etcd lists the member as a
     // voter. Until they do, the promotion is treated as recent.
-    let is_unpublished = |peer: &Peer| {
-        let mut machines = input.machines.iter();
-        let node = machines
-            .find(|it| peer.is_of(&it.machine))
-            .and_then(|it| it.observed_node.as_ref());
-        let published = match (&view.etcd, node) {
-            (Etcd::Members(members), Some(node)) => members.get(&node.name),
-            _ => None,
-        };
-        !peer.is_of(&machine.machine) && published == Some(&EtcdMember::Joining)
+    let is_unpublished = |other: &RolloutNode<'_>| match (&view.etcd, &other.machine.observed_node)
+    {
+        (Etcd::Members(members), Some(node)) if other.machine.facts.is_member == Yes => {
+            members.get(&node.name) == Some(&EtcdMember::Joining)
+        }
+        _ => false,
     };
+    let mut others = cluster.others(Role::ControlPlane, machine);
     let is_settling = etcd.quorum().voters > 1
-        && view.promoted_at.is_some_and(|promoted_at| {
-            is_recent(promoted_at, input.now) || etcd.peers.iter().any(is_unpublished)
-        });
+        && view
+            .promoted_at
+            .is_some_and(|at| is_recent(at, input.now) || others.any(is_unpublished));
     let unhealthy = cluster.unhealthy_peers(&[machine]);
     remains
         .or(unhealthy.into_iter().next())

@@ -11,25 +11,22 @@ use crate::plan::facts::Truth::{No, Unknown};
 use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::cluster::{RolloutInput, RolloutNode};
-use super::disruption::{self, Disruption};
+use super::cluster::RolloutNode;
+use super::disruption::Disruption;
+use super::input::RolloutInput;
 use super::{Move, Planner, Stage, departure, join_operations, skew};
 
-/// Plans first configurations, join targets, and the cleanup after earlier installations.
+/// Plans first configurations and the cleanup after earlier installations.
 pub(super) fn plan(planner: &mut Planner<'_>) {
     let nodes = planner.cluster.nodes.clone();
     let needs_credentials = |node: &RolloutNode<'_>| {
         node.machine.awaits_join() && matches!(node.stage, Stage::Joining | Stage::Changing { .. })
     };
     let paused = planner.cluster.input.paused;
-    let next_to_switch = next_to_copy_secrets(&nodes);
+
     for node in &nodes {
         let machine = node.machine;
-        let is_stale =
-            machine.has_stale_join_target() || next_to_switch.is_some_and(|it| it.is(machine));
-        if is_stale && !paused {
-            reconfigure(planner, machine);
-        }
+
         if needs_credentials(node) {
             join_operations::advance(planner, machine);
         } else if node.stage == Stage::Joining && !paused {
@@ -38,18 +35,6 @@ pub(super) fn plan(planner: &mut Planner<'_>) {
     }
     for node in nodes.iter().filter(|_| !paused) {
         forget_earlier_installation(planner, node);
-    }
-}
-
-/// Updates a machine's join target and its references to Secrets once the disruption check allows it. Waiting
-/// is not reported, because the cluster works without the change.
-fn reconfigure(planner: &mut Planner<'_>, machine: &MachineState) {
-    if machine.annotations.changing_since.is_some() {
-        planner.push(machine, Move::UpdateJoinTarget(None));
-    } else if let Ok(permit) = disruption::check(&planner.cluster, Disruption::Reconfigure(machine))
-    {
-        planner.cluster.start(machine, Change::Update);
-        planner.push(machine, Move::UpdateJoinTarget(Some(permit)));
     }
 }
 
@@ -89,17 +74,6 @@ fn forget_earlier_installation(planner: &mut Planner<'_>, node: &RolloutNode<'_>
             planner.push(machine, Move::Act(deletion));
         }
     }
-}
-
-/// The next machine whose configuration stops referencing Secrets directly, and references their immutable
-/// copies instead. Machines switch one at a time, because a Secret may have just changed, in which case
-/// the switch delivers a new value.
-fn next_to_copy_secrets<'a>(nodes: &'a [RolloutNode<'a>]) -> Option<&'a RolloutNode<'a>> {
-    let mut running = nodes.iter().filter(|node| node.stage != Stage::Joining);
-    let are_settled = running.clone().all(|node| {
-        node.stage == Stage::Current && node.machine.configuration == ConfigurationState::Applied
-    });
-    running.find(|node| are_settled && node.machine.references_secret_directly)
 }
 
 /// Plans the next step of a machine that has never been part of the cluster.

@@ -16,8 +16,9 @@ use crate::plan::health_check::has_elapsed;
 use crate::plan::readiness::{ApplyError, ConfigurationState, MachineState};
 use crate::role::Role;
 
-use super::cluster::{ClusterState, RolloutInput};
+use super::cluster::ClusterState;
 use super::disruption::{self, Disruption, Permit};
+use super::input::RolloutInput;
 use super::{Move, Planner};
 
 /// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.

@@ -16,7 +16,8 @@ use crate::plan::readiness::{ConfigurationState, MachineState};
 use crate::role::Role;
 
 use super::blocker::{Blocker, after};
-use super::cluster::{ClusterState, RolloutInput, RolloutNode};
+use super::cluster::{ClusterState, RolloutNode};
+use super::input::RolloutInput;
 
 /// Whether the API is unreachable, and no host reports a ready API server.
 fn is_down(input: &RolloutInput<'_>) -> bool {
@@ -49,11 +50,8 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
 /// Whether the voters that NICO can update, together with the others that still run, make a quorum.
 fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
     let reachable = input.machines.iter().filter(|it| it.host.error.is_none());
-    let others = input
-        .leaving
-        .iter()
-        .map(|it| &it.machine)
-        .chain(input.excluded);
+    let leaving = input.leaving.iter().map(|it| &it.machine);
+    let others = leaving.chain(input.excluded);
     let running = others.filter(|it| matches!(it.host.etcd, LocalEtcd::Running(_)));
     let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
     let quorum = Quorum {

@@ -16,11 +16,9 @@ pub(super) fn renew(planner: &mut Planner<'_>) {
     let soon = input.now + Permit::LIFETIME / 2;
     for node in planner.cluster.nodes.clone() {
         let machine = node.machine;
-        let is_due = machine.awaits_permit()
-            || machine
-                .progress()
-                .is_some_and(|it| it.error == ApplyError::None)
-                && machine.permit_expires.is_some_and(|it| it < soon);
+        let is_running = machine.progress().map(|it| it.error) == Some(ApplyError::None);
+        let expires_soon = machine.permit_expires.is_some_and(|it| it < soon);
+        let is_due = machine.awaits_permit() || is_running && expires_soon;
         let (change, what) = match node.stage {
             _ if !is_due || !machine.host.is_available => continue,
             Stage::Failed { .. } if !machine.updated => {

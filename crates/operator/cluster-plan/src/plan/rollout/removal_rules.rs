@@ -11,7 +11,8 @@ use crate::role::Role;
 
 use super::Stage;
 use super::blocker::{Blocker, after, names};
-use super::cluster::{ClusterState, Leaving, RolloutNode};
+use super::cluster::{ClusterState, RolloutNode};
+use super::input::Leaving;
 
 /// Healthy nodes leave one at a time, and only after all remaining machines are updated and ready. A worker that
 /// is down does not wait for other machines.
@@ -23,7 +24,7 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
         return vec![];
     }
     let mut blockers =
-        Vec::from_iter((input.paused && !leaving.is_draining()).then_some(Blocker::Paused));
+        Vec::from_iter((input.paused && machine.drain().is_none()).then_some(Blocker::Paused));
     blockers.extend(after(
         Change::Join,
         machine.join.is_running.then_some(machine),

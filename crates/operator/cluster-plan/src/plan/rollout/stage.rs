@@ -45,15 +45,11 @@ pub enum Stage {
 impl Stage {
     /// Whether the machine's update has started and is not complete.
     pub fn is_in_progress(self) -> bool {
-        matches!(
-            self,
-            Self::Draining
-                | Self::Changing { .. }
-                | Self::Verified
-                | Self::Failed {
-                    has_recovered: false
-                }
-        )
+        match self {
+            Self::Failed { has_recovered } => !has_recovered,
+            Self::Draining | Self::Changing { .. } | Self::Verified => true,
+            _ => false,
+        }
     }
 
     /// Whether the machine needs an update, is being updated, or has failed its update.
@@ -64,17 +60,9 @@ impl Stage {
 
 /// The stage of a machine in the rollout with the hash `attempt`.
 pub fn of(member: &MachineState, attempt: &str) -> Stage {
-    let is_failed = member
-        .annotations
-        .failure
-        .as_ref()
-        .is_some_and(|failure| failure.attempt == attempt);
-    let drain = member
-        .observed_node
-        .as_ref()
-        .and_then(|observed_node| observed_node.drain.as_ref());
-    let is_draining = drain.is_some_and(|drain| drain.attempt == attempt);
     let annotations = &member.annotations;
+    let is_failed = annotations.failure.iter().any(|it| it.attempt == attempt);
+    let is_draining = member.drain().is_some_and(|it| it.attempt == attempt);
     let has_turn = annotations.changing_since.is_some() && annotations.failure.is_none();
     match &member.configuration {
         ConfigurationState::Absent if member.facts.has_joined == Yes => Stage::Outdated,

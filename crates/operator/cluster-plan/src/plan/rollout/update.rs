@@ -69,13 +69,10 @@ fn advance_activation(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
 /// Removes the annotations and the cordon from a machine that is healthy again.
 fn complete(planner: &mut Planner<'_>, node: &RolloutNode<'_>) {
     let machine = node.machine;
-    let has_recovered = matches!(
-        node.stage,
-        Stage::Verified
-            | Stage::Failed {
-                has_recovered: true
-            }
-    );
+    let has_recovered = match node.stage {
+        Stage::Failed { has_recovered } => has_recovered,
+        stage => stage == Stage::Verified,
+    };
     // The update of a machine outside the cluster has disrupted nothing, and its join may have to wait.
     let is_outside = node.stage == Stage::Joining && machine.awaits_join();
     if (has_recovered || is_outside) && machine.annotations.changing_since.is_some() {
@@ -233,9 +230,5 @@ pub(super) fn remarks(cluster: &ClusterState<'_>, order: &Order) -> Vec<String> 
     };
     let unseen = (cluster.input.is_reachable() && cluster.input.etcd.is_none())
         .then_some("no etcd members are visible, so health is judged by Nodes and /readyz only");
-    outage
-        .into_iter()
-        .chain(unseen)
-        .map(str::to_owned)
-        .collect()
+    Vec::from_iter(outage.into_iter().chain(unseen).map(str::to_owned))
 }

@@ -1,0 +1,250 @@
+//! Assesses a cluster: its machines, their state, and the next steps of its rollout.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
+use nico_api::names::MachineName;
+use nico_api::{MachineOperation, NixosConfiguration, labels};
+
+use crate::naming;
+use crate::observed::{Observed, Source};
+use crate::role::Role;
+use crate::secrets::{DeliveredCopies, key_of};
+
+use super::adoption::Adoption;
+use super::configuration::DesiredState;
+use super::installation::Installation;
+use super::inventory::Inventory;
+use super::readiness::MachineState;
+use super::rollout::{Leaving, RolloutInput, RolloutPlan};
+use super::selection::Selection;
+use super::topology::Topology;
+
+use super::{
+    adoption, attempt, cluster_init, configuration, deletion, history, installation, readiness,
+    rollback, rollout, selection, topology,
+};
+
+/// The planner's conclusions about a cluster that is not being deleted.
+#[derive(Clone, Debug)]
+pub struct Assessment {
+    /// The selected machines.
+    pub selection: Selection,
+    /// The desired state of the machines; `None` while the source is not resolved.
+    pub desired_state: Option<DesiredState>,
+    /// The claimed machines that stay in the cluster, control plane nodes first.
+    pub members: Vec<MachineState>,
+    /// The desired configuration of each member.
+    pub desired: BTreeMap<MachineName, NixosConfiguration>,
+    /// The machines that cannot be installed or adopted, each with the reason.
+    pub blocked: BTreeMap<MachineName, (Installation, String)>,
+    /// The result of verifying the machines of an adopted cluster.
+    pub adoption: Adoption,
+    /// The next steps of the rollout.
+    pub rollout: RolloutPlan,
+}
+
+/// Assesses a cluster that is not being deleted: its machines, their state, and the rollout.
+pub fn assess(inventory: &Inventory<'_>, now: Timestamp) -> Assessment {
+    let observed = inventory.observed;
+    let selection = selection::select(inventory);
+    let rollback = rollback::active(observed);
+    let pinned = rollback.as_ref().and_then(|it| it.commit.parse().ok());
+    let desired_state = match &observed.source {
+        Source::Resolved { repository, commit } => Some(DesiredState::new(
+            &observed.cluster,
+            repository,
+            pinned.as_ref().unwrap_or(commit),
+            &topology_of(observed, &selection),
+            observed.has_bootstrap_token,
+            delivered_copies(observed, &selection),
+        )),
+        Source::Unresolved(_) => None,
+    };
+    let of_role = |role, plane: &[MachineName]| -> Vec<(MachineName, Role)> {
+        plane.iter().map(|name| (name.clone(), role)).collect()
+    };
+    let roles = [
+        of_role(Role::ControlPlane, &selection.control_plane.members),
+        of_role(Role::Worker, &selection.workers.members),
+    ]
+    .concat();
+
+    let adoption = adoption::verify(inventory, &selection, &roles);
+    let is_adopted = observed.cluster.spec.adopted;
+    let mut blocked = BTreeMap::new();
+    let mut desired = BTreeMap::new();
+    for (name, role) in &roles {
+        let machine = &observed.machines[name];
+        let existing = inventory.get(name).configuration;
+        let installation =
+            installation::decide(observed.cluster.spec.install_mode, machine, existing);
+        let excluded = adoption.excluded.get(name).cloned();
+        if let Some(why) = excluded.or_else(|| installation::advice(machine, installation)) {
+            blocked.insert(name.clone(), (installation, why));
+        } else if let Some(desired_state) = &desired_state {
+            let full_install = installation == Installation::Full;
+            let control_plane = &selection.control_plane.members;
+            let server = cluster_init::choose_join_target(inventory, control_plane, name);
+            let member = configuration::ConfigurationInput {
+                name,
+                machine,
+                role: *role,
+                server: server.as_ref().filter(|_| !is_adopted),
+                full_install,
+                existing,
+            };
+            let configuration = desired_state.configuration(&observed.cluster, &member);
+            desired.insert(name.clone(), configuration);
+        }
+    }
+    let members: Vec<MachineState> = roles
+        .iter()
+        .map(|(name, role)| {
+            readiness::machine_state(inventory, name, *role, desired.get(name)).at(now)
+        })
+        .collect();
+    let (excluded, touchable): (Vec<_>, Vec<_>) = members
+        .iter()
+        .cloned()
+        .partition(|member| blocked.contains_key(&member.machine));
+    let strategy = observed.cluster.spec.rollout();
+    let target = match &desired_state {
+        Some(desired_state) => Some(desired_state.revision()),
+        None => history::last_target(observed),
+    };
+    let so_far = target
+        .as_ref()
+        .and_then(|target| history::rollout_so_far(observed, target));
+    let cluster_label = naming::label_value(&observed.name());
+    let is_requested = |operation: &&MachineOperation| {
+        operation.labels().get(labels::CLUSTER) == Some(&cluster_label)
+            && !operation.spec.type_.is_disruptive()
+    };
+    // The machines of an adopted cluster do not leave it; see `adoption::releases`.
+    let (leaving, released) = match is_adopted {
+        true => (vec![], vec![]),
+        false => (
+            leaving(inventory, &selection),
+            released(inventory, &selection, &members),
+        ),
+    };
+    let rollout = rollout::plan(&RolloutInput {
+        machines: &touchable,
+        excluded: &excluded,
+        leaving: &leaving,
+        released: &released,
+        is_complete: selection.has_all_hosts(),
+        has_all_control_planes: selection.control_plane.is_complete(),
+        workload: &observed.workload,
+
+        distribution: inventory.distribution,
+        etcd: inventory.etcd.as_ref(),
+        requested: &Vec::from_iter(observed.operations.iter().filter(is_requested)),
+        strategy: &strategy,
+        attempt: &attempt::of(&observed.cluster, target.as_ref()),
+        is_resolved: desired_state.is_some(),
+        order_so_far: so_far.and_then(|rollout| rollout.order),
+        rollback: rollback.as_ref(),
+        paused: observed.cluster.is_paused(),
+        now,
+    });
+    Assessment {
+        rollout,
+        selection,
+        desired_state,
+        members,
+        desired,
+        blocked,
+        adoption,
+    }
+}
+
+/// The cluster's name, endpoint and members, from which `cluster.nix` is generated.
+fn topology_of(observed: &Observed, selection: &Selection) -> Topology {
+    let members = |plane: &[MachineName]| {
+        plane
+            .iter()
+            .map(|name| topology::MachineEntry::new(name, &observed.machines[name]))
+            .collect()
+    };
+    Topology {
+        cluster: observed.name(),
+        endpoint: observed.cluster.spec.control_plane_endpoint.clone(),
+        control_plane: members(&selection.control_plane.members),
+        workers: members(&selection.workers.members),
+    }
+}
+
+/// The copies of Secrets to deliver to the selected machines.
+fn delivered_copies(observed: &Observed, selection: &Selection) -> DeliveredCopies {
+    let planes = [&selection.control_plane, &selection.workers];
+    let members = planes.into_iter().flat_map(|plane| &plane.members);
+    let keys = members.filter_map(|name| key_of(&observed.cluster, &observed.machines[name]));
+    let tokens = naming::join_token(&observed.name());
+    keys.chain([&*tokens])
+        .filter_map(|secret| {
+            let copy = observed.secrets.copy_to_deliver(secret)?;
+            Some((secret.to_owned(), copy.to_owned()))
+        })
+        .collect()
+}
+
+/// The machines that have a configuration but are no longer part of the cluster. A machine that the
+/// spec names but that does not exist counts as missing, not as leaving.
+pub(super) fn leaving(inventory: &Inventory<'_>, selection: &Selection) -> Vec<Leaving> {
+    let observed = inventory.observed;
+    let planes = [&selection.control_plane, &selection.workers];
+    let unclaimed = inventory
+        .iter()
+        .filter(|(_, it)| it.claim.is_none())
+        .count();
+    let named: Vec<String> = [
+        Some(observed.cluster.spec.control_plane.clone()),
+        observed.cluster.spec.data_plane.clone(),
+    ]
+    .into_iter()
+    .flatten()
+    .flat_map(|plane| plane.machines.unwrap_or_default())
+    .collect();
+    observed
+        .configurations
+        .values()
+        .filter_map(|configuration| {
+            let machine: MachineName = configuration.spec.machine_ref.name.parse().ok()?;
+            let is_member = planes.iter().any(|plane| plane.members.contains(&machine));
+            let is_deselected = planes.iter().any(|plane| plane.leaving.contains(&machine));
+            let is_named = named.iter().any(|name| name == machine.as_str());
+            (!is_member && (is_deselected || !is_named)).then(|| Leaving {
+                is_forced: inventory.get(&machine).machine.is_none() && unclaimed == 1,
+                is_claimed: is_deselected,
+                machine: readiness::machine_state(
+                    inventory,
+                    &machine,
+                    deletion::role_of(configuration),
+                    None,
+                ),
+            })
+        })
+        .collect()
+}
+
+/// The machines that have only their claim left. A Node that also matches a member belongs to that member.
+fn released(
+    inventory: &Inventory<'_>,
+    selection: &Selection,
+    members: &[MachineState],
+) -> Vec<MachineState> {
+    let state = |name| {
+        let role = inventory.get(name).claim.unwrap_or(Role::Worker);
+        let mut state = readiness::machine_state(inventory, name, role, None);
+        state.observed_node.take_if(|node| {
+            members
+                .iter()
+                .any(|it| it.observed_node.as_ref() == Some(node))
+        });
+        state
+    };
+    selection.releases.iter().map(state).collect()
+}

@@ -1,0 +1,80 @@
+//! Builds the MachineOperations that a cluster creates.
+
+use kube::ResourceExt;
+use nico_api::machine_operation::{Join, JoinRole, MachineOperationSpec, OperationType};
+use nico_api::names::MachineName;
+use nico_api::references::LocalReference;
+use nico_api::{MachineOperation, labels};
+use nico_etcd::MemberId;
+
+use crate::naming;
+use crate::observed::Observed;
+use crate::role::Role;
+
+use super::configuration::owner;
+use super::inventory::Inventory;
+use super::rollout::Permit;
+
+/// The operation with which `host` removes an etcd member.
+pub(super) fn member_removal(
+    observed: &Observed,
+    host: &MachineName,
+    id: MemberId,
+    permit: Permit,
+) -> MachineOperation {
+    let spec = MachineOperationSpec {
+        machine_ref: LocalReference {
+            name: host.to_string(),
+        },
+        type_: OperationType::RemoveEtcdMember,
+        etcd_member: Some(id.to_string()),
+        join: None,
+    };
+    let name = naming::etcd_member_removal(&observed.name(), id);
+    let mut operation = owned_operation(observed, &name, spec);
+    let approval = (labels::APPROVED.to_owned(), "true".to_owned());
+    operation
+        .annotations_mut()
+        .extend([approval, permit.annotation()]);
+    operation
+}
+
+/// The operation for one attempt to join a machine.
+pub(super) fn join(
+    inventory: &Inventory<'_>,
+    machine: &MachineName,
+    through: &MachineName,
+    attempt: u32,
+) -> MachineOperation {
+    let reference = |name: &MachineName| LocalReference {
+        name: name.to_string(),
+    };
+    let spec = MachineOperationSpec {
+        machine_ref: reference(machine),
+        type_: OperationType::Join,
+        etcd_member: None,
+        join: Some(Join {
+            through: reference(through),
+            role: match inventory.get(machine).claim {
+                Some(Role::ControlPlane) => JoinRole::ControlPlane,
+                Some(Role::Worker) | None => JoinRole::Worker,
+            },
+        }),
+    };
+    let name = naming::join(&inventory.observed.name(), machine.as_str(), attempt);
+    owned_operation(inventory.observed, &name, spec)
+}
+
+fn owned_operation(
+    observed: &Observed,
+    name: &str,
+    spec: MachineOperationSpec,
+) -> MachineOperation {
+    let cluster = observed.name();
+    let mut operation = MachineOperation::new(name, spec);
+    operation.metadata.namespace = observed.cluster.namespace();
+    operation.metadata.owner_references = owner(&observed.cluster).map(|owner| vec![owner]);
+    let label = (labels::CLUSTER.to_owned(), naming::label_value(&cluster));
+    operation.labels_mut().extend([label]);
+    operation
+}

@@ -1,0 +1,121 @@
+//! The input of the rollout planner.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use nico_api::MachineOperation;
+use nico_api::kubernetes_cluster::{Rollback, RolloutOrder, RolloutStrategy};
+use nico_api::machine_operation::OperationType;
+use nico_distribution::Distribution;
+
+use crate::observed::Workload;
+use crate::plan::etcd::{Membership, Peer};
+use crate::plan::health_check::has_elapsed;
+use crate::plan::host::Operation;
+use crate::plan::readiness::{ConfigurationState, MachineState};
+
+use super::blocker::Blocker;
+
+/// The input from which the next steps of a rollout are planned.
+#[derive(Clone, Copy, Debug)]
+pub struct RolloutInput<'a> {
+    /// The machines that stay, in the order in which they were selected.
+    pub machines: &'a [MachineState],
+    /// The selected machines that get no configuration, because NICO cannot tell that they run NixOS.
+    pub excluded: &'a [MachineState],
+    /// The machines that have a configuration and are no longer selected.
+    pub leaving: &'a [Leaving],
+    /// The machines that are about to be released: they have a claim but no configuration.
+    pub released: &'a [MachineState],
+    /// Whether all machines that the spec requests are claimed.
+    pub is_complete: bool,
+    /// Whether at least the control plane is complete.
+    pub has_all_control_planes: bool,
+    /// The observed state of the workload cluster.
+    pub workload: &'a Workload,
+
+    /// The distribution, if NICO knows it.
+    pub distribution: Option<Distribution>,
+    /// The etcd members, if any are visible.
+    pub etcd: Option<&'a Membership>,
+    /// The operations that the cluster has requested.
+    pub requested: &'a [&'a MachineOperation],
+    /// The user's settings for rollouts.
+    pub strategy: &'a RolloutStrategy,
+    /// The hash that identifies this rollout. Failures of other rollouts do not count.
+    pub attempt: &'a str,
+    /// Whether the desired revision is known. If it is not, the other fields describe the last rollout.
+    pub is_resolved: bool,
+    /// The role that has gone first in this rollout so far.
+    pub order_so_far: Option<RolloutOrder>,
+    /// The rollback that this rollout carries out, if it is one.
+    pub rollback: Option<&'a Rollback>,
+    /// Whether no further change may start.
+    pub paused: bool,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+impl<'a> RolloutInput<'a> {
+    /// Blocks disruptions while the state of the workload cluster is unknown or stale.
+    pub(super) fn uncertainty(&self) -> Option<Blocker> {
+        self.workload
+            .uncertainty(self.now)
+            .map(Blocker::StateUnknown)
+    }
+
+    /// Blocks while the workload cluster's `/readyz` fails.
+    pub(super) fn api_not_ready(&self) -> Option<Blocker> {
+        match self.workload {
+            Workload::Reachable(view) => view.not_ready.clone().map(Blocker::ApiNotReady),
+            Workload::NotQueried | Workload::Unreachable { .. } => None,
+        }
+    }
+
+    /// Whether the workload cluster can be read and written now.
+    pub(super) fn is_reachable(&self) -> bool {
+        matches!(self.workload, Workload::Reachable(_))
+    }
+
+    /// The etcd member of a machine.
+    pub(super) fn peer_of(&self, machine: &MachineState) -> Option<&'a Peer> {
+        self.etcd?.peer_of(&machine.machine)
+    }
+
+    /// The operation that was requested to remove an etcd member.
+    pub(super) fn removal_of(&self, peer: &Peer) -> Option<&'a MachineOperation> {
+        let id = peer.id?.to_string();
+        self.requested.iter().copied().find(|operation| {
+            operation.spec.type_ == OperationType::RemoveEtcdMember
+                && operation.spec.etcd_member.as_ref() == Some(&id)
+        })
+    }
+
+    /// Whether an approved reboot, or the health check after it, is still running.
+    pub(super) fn is_unfinished(&self, operation: &Operation) -> bool {
+        let timeout = Duration::from(self.strategy.node_ready_timeout)
+            + Duration::from(self.strategy.min_healthy_time);
+        let is_checking =
+            |end| !operation.health_check.has_passed() && !has_elapsed(end, timeout, self.now);
+        operation.is_approved && operation.finished_at.is_none_or(is_checking)
+    }
+}
+
+/// A machine that still has a configuration of the cluster, and is no longer selected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Leaving {
+    /// The machine's state.
+    pub machine: MachineState,
+    /// Whether this Machine alone was deleted, so that it leaves without a replacement. Several deleted Machines
+    /// are more likely an accident, and draining them would leave their Pods nowhere to run.
+    pub is_forced: bool,
+    /// Whether the cluster has a claim on the Machine. A Machine that was recreated has none.
+    pub is_claimed: bool,
+}
+
+impl Leaving {
+    /// Whether the configuration is being removed from the host.
+    pub(super) fn is_being_removed(&self) -> bool {
+        self.machine.configuration == ConfigurationState::Removing
+    }
+}

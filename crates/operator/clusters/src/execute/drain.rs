@@ -1,0 +1,55 @@
+//! Drains Nodes of the workload cluster.
+
+use k8s_openapi::api::core::v1::Node;
+use k8s_openapi::jiff::Timestamp;
+use kube::Api;
+use nico_api::labels;
+use serde_json::{Value, json};
+
+use super::{ExecuteError, Executor, failed_to, patch_if_exists};
+
+impl Executor<'_> {
+    pub(super) async fn drain(
+        &self,
+        node: &str,
+        since: Timestamp,
+        attempt: &str,
+        cordon: bool,
+    ) -> Result<(), ExecuteError> {
+        let mut patch = json!({"metadata": {"annotations": {
+            labels::DRAINING_SINCE: since.to_string(), labels::DRAINING_FOR: attempt,
+        }}});
+        if cordon {
+            patch["metadata"]["annotations"][labels::CORDONED] = json!("true");
+            patch["spec"] = json!({"unschedulable": true});
+        }
+        self.patch_node(node, &patch).await
+    }
+
+    pub(super) async fn restore(&self, node: &str, uncordon: bool) -> Result<(), ExecuteError> {
+        let mut patch = json!({"metadata": {"annotations": {
+            labels::DRAINING_SINCE: null, labels::DRAINING_FOR: null, labels::CORDONED: null,
+        }}});
+        if uncordon {
+            patch["spec"] = json!({"unschedulable": null});
+        }
+        self.patch_node(node, &patch).await
+    }
+
+    async fn patch_node(&self, node: &str, patch: &Value) -> Result<(), ExecuteError> {
+        let nodes: Api<Node> = Api::all(self.workload_cluster()?);
+        let task = format!("update Node {node} in the workload cluster");
+        patch_if_exists(&nodes, node, patch, task).await
+    }
+
+    pub(super) async fn evict(
+        &self,
+        namespace: &str,
+        name: &str,
+        uid: &str,
+    ) -> Result<(), ExecuteError> {
+        let evicted =
+            nico_drain::pods::evict(&self.workload_cluster()?, namespace, name, uid).await;
+        evicted.map_err(failed_to(format!("evict Pod {namespace}/{name}")))
+    }
+}

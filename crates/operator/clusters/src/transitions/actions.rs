@@ -1,0 +1,162 @@
+//! The Events of performed actions.
+
+use nico_runtime::events::{Event, EventKind};
+
+use crate::action::{Action, NodeRemoval};
+use crate::plan::annotations::RolloutAnnotations;
+
+use super::warning;
+
+/// Returns the Event for a performed action, or `None` if the action is not worth reporting.
+pub fn of_action(action: &Action) -> Option<Event> {
+    let normal = |reason, action, note: String| {
+        Some(Event {
+            kind: EventKind::Normal,
+            reason,
+            action,
+            note,
+        })
+    };
+    match action {
+        Action::EndRollback => normal(
+            "RollbackEnded",
+            "Update",
+            "ended the rollback, because a newer commit has arrived".to_owned(),
+        ),
+        Action::Adopt { orphan, .. } => normal(
+            "Adopted",
+            "Adopt",
+            format!("adopted {}, which belongs to this cluster", orphan.name),
+        ),
+        Action::Claim { machine, role, .. } => normal(
+            "MachineClaimed",
+            "Claim",
+            format!("claimed Machine {machine} as {role}"),
+        ),
+        Action::Release { machine, .. } => normal(
+            "MachineReleased",
+            "Release",
+            format!("released Machine {machine}"),
+        ),
+        Action::CreateConfiguration(configuration) => normal(
+            "ConfigurationCreated",
+            "Create",
+            format!(
+                "created the NixosConfiguration of Machine {} at {}",
+                configuration.spec.machine_ref.name, configuration.spec.reference
+            ),
+        ),
+        Action::RecreateConfiguration(configuration) => normal(
+            "ConfigurationRecreated",
+            "Create",
+            format!(
+                "recreated the deleted NixosConfiguration of Machine {}; its host was not changed",
+                configuration.spec.machine_ref.name
+            ),
+        ),
+        Action::UpdateConfiguration(configuration) => normal(
+            "NodeUpdating",
+            "Update",
+            format!(
+                "updating Machine {} to {}",
+                configuration.spec.machine_ref.name, configuration.spec.reference
+            ),
+        ),
+        Action::CompleteUpdate(configuration) => {
+            let (machine, commit) = (
+                &configuration.spec.machine_ref.name,
+                &configuration.spec.reference,
+            );
+            match RolloutAnnotations::of(configuration).failure {
+                None => normal(
+                    "NodeUpdated",
+                    "Reconcile",
+                    format!("Machine {machine} runs the new revision"),
+                ),
+                Some(_) => normal(
+                    "NodeRecovered",
+                    "Reconcile",
+                    format!("Machine {machine} is healthy again at {commit}"),
+                ),
+            }
+        }
+        Action::RemoveEtcdMember { operation, member } => normal(
+            "EtcdMemberRemoving",
+            "Remove",
+            format!(
+                "removing etcd member {member} using Machine {}, because the member's machine is leaving the cluster or its host has no etcd data",
+                operation.spec.machine_ref.name
+            ),
+        ),
+        Action::RequestJoin {
+            machine, through, ..
+        } => normal(
+            "NodeJoining",
+            "Join",
+            format!("joining Machine {machine} with credentials from Machine {through}"),
+        ),
+        Action::ApproveOperation { machine, name, .. } => normal(
+            "OperationApproved",
+            "Approve",
+            format!(
+                "approved MachineOperation {name} on Machine {machine}: it has passed the disruption check"
+            ),
+        ),
+        Action::RestoreJoinToken { copy } => Some(warning(
+            "JoinTokenRestored",
+            format!(
+                "the join token Secret was missing and has been recreated from its copy {copy}"
+            ),
+        )),
+        Action::RollBackConfiguration {
+            configuration,
+            failure,
+        } => Some(warning(
+            "NodeRolledBack",
+            format!(
+                "Machine {} failed at step {} and is being rolled back to {}: {}",
+                configuration.spec.machine_ref.name,
+                failure.step,
+                configuration.spec.reference,
+                failure.message
+            ),
+        )),
+        Action::DrainNode { machine, .. } => normal(
+            "NodeDraining",
+            "Drain",
+            format!("cordoning and draining the Node of Machine {machine}"),
+        ),
+        Action::DeleteNode {
+            machine,
+            node,
+            cause,
+            ..
+        } => Some(Event {
+            kind: match cause {
+                NodeRemoval::Leaving => EventKind::Normal,
+                NodeRemoval::Reinstalled | NodeRemoval::JoinFailed => EventKind::Warning,
+            },
+            reason: "NodeRemoved",
+            action: "Remove",
+            note: format!(
+                "removed Node {node} of Machine {machine} from the cluster, because the machine {cause}"
+            ),
+        }),
+        Action::PublishKubeconfig(kubeconfig) => normal(
+            "KubeconfigCreated",
+            "Create",
+            format!("published the kubeconfig from {}", kubeconfig.machine()),
+        ),
+        Action::RenewKubeconfig {
+            kubeconfig, cause, ..
+        } => normal(
+            "KubeconfigRenewed",
+            "Update",
+            format!(
+                "replaced the kubeconfig with the one from {}: {cause}",
+                kubeconfig.machine()
+            ),
+        ),
+        _ => None,
+    }
+}
