@@ -298,20 +298,36 @@ fn names_of_node(node: &Node) -> impl Iterator<Item = &str> {
         .map(String::as_str)
 }
 
-/// Whether any of `names` matches the member's name or the host in one of its peer URLs. k3s and RKE2
-/// name a member after its Node and append eight hexadecimal digits, so the name also matches without them.
+/// Whether any of `names` matches the member's name or the host in one of its peer URLs.
 fn is_known_as<'a>(member: &Member, mut names: impl Iterator<Item = &'a str>) -> bool {
-    let is_suffix = |text: &str| text.len() == 8 && text.bytes().all(|it| it.is_ascii_hexdigit());
-    let node = match member.name.rsplit_once('-') {
-        Some((node, suffix)) if is_suffix(suffix) => node,
-        _ => &member.name,
-    };
+    let node = without_suffix(&member.name);
     let hosts = member.peer_urls.iter().filter_map(|url| {
         let (host, _port) = url.split_once("://")?.1.rsplit_once(':')?;
         Some(host.trim_matches(['[', ']']))
     });
     let own: Vec<&str> = hosts.chain([node, &member.name]).collect();
     names.any(|name| own.iter().any(|own| is_same(own, name)))
+}
+
+/// k3s and RKE2 name a member after its Node and append eight hexadecimal digits.
+fn without_suffix(name: &str) -> &str {
+    let is_suffix = |text: &str| text.len() == 8 && text.bytes().all(|it| it.is_ascii_hexdigit());
+    match name.rsplit_once('-') {
+        Some((node, suffix)) if is_suffix(suffix) => node,
+        _ => name,
+    }
+}
+
+/// Whether the last status lists a member for a machine, which may have neither a claim nor a configuration.
+pub(super) fn was_listed(inventory: &Inventory<'_>, machine: &MachineName) -> bool {
+    let status = inventory.observed.cluster.status.iter();
+    let mut members = status.flat_map(|it| &it.etcd).flat_map(|it| &it.members);
+    members.any(|it| {
+        is_same(
+            it.machine.as_deref().unwrap_or(without_suffix(&it.name)),
+            machine.as_str(),
+        )
+    })
 }
 
 /// The members in the last status, for use when no member responds. `nico plan` inspects no hosts,
@@ -321,8 +337,9 @@ fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
     let is_inspected = !inventory.observed.inspections.is_empty();
     let states = || inventory.iter().filter_map(|(_, view)| local_etcd(view));
     let is_down = |etcd: &LocalEtcd| matches!(etcd, LocalEtcd::Down(_));
+    let mut hosts = inventory.observed.inspections.values().flatten();
     let has_no_visible_etcd = matches!(inventory.observed.workload, Workload::Reachable(_))
-        && states().next().is_some()
+        && hosts.any(|it| it.etcd != LocalEtcd::NoData || it.api_server == ApiServer::Ready)
         && !states().any(is_down)
         && inventory.observed.inspections.values().all(Result::is_ok);
     if has_no_visible_etcd {

@@ -27,8 +27,8 @@ use nico_api::kubernetes_cluster::Plane;
 use nico_api::names::MachineName;
 
 use crate::observed::{KubeconfigState, Observed, Workload};
-use crate::plan::deletion;
 use crate::plan::inventory::Inventory;
+use crate::plan::{deletion, etcd};
 use crate::role::Role;
 
 use candidates::{Availability, Skipped, check_availability, matching, names};
@@ -295,7 +295,10 @@ fn examine(
                 .filter(|name| !reserved.contains(name))
                 .filter(|name| !examined.members.contains(name) && !examined.leaving.contains(name))
                 .collect();
-            candidates.sort_by_key(|name| !observed.had_role(&observed.machines[name], role));
+            candidates.sort_by_key(|name| {
+                !observed.had_role(&observed.machines[name], role)
+                    && !etcd::was_listed(inventory, name)
+            });
             candidates
         }
     };
@@ -317,6 +320,7 @@ fn examine(
         };
         configured_role
             .or_else(former_role)
+            .or_else(|| etcd::was_listed(inventory, name).then_some(Role::ControlPlane))
             .filter(|configured_role| *configured_role != role && !is_named)
     };
     let is_outage = matches!(

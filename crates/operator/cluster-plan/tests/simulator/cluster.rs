@@ -183,6 +183,10 @@ impl Cluster {
         for configuration in self.configurations.values_mut() {
             configuration.status = None;
             configuration.metadata.deletion_timestamp = None;
+            // An approval names the old uid.
+            configuration
+                .annotations_mut()
+                .remove(nico_api::labels::REMOVAL_APPROVED);
         }
         self.orphans = self.configurations.keys().cloned().collect();
         // After the restore, NICO has no record of the machines that were about to be removed.

@@ -13,7 +13,7 @@ use crate::world::World;
 const EVENTS: usize = 400;
 
 /// The time limit for shrinking one failure.
-const SHRINKING: Duration = Duration::from_secs(10);
+const SHRINKING: Duration = Duration::from_secs(25);
 
 /// The end of some random runs. Random events rarely leave a rollback alone until it has finished.
 const ROLLBACK: [Event; 7] = [
@@ -85,6 +85,14 @@ impl Script {
         let (world, outcome) = self.play();
         let original = outcome.map_err(|violation| kind(&violation));
         self.events.truncate(world.played);
+        // The events that only let controllers run are frequent, and rarely all needed.
+        let mut shorter = self.clone();
+        shorter
+            .events
+            .retain(|it| !matches!(it, Event::Operate(_) | Event::Apply(_) | Event::Probe));
+        if kind_of(&shorter) == original {
+            self = shorter;
+        }
         let mut size = self.events.len();
         while size > 0 {
             let mut end = self.events.len();

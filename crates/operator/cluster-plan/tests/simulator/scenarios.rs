@@ -373,3 +373,15 @@ fn a_rollback_downgrades_kubernetes_only_on_request() {
         }
     }
 }
+
+#[test]
+fn a_healthy_node_is_not_rolled_back_because_the_operator_was_down() {
+    let run = Event::Run {
+        rounds: 6,
+        seconds: 5,
+    };
+    let events = [Event::Push(0, Quality::Good), run, Event::Pass(666), run];
+    let world = world_after(&Setup::one_cluster(Unknown, 3, 0), &events);
+    assert!(world.coverage.has(Situation::ControlPlaneUpdated));
+    assert!(!world.recent_log().contains("roll back"));
+}

@@ -29,7 +29,7 @@ use crate::invariants::{self, Decision};
 const FIRST_MINOR: u32 = 30;
 
 /// The number of log lines that are printed when an invariant is violated.
-const LOG_LINES: usize = 60;
+const LOG_LINES: usize = 200;
 
 pub(crate) fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()

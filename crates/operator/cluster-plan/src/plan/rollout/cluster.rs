@@ -186,23 +186,21 @@ impl<'a> ClusterState<'a> {
             .is_some_and(|peer| leaving.is_being_removed() || self.input.removal_of(peer).is_some())
     }
 
-    /// Whether the machine's removal is in progress: it has started while the Node is still up, the
-    /// machine's etcd member is being removed, or the current plan advances the removal.
-    pub(super) fn is_departing(&self, leaving: &Leaving) -> bool {
-        let has_started = leaving.is_being_removed() || leaving.machine.drain().is_some();
-        has_started && !leaving.machine.facts.is_down()
+    /// Whether a removal is in progress. It counts for `waiter` only after its drain if `waiter` is down, because
+    /// the drained machine waits for that one.
+    pub(super) fn is_departing(&self, leaving: &Leaving, waiter: &MachineState) -> bool {
+        let is_drained = leaving.machine.drain().is_some() && !waiter.facts.is_down();
+        (leaving.is_being_removed() || is_drained) && !leaving.machine.facts.is_down()
             || self.is_leaving_etcd(leaving)
             || self.removals.contains(&leaving.machine.machine)
     }
 
     /// Blocks while a machine other than `machine` is departing.
     pub(super) fn other_departures(&self, machine: &MachineState) -> Option<Blocker> {
-        let departing = self.input.leaving.iter().filter(|it| self.is_departing(it));
-        let departing = departing.map(|it| &it.machine);
-        after(
-            Change::Remove,
-            departing.filter(|it| it.machine != machine.machine),
-        )
+        let leaving = self.input.leaving.iter();
+        let others = leaving.filter(|it| it.machine.machine != machine.machine);
+        let departing = others.filter(|it| self.is_departing(it, machine));
+        after(Change::Remove, departing.map(|it| &it.machine))
     }
 
     /// The other leaving control plane nodes that are down and still have a Node.
@@ -218,8 +216,7 @@ impl<'a> ClusterState<'a> {
 
     /// The etcd members that are unhealthy or do not vote, except those of `ignored`.
     pub(super) fn unhealthy_peers(&self, ignored: &[&MachineState]) -> Vec<Blocker> {
-        let peers = self.input.etcd.iter().flat_map(|etcd| &etcd.peers);
-        peers
+        (self.input.peers().iter())
             .filter(|peer| !ignored.iter().any(|it| peer.is_of(&it.machine)))
             .filter_map(Peer::describe_problem)
             .map(Blocker::EtcdMemberUnhealthy)

@@ -58,7 +58,8 @@ fn of_change(
     // A healthy node may finish its health check after the timeout, because an operator restart can delay
     // the start of the check.
     let blocker = health::blocker(input, machine);
-    let phase = machine.annotations.health_check.phase;
+    let stored = &machine.annotations.health_check;
+    let phase = health::progress(input, machine, stored).map_or(stored.phase, |it| it.phase);
     let is_on_track = blocker.reason() == BlockerReason::HealthCheck
         && !phase.is_lease_overdue(input.strategy.min_healthy_time.into(), input.now);
     (!is_on_track).then(|| Failure {

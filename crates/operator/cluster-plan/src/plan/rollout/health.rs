@@ -68,7 +68,7 @@ pub(super) fn record(planner: &mut Planner<'_>) {
 }
 
 /// The state of the health check after the current observation; `None` if it has not changed.
-fn progress(
+pub(super) fn progress(
     input: &RolloutInput<'_>,
     machine: &MachineState,
     check: &HealthCheck,

@@ -77,6 +77,16 @@ impl<'a> RolloutInput<'a> {
         matches!(self.workload, Workload::Reachable(_))
     }
 
+    /// The states of the leaving machines.
+    pub(super) fn leavers(&self) -> impl Iterator<Item = &'a MachineState> + Clone {
+        self.leaving.iter().map(|it| &it.machine)
+    }
+
+    /// The etcd members, if any are visible.
+    pub(super) fn peers(&self) -> &'a [Peer] {
+        self.etcd.map_or(&[], |etcd| &etcd.peers)
+    }
+
     /// The etcd member of a machine.
     pub(super) fn peer_of(&self, machine: &MachineState) -> Option<&'a Peer> {
         self.etcd?.peer_of(&machine.machine)

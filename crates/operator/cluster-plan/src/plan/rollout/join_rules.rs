@@ -88,10 +88,15 @@ pub(super) fn rejoin(cluster: &ClusterState<'_>, machine: &MachineState) -> Opti
     if !rejoins || machine.join.is_needed || machine.disk.is_new {
         return None;
     }
+    admission(cluster, view, machine)
+}
+
+/// Blocks the restart of a control plane node during the first activation of another one.
+pub(super) fn in_progress(cluster: &ClusterState<'_>, machine: &MachineState) -> Option<Blocker> {
     let joining = cluster.that(|it| {
         it.is_beside(machine) && it.stage == Stage::Joining && is_admitted(cluster, it.machine)
     });
-    after(Change::Join, joining).or_else(|| admission(cluster, view, machine))
+    after(Change::Join, joining).filter(|_| cluster.input.is_reachable())
 }
 
 /// Blocks the activation on a reinstalled host while its old Node or etcd member exists. The cluster
@@ -105,14 +110,15 @@ pub(super) fn earlier_installation(
         let cause = "it has a new /etc/machine-id, and its host has not been checked for the cluster's data";
         return Some(Blocker::StateUnknown(cause.to_owned()));
     }
-    let has_quorum = input.etcd.is_some_and(|etcd| etcd.quorum().holds());
+    let has_quorum = input.is_reachable() || input.etcd.is_some_and(|etcd| etcd.quorum().holds());
     // Without a quorum nothing can be removed, and the activation may be the only way to a new one.
-    if machine.disk.is_new && (input.is_reachable() || has_quorum) {
+    if machine.disk.is_new && has_quorum {
         return Some(Blocker::NodeRemains);
     }
     let own = input.peer_of(machine).filter(|own| own.id.is_some());
-    let has_lost_data = machine.has_drifted && machine.facts.has_data == No;
-    (has_lost_data && has_quorum && own.is_some()).then_some(Blocker::EtcdMemberRemains)
+    let may_be_empty = machine.facts.has_data == No || machine.host.error.is_some();
+    let remains = machine.has_drifted && may_be_empty && has_quorum && own.is_some();
+    remains.then_some(Blocker::EtcdMemberRemains)
 }
 
 /// Blocks a control plane node while etcd would refuse it: a member is unhealthy, is still a learner,

@@ -18,8 +18,8 @@ use crate::role::Role;
 
 use super::cluster::ClusterState;
 use super::disruption::{self, Disruption, Permit};
-use super::input::RolloutInput;
-use super::{Move, Planner};
+
+use super::{Move, Planner, outage};
 
 /// The delay before a removal is retried. etcd refuses changes for 5 s after a member has connected.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,9 +36,9 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> 
     };
     let staying = planner.cluster.of_role(Role::ControlPlane);
     let staying = staying.filter(|node| node.active.is_none());
-    // If the replacement of the only voter fails to join, only the leaving voter can remove the learner.
+    // The leaving voters may be the only ones that work.
     let leaving = input.leaving.iter();
-    let leaving = leaving.filter(|it| peer.is_learner && !it.is_being_removed());
+    let leaving = leaving.filter(|it| (peer.is_learner || !peer.is_up) && !it.is_being_removed());
     let hosts: Vec<&MachineState> = (staying.map(|node| node.machine))
         .chain(leaving.map(|it| &it.machine))
         .filter(can_remove)
@@ -70,7 +70,7 @@ pub(super) fn remove(planner: &mut Planner<'_>, peer: &Peer, permit: Permit) -> 
 /// Removes members that were left behind, and deletes the operations that are no longer needed.
 pub(super) fn clean_up(planner: &mut Planner<'_>) {
     let input = planner.cluster.input;
-    for peer in input.etcd.iter().flat_map(|etcd| &etcd.peers) {
+    for peer in input.peers() {
         if !input.paused
             && is_left_behind(&planner.cluster, peer)
             && let Ok(permit) = disruption::check(&planner.cluster, Disruption::RemoveMember(peer))
@@ -90,7 +90,7 @@ pub(super) fn clean_up(planner: &mut Planner<'_>) {
 
 /// Whether the member's machine has left the cluster, or has lost the member's data.
 pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
-    let input: &RolloutInput<'_> = cluster.input;
+    let input = cluster.input;
     let Some(name) = peer.machine.as_ref().filter(|_| peer.id.is_some()) else {
         return false;
     };
@@ -100,11 +100,12 @@ pub(super) fn is_left_behind(cluster: &ClusterState<'_>, peer: &Peer) -> bool {
     {
         return true;
     }
-    let mut machines = input.machines.iter();
-    machines.any(|machine| {
+
+    input.machines.iter().chain(input.leavers()).any(|machine| {
+        let is_down = machine.facts.is_down() || !peer.is_up && outage::is_down(input);
         machine.machine == *name
             && machine.facts.has_data == No
-            && (machine.role == Role::Worker || machine.facts.is_down() || machine.join.is_needed)
+            && (machine.role == Role::Worker || is_down || machine.join.is_needed)
             && !may_be_joining(machine, peer)
     })
 }

@@ -20,11 +20,11 @@ use super::cluster::{ClusterState, RolloutNode};
 use super::input::RolloutInput;
 
 /// Whether the API is unreachable, and no host reports a ready API server.
-fn is_down(input: &RolloutInput<'_>) -> bool {
+pub(super) fn is_down(input: &RolloutInput<'_>) -> bool {
     let serves = |machine: &MachineState| machine.host.api_server == ApiServer::Ready;
-    let leaving = input.leaving.iter().map(|it| &it.machine);
+
     matches!(input.workload, Workload::Unreachable { .. })
-        && !input.machines.iter().chain(leaving).any(serves)
+        && !input.machines.iter().chain(input.leavers()).any(serves)
 }
 
 /// Whether the cluster is down, and the machine is not known to count toward its quorum. Such a machine is
@@ -50,8 +50,8 @@ pub(super) fn nothing_to_join(input: &RolloutInput<'_>, machine: &MachineState) 
 /// Whether the voters that NICO can update, together with the others that still run, make a quorum.
 fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
     let reachable = input.machines.iter().filter(|it| it.host.error.is_none());
-    let leaving = input.leaving.iter().map(|it| &it.machine);
-    let others = leaving.chain(input.excluded);
+
+    let others = input.leavers().chain(input.excluded);
     let running = others.filter(|it| matches!(it.host.etcd, LocalEtcd::Running(_)));
     let votes = |it: &&MachineState| input.peer_of(it).is_some_and(|it| !it.is_learner);
     let quorum = Quorum {

@@ -25,12 +25,12 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
     }
     let mut blockers =
         Vec::from_iter((input.paused && machine.drain().is_none()).then_some(Blocker::Paused));
-    blockers.extend(after(
-        Change::Join,
-        machine.join.is_running.then_some(machine),
-    ));
-    let is_in_service = !leaving.is_forced && !facts.is_down();
-    if (is_in_service || is_control_plane) && !cluster.is_departing(leaving) {
+    if machine.join.is_running {
+        blockers.extend(after(Change::Join, [machine]));
+    }
+    let is_learner = input.peer_of(machine).is_some_and(|it| it.is_learner);
+    let is_in_service = !leaving.is_forced && !is_learner && !facts.is_down();
+    if (is_in_service || is_control_plane) && !cluster.is_departing(leaving, machine) {
         blockers.extend(cluster.other_departures(machine));
     }
     blockers.extend(input.uncertainty());
@@ -42,7 +42,8 @@ pub(super) fn machine(cluster: &ClusterState<'_>, leaving: &Leaving) -> Vec<Bloc
         if !input.is_complete || cluster.nodes.is_empty() {
             blockers.push(Blocker::MachinesMissing);
         }
-        let outdated = cluster.that(|it| !it.machine.is_current());
+        let mut outdated = cluster.that(|it| !it.machine.is_current());
+        outdated.extend(input.excluded.iter().filter(|it| !it.facts.is_serving()));
         let rebooting = cluster.that(|it| it.active == Some(Change::Reboot));
         blockers.extend(after(Change::Update, outdated));
         blockers.extend(after(Change::Reboot, rebooting));
@@ -67,7 +68,7 @@ fn control_plane(cluster: &ClusterState<'_>, machine: &MachineState) -> Vec<Bloc
     }
     let mut blockers = Vec::from_iter(others().find_map(RolloutNode::busy));
     blockers.extend(input.api_not_ready());
-    if !machine.facts.is_down() {
+    if !machine.facts.is_down() && voter == input.peer_of(machine) {
         let unhealthy = cluster.that(|it| has_joined(it) && !it.machine.facts.is_serving());
         let joining = cluster.that(|it| it.is_beside(machine) && !has_joined(it));
         blockers.extend(names(unhealthy).map(Blocker::ControlPlaneUnhealthy));
@@ -130,11 +131,7 @@ pub(super) fn requested(cluster: &ClusterState<'_>, id: MemberId) -> Option<Bloc
     };
     // Removing a member that does not exist changes nothing.
     let peer = etcd.peers.iter().find(|it| it.id == Some(id))?;
-    let leaving = input
-        .leaving
-        .iter()
-        .map(|it| &it.machine)
-        .chain(input.released);
+    let leaving = input.leavers().chain(input.released);
     let first =
         leaving.filter(|it| peer.is_up && it.facts.is_member == Yes || peer.is_of(&it.machine));
     member(cluster, peer).or(after(Change::Remove, first))

@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use nico_api::kubernetes_cluster::Change;
 use nico_etcd::{Effect, Quorum};
 
-use crate::plan::etcd::Membership;
+use crate::plan::etcd::{Membership, Peer};
 use crate::plan::facts::Truth::Yes;
 use crate::plan::readiness::MachineState;
 use crate::role::Role;
@@ -61,6 +61,9 @@ pub(super) fn blockers(
         false => blockers.extend(
             quorum_at_risk(cluster, machine).or_else(|| join_rules::rejoin(cluster, machine)),
         ),
+    }
+    if blockers.is_empty() && (change != Change::Join || !is_serving) {
+        blockers.extend(join_rules::in_progress(cluster, machine));
     }
     blockers
 }
@@ -147,10 +150,14 @@ pub(super) fn quorum_at_risk(
     let (mut quorum, counts) = match input.etcd {
         Some(etcd) => {
             let own = input.peer_of(machine)?;
-            (etcd.quorum(), own.is_up && !own.is_learner)
+            // A member whose host cannot be inspected may well be up.
+            let is_hidden = !own.is_up && !own.is_learner && machine.host.error.is_some();
+            let mut quorum = etcd.quorum();
+            quorum.healthy += usize::from(is_hidden);
+            (quorum, is_hidden || own.is_up && !own.is_learner)
         }
         None => {
-            let leaving = input.leaving.iter().map(|it| &it.machine);
+            let leaving = input.leavers();
             let nodes = (input.machines.iter().chain(input.excluded).chain(leaving))
                 .filter(|it| it.role == Role::ControlPlane && it.is_registered());
             let quorum = Quorum {
@@ -163,15 +170,13 @@ pub(super) fn quorum_at_risk(
     };
     let holds = quorum.holds() || input.etcd.is_some_and(Membership::has_leader);
     // Around an outage, a Ready Node does not show that its member works.
-    let peers = input
-        .etcd
-        .iter()
-        .flat_map(|etcd| &etcd.peers)
-        .filter(|it| !it.is_of(&machine.machine));
     if input.uncertainty().is_some() {
-        quorum.healthy -= peers
-            .filter(|it| it.is_presumed && it.is_up && !it.is_learner)
-            .count();
+        let is_presumed = |it: &&Peer| it.is_presumed && it.is_up && !it.is_learner;
+        let presumed = input.peers().iter().filter(is_presumed);
+        quorum.healthy -= presumed.filter(|it| !it.is_of(&machine.machine)).count();
+        if counts && input.etcd.is_none() && quorum.voters > 2 {
+            return input.uncertainty();
+        }
     }
     (counts && holds && quorum.stopping(true) == Effect::Lost)
         .then_some(Blocker::EtcdQuorumAtRisk(quorum))

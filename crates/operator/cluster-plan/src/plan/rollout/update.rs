@@ -174,15 +174,16 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             machine.facts.is_serving(),
             !machine.facts.needs_repair(),
             outage::goes_last(input, machine),
-            // etcd accepts no other member until this one votes.
-            peer.is_none_or(|peer| !peer.is_learner),
-            !machine.facts.is_down(),
             !matches!(machine.host.etcd, LocalEtcd::Down(_)),
+            !machine.facts.is_down(),
             peer.is_none_or(|peer| peer.problem.is_none()),
             peer.is_some_and(|peer| peer.is_leader),
         )
     });
-    for machine in queue {
+    for (place, &machine) in queue.iter().enumerate() {
+        let is_next_a_repair = queue
+            .get(place + 1)
+            .is_some_and(|it| it.facts.needs_repair());
         let is_updating = |node: &RolloutNode<'_>| {
             node.active == Some(Change::Update)
                 && (!machine.facts.needs_repair() || !node.is_draining())
@@ -191,6 +192,11 @@ fn start_role(planner: &mut Planner<'_>, role: Role, first: RolloutOrder) {
             Ok(permit) => permit,
             // Waiting for another update is normal during a rollout, so it is not reported.
             Err(_) if planner.cluster.of_role(role).any(is_updating) => return,
+            // This repair may be waiting for the next one.
+            Err(blockers) if is_next_a_repair && input.uncertainty().is_none() => {
+                planner.block(machine, Change::Update, blockers);
+                continue;
+            }
             Err(blockers) => return planner.block(machine, Change::Update, blockers),
         };
         planner.cluster.start(machine, Change::Update);

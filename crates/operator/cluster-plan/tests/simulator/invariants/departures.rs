@@ -43,7 +43,9 @@ pub(super) fn of_plan(
         let Some(configuration) = observed.configuration_of(machine) else {
             continue;
         };
-        let is_ready = world.looks_ready(number, machine);
+        // A learner has not finished its join, and keeps its replacement out of etcd.
+        let is_ready =
+            world.looks_ready(number, machine) && cluster.etcd.learner() != Some(machine);
         let is_worker = role(configuration) == Role::Worker;
         let has_left_etcd = !is_worker && !cluster.etcd.members.contains_key(machine);
         let is_already_leaving = configuration.is_removal_approved() || has_left_etcd;

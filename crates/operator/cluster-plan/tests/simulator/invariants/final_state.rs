@@ -93,6 +93,9 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
             continue;
         }
         let host = &world.hosts[&machine];
+        // The record of a failure stays, in case a user returns to the failed revision.
+        let mut annotations = RolloutAnnotations::of(configuration);
+        annotations.failure = None;
         let runs = host.system.as_ref().map(|system| &system.spec);
         if configuration.spec.reference != cluster.desired_commit()
             || !runs.is_some_and(|runs| is_same_revision(runs, &configuration.spec))
@@ -100,7 +103,7 @@ fn of_final_cluster_state(world: &World, number: usize) -> Result<(), String> {
             || host.is_stranded
             || configuration.spec.hold
             || configuration.metadata.deletion_timestamp.is_some()
-            || RolloutAnnotations::of(configuration) != RolloutAnnotations::default()
+            || annotations != RolloutAnnotations::default()
         {
             return Err(format!(
                 "{machine} of {name} does not run the desired revision: {:?}, {:?}",
@@ -159,10 +162,10 @@ fn has_hidden_outage(world: &World, number: usize) -> bool {
     let is_hidden = |voter: &MachineName, component| {
         let annotations = cluster.configuration_of(voter).map(RolloutAnnotations::of);
         world.hosts[voter].is_broken(component, world.now)
-            && annotations.is_some_and(|it| it.changing_since.is_none())
+            && annotations.is_some_and(|it| it.changing_since.is_none() || !cluster.selects(voter))
     };
     cluster.shape.distribution == Distribution::Unknown
-        && cluster.has_responded()
+        && (cluster.has_responded() || !cluster.past_uids.is_empty())
         && cluster.etcd.voters().next().is_some()
         && (cluster
             .etcd
@@ -193,7 +196,7 @@ fn members_match_control_planes(
     match control_planes.find(|name| !world.api_server_works(number, &name.parse().unwrap())) {
         Some(name) => Err(format!(
             "control plane {name} has no working API server: {:?}",
-            status.blockers
+            condition::find(&status.conditions, kind::READY).map(|it| &it.message)
         )),
         None => Ok(()),
     }

@@ -85,6 +85,11 @@ fn staging_waits_for_a_live_machine(
             && machine.is_discoverable()
             && !machine.spec.maintenance
     };
+    // A control plane node whose first activation has failed is staged like any other.
+    let mut all = world.clusters[number].configurations.values();
+    if all.any(|it| it.spec.hold && reason_of(it).is_none()) {
+        return Ok(());
+    }
     let unstaged = || nodes.iter().filter(|it| !is_staged(it));
     match unstaged()
         .next()

@@ -125,7 +125,7 @@ pub(crate) fn of_quorum(
     // If etcd cannot be observed, a working member appears to be down while its Node is not Ready or the
     // Kubernetes API is unreachable.
     let looked_down = cluster.shape.distribution == Distribution::Unknown
-        && (!decision.responded || decision.not_ready.contains(machine));
+        && (!decision.responded || !decision.ready.contains(machine));
     let is_protected = cluster.has_responded() && !cluster.is_deleted() && decision.had_quorum;
     if !is_protected || is_exception || looked_down {
         return Ok(());
@@ -204,7 +204,11 @@ pub(crate) fn of_budget(
     let down: Vec<String> = workers
         .map(|(name, _)| name)
         .filter(|name| cluster.selects(name) && !world.kubelet_works(number, name))
-        .filter(|name| is_taken_down(name) || decision.not_ready.contains(name))
+        // Without a Node, a worker is indistinguishable from a new one.
+        .filter(|name| {
+            is_taken_down(name)
+                || cluster.nodes.contains_key(name) && decision.not_ready.contains(name)
+        })
         .map(|name| name.to_string())
         .collect();
     match down.len() > cluster.shape.budget {

@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use nico_api::machine_operation::OperationPhase;
+use nico_api::names::MachineName;
 
 use super::{World, at};
 use crate::host::Cause;
@@ -33,6 +34,19 @@ impl World {
         }
         self.refuses_configurations = false;
         Ok(())
+    }
+
+    /// Whether only its Machine links a running host to its cluster. Without any record, NICO takes it for a new one.
+    pub(super) fn is_last_record(&self, machine: &MachineName) -> bool {
+        let Some(system) = &self.hosts[machine].system else {
+            return false;
+        };
+        let cluster = &self.clusters[system.cluster];
+        let etcd = cluster.object.status.iter().flat_map(|it| &it.etcd);
+        let mut members = etcd.flat_map(|it| &it.members);
+        self.machines.contains_key(machine)
+            && cluster.configuration_of(machine).is_none()
+            && !members.any(|it| it.machine.as_deref() == Some(machine.as_str()))
     }
 
     /// Without its operation, a reboot that has started looks like any other failure of the host.

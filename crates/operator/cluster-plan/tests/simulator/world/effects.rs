@@ -117,6 +117,7 @@ impl World {
                     *number = parity(number.as_str() != "even").to_owned();
                 });
             }
+            Event::ToggleMachine(number) if self.is_last_record(&self.host_name(number)) => {}
             Event::ToggleMachine(number) => {
                 let name = self.host_name(number);
                 if self.machines.remove(&name).is_none() {
@@ -229,7 +230,11 @@ impl World {
             return true;
         };
         let etcd = &self.clusters[system.cluster].etcd;
-        etcd.is_majority(|voter| voter != name && self.member_works(system.cluster, voter))
+        etcd.is_majority(|voter| {
+            voter != name
+                && self.machines.contains_key(voter)
+                && self.member_works(system.cluster, voter)
+        })
     }
 
     pub(super) fn cluster(&mut self, number: usize) -> &mut Cluster {
