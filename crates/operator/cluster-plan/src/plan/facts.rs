@@ -118,9 +118,8 @@ impl Facts {
 
 fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
     let host = &machine.host;
-    let is_changing = machine.annotations.changing_since.is_some();
-    let is_settled_worker = machine.role == Role::Worker
-        && (!is_changing || machine.annotations.health_check.has_passed());
+    let is_changing = machine.awaits_health_check();
+    let is_settled_worker = machine.role == Role::Worker && !is_changing;
     let has_no_record = machine.configuration == ConfigurationState::Absent;
     // One slow response must not make a working node count as down.
     let may_recover = host.has_just_failed && machine.is_registered();
@@ -137,9 +136,9 @@ fn serves(machine: &MachineState) -> (Truth, Option<Repair>) {
             None
         }
         NodeState::Ready | NodeState::Unknown { was_ready: true } => {
-            if host.api_problem().is_some() && !(may_recover && machine.is_verified()) {
+            if host.api_problem().is_some() && !(may_recover && !is_changing) {
                 Some(Repair::FailedApiServer)
-            } else if !machine.is_verified() {
+            } else if is_changing {
                 Some(Repair::UnverifiedChange)
             } else if machine.is_fresh && host.api_problem().is_none() && !machine.disk.is_new {
                 return (Yes, None);

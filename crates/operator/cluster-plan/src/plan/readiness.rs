@@ -148,6 +148,11 @@ impl MachineState {
             }
     }
 
+    /// Whether a change has started, and its health check has not passed.
+    pub(super) fn awaits_health_check(&self) -> bool {
+        self.annotations.changing_since.is_some() && !self.annotations.health_check.has_passed()
+    }
+
     /// Whether the machine needs another join target before its next change.
     pub fn has_stale_join_target(&self) -> bool {
         let runs_something = match &self.configuration {

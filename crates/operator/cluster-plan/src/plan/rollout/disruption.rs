@@ -111,12 +111,11 @@ pub(super) fn check(
         Disruption::Operation(machine, operation) => {
             let updating = cluster.that(|it| it.is(machine) && it.stage.is_in_progress());
             // A departure that waits for missing machines may never end.
-            blockers.extend(
-                cluster
-                    .other_departures(machine)
-                    .filter(|_| input.is_complete),
-            );
+            let departures = cluster.other_departures(machine);
+            blockers.extend(departures.filter(|_| input.is_complete));
             blockers.extend(after(Change::Update, updating));
+            let error = machine.host.error.clone().map(Blocker::StateUnknown);
+            blockers.extend(error.filter(|_| input.peer_of(machine).is_some()));
             blockers.extend(operation_on(machine).filter(|_| !operation.is_approved));
             blockers.extend(restart(machine, Change::Reboot));
         }

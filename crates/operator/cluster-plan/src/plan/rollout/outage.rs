@@ -61,23 +61,19 @@ fn can_regain_quorum(input: &RolloutInput<'_>, etcd: &Membership) -> bool {
     quorum.holds()
 }
 
-/// Blocks the update of a member that only lacks a quorum, while no quorum is possible and another control
-/// plane node runs the commit without having passed its health check. That commit may have caused the outage.
+/// Blocks the update of a member that only lacks a quorum, while the commit may have caused the outage: another
+/// control plane node runs it unverified, and has lost its etcd or cannot regain a quorum.
 pub(super) fn unverified_commit(
     input: &RolloutInput<'_>,
     machine: &MachineState,
 ) -> Option<Blocker> {
-    let etcd = input.etcd.filter(|etcd| etcd.is_leaderless)?;
-    let is_intact = matches!(machine.host.etcd, LocalEtcd::Running(_)) && !machine.runs_commit;
-    if !is_intact || !is_down(input) || can_regain_quorum(input, etcd) {
-        return None;
-    }
+    let etcd = input.etcd.filter(|it| it.is_leaderless && is_down(input))?;
+    let runs_etcd = |it: &MachineState| matches!(it.host.etcd, LocalEtcd::Running(_));
     let other = input.machines.iter().find(|it| {
-        let is_unverified =
-            it.annotations.changing_since.is_some() && !it.annotations.health_check.has_passed();
-        it.role == Role::ControlPlane && it.runs_commit && is_unverified
-    })?;
-    after(Change::Update, [other])
+        let may_recover = runs_etcd(it) && can_regain_quorum(input, etcd);
+        it.role == Role::ControlPlane && it.runs_commit && it.awaits_health_check() && !may_recover
+    });
+    after(Change::Update, other).filter(|_| runs_etcd(machine) && !machine.runs_commit)
 }
 
 /// Whether an updated control plane node can recover only after other control plane nodes are repaired:

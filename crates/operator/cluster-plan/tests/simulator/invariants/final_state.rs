@@ -162,7 +162,11 @@ fn has_hidden_outage(world: &World, number: usize) -> bool {
     let is_hidden = |voter: &MachineName, component| {
         let annotations = cluster.configuration_of(voter).map(RolloutAnnotations::of);
         world.hosts[voter].is_broken(component, world.now)
-            && annotations.is_some_and(|it| it.changing_since.is_none() || !cluster.selects(voter))
+            && annotations.is_some_and(|it| {
+                it.changing_since.is_none()
+                    || it.health_check.has_passed()
+                    || !cluster.selects(voter)
+            })
     };
     cluster.shape.distribution == Distribution::Unknown
         && (cluster.has_responded() || !cluster.past_uids.is_empty())

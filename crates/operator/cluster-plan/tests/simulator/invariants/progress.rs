@@ -85,16 +85,21 @@ fn staging_waits_for_a_live_machine(
             && machine.is_discoverable()
             && !machine.spec.maintenance
     };
-    // A control plane node whose first activation has failed is staged like any other.
-    let mut all = world.clusters[number].configurations.values();
-    if all.any(|it| it.spec.hold && reason_of(it).is_none()) {
-        return Ok(());
-    }
-    let unstaged = || nodes.iter().filter(|it| !is_staged(it));
-    match unstaged()
-        .next()
-        .filter(|_| unstaged().all(|it| is_down(it)))
-    {
+    // An etcd member whose first activation has failed is staged like any other node.
+    let all = world.clusters[number].configurations.values();
+    let members = all.filter(|it| it.spec.hold && world.has_member_data(number, &machine_of(it)));
+    let members = members.filter(|it| {
+        world.machines.contains_key(&machine_of(it))
+            && world.clusters[number].selects(&machine_of(it))
+    });
+    let unstaged = || {
+        nodes
+            .iter()
+            .copied()
+            .chain(members.clone())
+            .filter(|it| !is_staged(it))
+    };
+    match unstaged().next().filter(|_| unstaged().all(is_down)) {
         Some(first) => Err(format!(
             "{} is down and blocks staging",
             first.spec.machine_ref.name
