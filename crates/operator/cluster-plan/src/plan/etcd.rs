@@ -340,7 +340,7 @@ fn from_last_status(inventory: &Inventory<'_>) -> Option<Membership> {
     let mut hosts = inventory.observed.inspections.values().flatten();
     let has_no_visible_etcd = matches!(inventory.observed.workload, Workload::Reachable(_))
         && hosts.any(|it| it.etcd != LocalEtcd::NoData || it.api_server == ApiServer::Ready)
-        && !states().any(is_down)
+        && states().all(|it| matches!(it, LocalEtcd::NoData | LocalEtcd::Unknown))
         && inventory.observed.inspections.values().all(Result::is_ok);
     if has_no_visible_etcd {
         // The cluster works without an etcd that NICO can see.

@@ -2,6 +2,7 @@
 
 mod credentials;
 mod deletions;
+mod repairs;
 
 use nico_api::kubernetes_cluster::Phase;
 use nico_api::machine_operation::OperationType;
@@ -30,10 +31,12 @@ fn play(setup: &Setup, events: &[Event], situation: Situation) {
     assert!(world.coverage.has(situation), "{}", world.recent_log());
 }
 
-/// Plays events on a Ready cluster, without the recovery that ends a script.
+/// Plays events without the recovery that ends a script.
 fn world_after(setup: &Setup, events: &[Event]) -> World {
     let mut world = World::new(setup);
-    world.converge().unwrap();
+    if setup.starts_ready {
+        world.converge().unwrap();
+    }
     let outcome = events.iter().try_for_each(|event| world.apply_event(event));
     outcome.unwrap_or_else(|violation| panic!("{violation}\n{}", world.recent_log()));
     world
